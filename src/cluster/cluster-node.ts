@@ -12,6 +12,7 @@
  * `lead` option creates the leader: it opens a shard on the replica, and any services on that
  * shard. docs/design/cluster.md explains the design.
  */
+import type { ClusterCapabilities } from "../base/capabilities.ts";
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { isDivergedHistoryError } from "../log/jetstream/local-history.ts";
@@ -171,12 +172,8 @@ export class ClusterNode {
     return { isWhole: this.#rows.isWhole && this.#rows.isChecked, isFull: this.#disk.isFull };
   }
 
-  get olderNode(): string | undefined {
-    return this.#members.olderNode;
-  }
-
-  get outdatedNode(): string | undefined {
-    return this.#members.outdatedNode;
+  get capabilities(): ClusterCapabilities {
+    return this.#members;
   }
 
   keepLogFor(holders: readonly string[]): void {

@@ -87,7 +87,7 @@ export class LeaderTerm {
       epoch,
       replica,
       leadership: this.#lease,
-      olderNode: () => members.outdatedNode,
+      capabilities: members,
       othersNeedFrom: () => logIndex(holds.oldest(members.neededFrom - 1) + 1),
     });
     return true;

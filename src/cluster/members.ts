@@ -4,6 +4,8 @@
  * decides which node claims the lease first, how much log is retained, where a joining node copies
  * from, and when a rolling upgrade is complete.
  */
+import { announcedCapabilities, decodeCapabilities } from "../base/capabilities.ts";
+import type { Capability, ClusterCapabilities } from "../base/capabilities.ts";
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -15,12 +17,8 @@ const SILENT_MS = 2_500;
 /** How long the log is retained for a node that sends no heartbeats. */
 const KEPT_MS = 3_600_000;
 
-/**
- * Raise this level in a CronosDB release that writes rows or makes calls that older releases cannot
- * handle. Such features stay disabled while any node reports a lower level (see
- * outdatedNode). Release 0.1.0 has level 0, and 0.2.0 has level 1.
- */
-const FEATURE_LEVEL = 2;
+/** Release 0.2.0 disables its own features while a node does not report this level. */
+const FEATURE_LEVEL = 1;
 
 /** The heartbeat that a node periodically sends to the other nodes of its shard. */
 export interface Heartbeat {
@@ -52,13 +50,16 @@ export interface Heartbeat {
   readonly differing?: readonly string[];
   /** The sender's FEATURE_LEVEL. Version 0.1.0 does not send it. */
   readonly featureLevel?: number | undefined;
+  /** The sender's `announcedCapabilities`. Versions up to 0.2.0 do not send them. */
+  readonly capabilities?: readonly string[] | undefined;
 }
 
 interface Member extends Heartbeat {
   readonly heardAt: number;
+  readonly supported: ReadonlySet<string> | undefined;
 }
 
-export class ClusterMembers {
+export class ClusterMembers implements ClusterCapabilities {
   readonly #clock: Clock;
   readonly #node: string;
   readonly #liveMs: number;
@@ -78,7 +79,9 @@ export class ClusterMembers {
   receive(bytes: Buffer): Heartbeat | undefined {
     const heartbeat = decodeHeartbeat(bytes);
     if (heartbeat === undefined || heartbeat.node === this.#node) return undefined;
-    this.#members.set(heartbeat.node, { ...heartbeat, heardAt: this.#clock.monotonic() });
+    const { node, featureLevel, capabilities } = heartbeat;
+    const supported = featureLevel === undefined ? undefined : decodeCapabilities(capabilities);
+    this.#members.set(node, { ...heartbeat, supported, heardAt: this.#clock.monotonic() });
     return heartbeat;
   }
 
@@ -110,20 +113,15 @@ export class ClusterMembers {
     });
   }
 
-  /** The name of a node that lacks the features of release 0.2.0, if any. */
-  get olderNode(): string | undefined {
-    return this.#nodeBelow(1);
-  }
-
-  /** The name of a node that runs any earlier release, if there is one. */
-  get outdatedNode(): string | undefined {
-    return this.#nodeBelow(FEATURE_LEVEL);
+  supports(name: Capability): boolean {
+    return this.nodeWithout(name) === undefined;
   }
 
   /** A stopped node counts for an hour, because it may return. */
-  #nodeBelow(level: number): string | undefined {
-    for (const { node, heardAt, featureLevel = 0 } of this.#members.values()) {
-      if (featureLevel < level && this.#clock.monotonic() - heardAt <= KEPT_MS) return node;
+  nodeWithout(name: Capability): string | undefined {
+    for (const { node, heardAt, supported } of this.#members.values()) {
+      if (supported?.has(name) !== true && this.#clock.monotonic() - heardAt <= KEPT_MS)
+        return node;
     }
     return undefined;
   }
@@ -177,7 +175,8 @@ export class ClusterMembers {
 }
 
 export function encodeHeartbeat(heartbeat: Heartbeat): Buffer {
-  return Buffer.from(JSON.stringify({ featureLevel: FEATURE_LEVEL, ...heartbeat }));
+  const release = { featureLevel: FEATURE_LEVEL, capabilities: announcedCapabilities };
+  return Buffer.from(JSON.stringify({ ...release, ...heartbeat }));
 }
 
 function decodeHeartbeat(bytes: Buffer): Heartbeat | undefined {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { allCapabilities } from "../base/capabilities.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
@@ -20,8 +21,7 @@ function twoShards() {
     epoch: 1,
     index: logIndex(9),
     holdsLease: false,
-    olderNode: undefined,
-    outdatedNode: undefined,
+    capabilities: allCapabilities,
     storage: { isWhole: true, isFull: false },
     keepLogFor: () => {},
     flush: async () => {},

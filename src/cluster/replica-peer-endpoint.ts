@@ -66,7 +66,7 @@ export interface ReplicaPeerEndpointDependencies {
   readonly name: string;
   readonly node: Pick<
     ClusterNode,
-    | ("role" | "epoch" | "index" | "holdsLease" | "storage" | "olderNode" | "outdatedNode")
+    | ("role" | "epoch" | "index" | "holdsLease" | "storage" | "capabilities")
     | ("transfer" | "holdLog" | "keepLogFor" | "flush")
   > & { readonly check: Pick<ReplicaConsistencyChecker, "differing" | "compare"> };
   /** The messaging with the processes of all shards. */
@@ -118,13 +118,9 @@ export class ReplicaPeerEndpoint {
    * The dependencies that ShardLinkManager needs to connect to the other shards while this process
    * is the leader.
    */
-  get linkParts(): Pick<
-    ShardLinkManagerDependencies,
-    "network" | "addressOf" | "olderNode" | "outdatedNode"
-  > {
-    const olderNode = (): string | undefined => this.#deps.node.olderNode;
-    const outdatedNode = (): string | undefined => this.#deps.node.outdatedNode;
-    return { network: this.network, addressOf: String, olderNode, outdatedNode };
+  get linkParts(): Pick<ShardLinkManagerDependencies, "network" | "addressOf" | "capabilities"> {
+    const { capabilities } = this.#deps.node;
+    return { network: this.network, addressOf: String, capabilities };
   }
 
   /**

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { toCronosError } from "../base/errors.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedNetwork } from "../ports/simulated-network.ts";
+import { ShardLink } from "./shard-link.ts";
 import { ShardLinkManager, SHARD_RESTART_WAIT_MS_MAX } from "./shard-link-manager.ts";
 
 function processes() {
@@ -20,7 +22,7 @@ function processes() {
     if (own === 1) links.dial(0);
     return { host, links, service };
   };
-  return { clock, start };
+  return { clock, network, start };
 }
 
 test("ShardLinkManager serves local calls at once, and dials until the other process listens", async () => {
@@ -52,11 +54,38 @@ test("requests wait for a restarting process, up to a timeout", async () => {
   assert.deepEqual([first.links.whenUp(1), first.links.linkToken(1)], [undefined, undefined]);
 });
 
-test("lacksService() is true for a service that a linked process has not announced", async () => {
+test("a process has its capabilities before it links, and from the first moment of its link", async () => {
   const { clock, start } = processes();
   const { links } = await start(0);
-  assert.equal(links.lacksService(1, "newer"), false);
+  const ask = () => links.shardSupports(1, "topicRouting") && links.supports("homeShards");
+  const answers = [ask()];
+  links.onUp(() => answers.push(ask()));
   await start(1);
   await clock.advance(100);
-  assert.deepEqual([links.lacksService(1, "test"), links.lacksService(1, "newer")], [false, true]);
+  assert.deepEqual(answers, [true, true]);
+});
+
+test("a linked process that announces nothing lacks what is newer than 0.2.0", async () => {
+  const { clock, network, start } = processes();
+  const { links } = await start(0);
+  const connecting = network.host().connect("0");
+  await clock.advance(100);
+  const old = new ShardLink(await connecting, {
+    clock,
+    time: { now: 0, notBefore: () => {} },
+    serve: () => {},
+    describe: toCronosError,
+    failed: assert.ifError,
+    closed: () => {},
+  });
+  old.notify("hello", [1]);
+  await clock.advance(100);
+  assert.ok(links.supports("collectionCommands") && links.supports("topicRouting"));
+  assert.throws(() => links.requireSupport("homeShards", "move"), /shard 1 runs an earlier/);
+  assert.equal(links.shardSupports(1, "topicRouting"), false);
+  links.confirmSupport(1, "topicRouting");
+  assert.equal(links.shardSupports(1, "topicRouting"), true);
+  old.close();
+  await clock.advance(100);
+  assert.equal(links.supports("homeShards"), true);
 });

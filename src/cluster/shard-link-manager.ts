@@ -7,6 +7,8 @@
  * that one process keeps for another lasts only as long as their link (see onDown()).
  */
 import { must } from "../base/assert.ts";
+import { announcedCapabilities, decodeCapabilities } from "../base/capabilities.ts";
+import type { Capability, ClusterCapabilities } from "../base/capabilities.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { notRunError } from "../base/outcome.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -14,7 +16,7 @@ import type { Channel, NetworkListener, Network } from "../ports/network.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { ShardLink } from "./shard-link.ts";
 import type { CausalClock } from "./shard-link.ts";
-import { SHARDS_MAX } from "./slot-map.ts";
+import { META_SHARD, SHARDS_MAX } from "./slot-map.ts";
 
 const REDIAL_MS = 50;
 /**
@@ -28,6 +30,11 @@ const FAST_REDIAL = { failures: 40, ms: 10 };
  */
 const SLOW_REDIAL = { failures: 130, ms: 1_000 };
 const DELIVERY_MS_MAX = 2_000;
+/**
+ * Releases 0.1.0 and 0.2.0 have the same handshake, without capabilities. The latter confirms this
+ * one in its next message, but only on links to and from the meta shard.
+ */
+const CONFIRMED_LATER: Capability = "topicRouting";
 /** How long requests wait for a process to restart after it has exited. */
 export const SHARD_RESTART_WAIT_MS_MAX = 10_000;
 
@@ -39,8 +46,7 @@ export interface ShardLinkManagerDependencies {
   readonly clock: Clock;
   readonly time: CausalClock;
   readonly onFault: (error: unknown) => void;
-  readonly olderNode?: () => string | undefined;
-  readonly outdatedNode?: () => string | undefined;
+  readonly capabilities?: ClusterCapabilities;
   /** Whether some shards may permanently have no process. */
   readonly mayBeAbsent?: boolean;
   /**
@@ -111,9 +117,8 @@ export class ShardLinkManager {
   readonly #waiting = new Set<ShardLink>();
   readonly #outages: (Outage | undefined)[] = [];
   readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
-  readonly #services: string[] = [];
-  /** The services that the other end of each link has announced. */
-  readonly #announced: ReadonlySet<string>[] = [];
+  /** The capabilities of the other end of each open link. */
+  readonly #announced = new Map<number, Set<string>>();
   readonly #ups: ((shard: number) => void)[] = [];
   readonly #downs: ((shard: number) => void)[] = [];
   readonly #redials: Timer[] = [];
@@ -135,32 +140,32 @@ export class ShardLinkManager {
   }
 
   /**
-   * The name of a node that lacks the features of release 0.2.0, during a rolling upgrade. That node may
-   * become the leader of any shard, so nothing may be stored that it would misread.
+   * Returns whether all nodes have a capability. The linked processes count too, because their
+   * nodes may have no replica of this shard, and then send it no heartbeats.
    */
-  get olderNode(): string | undefined {
-    return this.#deps.olderNode?.();
+  supports(name: Capability): boolean {
+    return this.#peerWithout(name) === undefined;
   }
 
-  /** Works like `olderNode`, for features that are newer than release 0.2.0. */
-  get outdatedNode(): string | undefined {
-    return this.#deps.outdatedNode?.();
-  }
-
-  /** Throws during a rolling upgrade. `action` completes "Cannot …". */
-  requireUpgraded(action: string): void {
-    const node = this.olderNode;
-    if (node === undefined) return;
-    const text = `Cannot ${action}: node ${node} runs an earlier release. Upgrade all nodes first`;
+  /** Throws unless all nodes have a capability. `action` completes "Cannot …". */
+  requireSupport(name: Capability, action: string): void {
+    const peer = this.#peerWithout(name);
+    if (peer === undefined) return;
+    const text = `Cannot ${action}: ${peer} runs an earlier release. Upgrade all nodes first`;
     throw new CronosError("INVALID_ARGUMENT", text);
   }
 
   /**
-   * Returns whether the linked process has not announced a service, which must then not be called.
-   * Use it only for services newer than release 0.2.0, because that release announces none.
+   * Returns whether a shard's current process has a capability, which is enough for a call that
+   * stores nothing new. Without a link the result is true, and a call reports that the shard is down.
    */
-  lacksService(shard: number, service: string): boolean {
-    return this.#links[shard] !== undefined && this.#announced[shard]?.has(service) !== true;
+  shardSupports(shard: number, name: Capability): boolean {
+    return this.#announced.get(shard)?.has(name) !== false;
+  }
+
+  /** Records a capability that a process of release 0.2.0 has shown after the handshake. */
+  confirmSupport(shard: number, name: Capability): void {
+    this.#announced.get(shard)?.add(name);
   }
 
   /**
@@ -168,7 +173,6 @@ export class ShardLinkManager {
    * link opens.
    */
   offer<Calls>(service: string, handlers: ShardRpcHandlers<Calls>): ShardRpcClient<Calls> {
-    this.#services.push(service);
     const names = new Map<string, string>();
     for (const [name, handler] of Object.entries(handlers)) {
       names.set(name, `${service}.${name}`);
@@ -257,6 +261,17 @@ export class ShardLinkManager {
     for (const gap of this.#outages) gap?.end();
   }
 
+  #peerWithout(name: Capability): string | undefined {
+    const node = this.#deps.capabilities?.nodeWithout(name);
+    if (node !== undefined) return `node ${node}`;
+    for (const [shard, names] of this.#announced) {
+      // A confirmation that is still in flight must not make topics move to the meta shard.
+      if (name === CONFIRMED_LATER && shard !== META_SHARD) continue;
+      if (!names.has(name)) return `shard ${shard}`;
+    }
+    return undefined;
+  }
+
   async #call(shard: number, name: string, args: readonly unknown[]): Promise<unknown> {
     const refusal = this.#deps.refusal?.(name, args);
     if (refusal !== undefined) throw refusal;
@@ -278,7 +293,7 @@ export class ShardLinkManager {
     if (this.#isClosed) return channel.close();
     let shard = dialled ?? -1;
     const hello = (): void => {
-      link.notify("hello", [this.own, this.handshake?.greeting(shard), this.#services]);
+      link.notify("hello", [this.own, this.handshake?.greeting(shard), announcedCapabilities]);
     };
     const link: ShardLink = new ShardLink(channel, {
       ...this.#deps,
@@ -288,10 +303,7 @@ export class ShardLinkManager {
         if (this.#links[shard] === link) return this.#serve(shard, name, args);
         shard = args[0] as number;
         if (dialled === undefined) hello();
-        if (this.handshake?.admits(shard, args[1]) !== false) {
-          this.#announced[shard] = new Set(args[2] as readonly string[] | undefined);
-          return this.#up(shard, link);
-        }
+        if (this.handshake?.admits(shard, args[1]) !== false) return this.#up(shard, link, args[2]);
         // Only the dialling side closes a rejected link, so that the handshake reply reaches it
         // first.
         return dialled === undefined ? undefined : link.close();
@@ -306,17 +318,21 @@ export class ShardLinkManager {
     if (dialled !== undefined) hello();
   }
 
-  #up(shard: number, link: ShardLink): void {
+  #up(shard: number, link: ShardLink, announced: unknown): void {
     if (this.#isClosed) return link.close();
     this.#waiting.delete(link);
     this.drop(shard);
     this.#links[shard] = link;
+    const names = decodeCapabilities(announced);
+    if (announced === undefined) names.delete(CONFIRMED_LATER);
+    this.#announced.set(shard, names);
     for (const listener of this.#ups) listener(shard);
     this.#outages[shard]?.end();
   }
 
   #down(shard: number): void {
     this.#links[shard] = undefined;
+    this.#announced.delete(shard);
     this.awaitNext(shard);
     for (const listener of this.#downs) listener(shard);
     if (shard < this.own) this.#dialLater(shard);

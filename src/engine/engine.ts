@@ -243,7 +243,7 @@ export class Engine implements SliceableDatabase, StatsSource {
       series: this.seriesWrites,
       checkEvent: (event) => this.checkEvent(event),
       model: this.#model,
-      olderNode: this.#deps.leading?.olderNode,
+      capabilities: this.#deps.leading?.capabilities,
       now: () => this.#deps.clock.now(),
     });
   }

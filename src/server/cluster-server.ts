@@ -4,6 +4,7 @@
  * requests that it may not serve itself.
  */
 import { must } from "../base/assert.ts";
+import type { Capability } from "../base/capabilities.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ReplicaAssignment } from "../cluster/assignment.ts";
 import type { ClientAddresses, ClusterView, NodeView, NodeRole } from "../cluster/cluster-view.ts";
@@ -125,8 +126,8 @@ export class ClusterServer {
     return server;
   }
 
-  get isUpgrading(): boolean {
-    return this.#opened?.process?.linkParts.olderNode?.() !== undefined;
+  supports(name: Capability): boolean {
+    return this.#opened?.process?.linkParts.capabilities?.supports(name) !== false;
   }
 
   async stop(): Promise<void> {

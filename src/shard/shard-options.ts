@@ -1,4 +1,5 @@
 /** The options and statistics of a shard. */
+import type { ClusterCapabilities } from "../base/capabilities.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
@@ -74,8 +75,7 @@ export interface LeaderShardOptions {
   readonly replica: Replica;
   readonly leadership: Leadership;
   readonly othersNeedFrom: () => LogIndex;
-  /** Returns the name of a node that runs an earlier release, if any. */
-  readonly olderNode?: () => string | undefined;
+  readonly capabilities?: ClusterCapabilities;
   readonly epoch: Epoch;
 }
 

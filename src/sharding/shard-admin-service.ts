@@ -178,7 +178,7 @@ export class ShardAdminService {
   #setReplicas(plan: ShardPlan, count: ReplicaCount): ShardPlan {
     const { leaders, shards } = this.#deps;
     if (leaders === undefined) throw refused("The server is not part of a cluster");
-    if (count !== "all") shards.links.requireUpgraded(`set ${count} replicas`);
+    if (count !== "all") shards.links.requireSupport("replicaCounts", `set ${count} replicas`);
     return withReplicaCount(plan, count);
   }
 

@@ -20,7 +20,9 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   };
   const follower = must(all.parts[META_SHARD]).peers.connect("n9", all.time);
   const news = { node: "n9", index: 0, applied: 0, isJoining: true };
-  follower.broadcast(encodeHeartbeat({ ...news, featureLevel: undefined }));
+  follower.broadcast(
+    encodeHeartbeat({ ...news, featureLevel: undefined, capabilities: undefined }),
+  );
   await all.time.advance(100);
 
   for (const name of ["a", "b"]) await create(name);
@@ -57,11 +59,17 @@ test("a node of 0.2.0 holds back only what is newer than that release", async (t
   const follower = must(all.parts[META_SHARD]).peers.connect("n9", all.time);
   const news = { node: "n9", index: 0, applied: 0, isJoining: true };
   const call = async (command: string) => String(await all.until(client.call(command)));
-  follower.broadcast(encodeHeartbeat({ ...news, featureLevel: 1 }));
+  follower.broadcast(encodeHeartbeat({ ...news, featureLevel: 1, capabilities: undefined }));
   await all.time.advance(100);
   assert.equal(await call("LPUSH a 1"), "1");
   assert.match(await call("CONFIG SET maxmemory 100mb"), /node n9 runs an earlier release/);
-  assert.equal((engine.shards as ShardingRuntime).links.outdatedNode, "n9");
+  assert.match(await call("WORKFLOW.GET flow 1"), /node n9 runs an earlier release/);
+  const { links } = engine.shards as ShardingRuntime;
+  assert.equal(links.supports("homeShards"), false);
+
+  follower.broadcast(encodeHeartbeat({ ...news, capabilities: ["homeShards", "ofALaterRelease"] }));
+  await all.time.advance(100);
+  assert.deepEqual([links.supports("homeShards"), links.supports("keyCaches")], [true, false]);
 
   follower.broadcast(encodeHeartbeat(news));
   await all.time.advance(100);

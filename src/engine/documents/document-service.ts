@@ -12,6 +12,7 @@
  * Errors carry MongoDB's codes (see mql-error.ts). Failures of individual statements in an insert,
  * update or delete are reported in its result.
  */
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
@@ -104,8 +105,7 @@ export interface DocumentServiceDependencies
   readonly warn: (message: string) => void;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
-  /** Returns the name of a node of the cluster that runs an earlier release, if any. */
-  readonly olderNode?: (() => string | undefined) | undefined;
+  readonly capabilities?: ClusterCapabilities | undefined;
 }
 
 export class DocumentService extends BucketDefinitionService {
@@ -121,7 +121,10 @@ export class DocumentService extends BucketDefinitionService {
       signal.wake();
       this.#maintenance.changesStored();
     };
-    const changes = new ChangeLog(onStored, () => given.olderNode?.() === undefined);
+    const changes = new ChangeLog(
+      onStored,
+      () => given.capabilities?.supports("changeChunks") !== false,
+    );
     const images = new VectorIndexCache(given);
     const sampler = new DocumentSampler(given);
     const use = new QueryResourceTracker(given);

@@ -13,6 +13,7 @@
  * it.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isOnlyOnShard } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql/mql-error.ts";
@@ -64,7 +65,7 @@ const HAS_DUPLICATES =
 export interface IndexBuilderDependencies extends DocumentWriteDependencies {
   readonly settings?: MemoryBudgetSetting | undefined;
   readonly namespaceName: (id: number) => string | undefined;
-  readonly olderNode?: (() => string | undefined) | undefined;
+  readonly capabilities?: ClusterCapabilities | undefined;
   readonly warn: (message: string) => void;
 }
 

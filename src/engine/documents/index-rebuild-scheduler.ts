@@ -155,9 +155,9 @@ export class IndexRebuildScheduler {
 
   /** Returns undefined if the index cannot be added now. */
   async #addIdIndex({ namespaceId, name }: Bucket): Promise<RebuildTarget | undefined> {
-    const { buckets, shard, olderNode, warn } = this.#deps;
+    const { buckets, shard, capabilities, warn } = this.#deps;
     // An earlier release would take the index for an explicit one, and reject it in a divided bucket.
-    if (olderNode?.() !== undefined) return undefined;
+    if (capabilities?.supports("collatedIdIndexes") === false) return undefined;
     try {
       return await shard.execute((tx) => {
         const bucket = buckets.catalog.find(tx, namespaceId, name);

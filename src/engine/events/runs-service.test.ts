@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clusterCapabilities } from "../../base/capabilities.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { MemoryLog } from "../../log/memory/memory-log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -23,7 +24,7 @@ test("no run is stored while a node runs an earlier release", async (t) => {
       replica,
       leadership,
       othersNeedFrom: () => logIndex(1),
-      olderNode: () => older,
+      capabilities: clusterCapabilities(() => older),
     },
     clock: new SimulatedClock(),
     random: new SeededRandom(1),

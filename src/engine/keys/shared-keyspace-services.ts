@@ -2,6 +2,8 @@
  * The key state that all sessions share: keyspaces, scan cursors, active expiry and change
  * notifications.
  */
+import { allCapabilities } from "../../base/capabilities.ts";
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import type { Key } from "../../base/key.ts";
 import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../models/keys/expiry-runner.ts";
@@ -30,8 +32,7 @@ export interface SharedKeyspaceServicesOptions {
   readonly clock: Clock;
   /** The clock of time slices, if it differs from `clock`. */
   readonly queryClock?: Clock | undefined;
-  /** Returns the name of a node that runs an earlier release, if any. */
-  readonly olderNode?: (() => string | undefined) | undefined;
+  readonly capabilities?: ClusterCapabilities | undefined;
   readonly random: Random;
   readonly events: KeyspaceEventPublisher;
   readonly warn: (message: string) => void;
@@ -72,9 +73,9 @@ export class SharedKeyspaceServices implements KeyWatcher {
     this.newId = createCollectionIdGenerator(clock, random);
     this.cursors = new ScanCursorRegistry(clock.now());
     this.waiters = new KeyWaiterRegistry(shard, clock);
-    const { queryClock = clock, olderNode = () => undefined } = options;
+    const { queryClock = clock, capabilities = allCapabilities } = options;
     this.sliceClock = queryClock;
-    this.slicedWriter = new SlicedKeyWriter({ shard, clock: queryClock, olderNode });
+    this.slicedWriter = new SlicedKeyWriter({ shard, clock: queryClock, capabilities });
     this.#events = events;
     this.reads = events.reads;
     this.#runner = new ExpiryRunner({

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { must } from "../../base/assert.ts";
+import { clusterCapabilities } from "../../base/capabilities.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { finishSteps } from "../../base/steps.ts";
 import { MemoryLog } from "../../log/memory/memory-log.ts";
@@ -43,7 +44,7 @@ async function startLeader(t: TestContext) {
       replica: openReplica(base, 64_000_000),
       leadership: { isHeld: true },
       othersNeedFrom: () => logIndex(1),
-      olderNode: () => cluster.older,
+      capabilities: clusterCapabilities(() => cluster.older),
     },
     clock,
     random: new SeededRandom(1),

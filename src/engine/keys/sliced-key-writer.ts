@@ -8,6 +8,7 @@
  * takes effect as if all of it had run in its last slice. If a key has changed, it starts again.
  * Other writers can avoid causing that by waiting for whenFree().
  */
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
@@ -43,7 +44,7 @@ class NeedsTransaction extends Error {}
 export interface SlicedKeyWriterOptions {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly olderNode: () => string | undefined;
+  readonly capabilities: ClusterCapabilities;
 }
 
 interface Attempt<T> {
@@ -170,7 +171,7 @@ export class SlicedKeyWriter {
   /** Runs the next slice, and returns the result if it was the last. */
   #slice<T>(running: Running<T>): Result<T> {
     const { caller, write } = running;
-    const { shard, clock, olderNode } = this.#options;
+    const { shard, clock, capabilities } = this.#options;
     const keys = caller.keys();
     const { paused } = running;
     if (
@@ -183,7 +184,7 @@ export class SlicedKeyWriter {
     let step: IteratorResult<undefined, T>;
     try {
       step = caller.write((operation) => {
-        attempt ??= startAttempt(new SlicedTransaction(operation, olderNode), write, keys);
+        attempt ??= startAttempt(new SlicedTransaction(operation, capabilities), write, keys);
         attempt.tx.resume(operation);
         const last = runOperationSteps(attempt, running, clock);
         isSliced ||= last.done !== true;

@@ -1,5 +1,6 @@
 /** Presents the consecutive operations of a sliced write to its model function as one transaction. */
 import { assert } from "../../base/assert.ts";
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { hiddenCollectionMarker } from "../../models/keys/hidden-collections.ts";
@@ -12,16 +13,16 @@ const noBytes = new Uint8Array(0);
 export class SlicedTransaction extends ResumableView implements SteppedTransaction {
   /** The row prefix of the hidden collection, once there is one. */
   hidden: Key | undefined;
-  readonly #olderNode: () => string | undefined;
+  readonly #capabilities: ClusterCapabilities;
   #tx: Transaction;
   #isMarked = false;
   #hasVisibleWrites = false;
   #hasAllowedHashIds = false;
 
-  constructor(tx: Transaction, olderNode: () => string | undefined) {
+  constructor(tx: Transaction, capabilities: ClusterCapabilities) {
     super(tx);
     this.#tx = tx;
-    this.#olderNode = olderNode;
+    this.#capabilities = capabilities;
   }
 
   get now(): ShardTimeMs {
@@ -29,14 +30,14 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
   }
 
   get allowsHashIds(): boolean {
-    const isAllowed = this.#olderNode() === undefined;
+    const isAllowed = this.#capabilities.supports("hashIds");
     this.#hasAllowedHashIds ||= isAllowed;
     return isAllowed;
   }
 
   /** Whether a node of an earlier release has joined since the write chose its stored form. */
   get isFormatOutdated(): boolean {
-    return this.#hasAllowedHashIds && this.#olderNode() !== undefined;
+    return this.#hasAllowedHashIds && !this.#capabilities.supports("hashIds");
   }
 
   hide(prefix: Key): void {

@@ -8,6 +8,7 @@
  * Event operations are applied at commit, so their results are not known before then.
  */
 import { must } from "../../base/assert.ts";
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -67,8 +68,7 @@ export interface LibrarySessionDependencies {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   readonly checkEvent: (event: AnyEventInput) => void;
   readonly model: EventsModel;
-  /** Returns the name of a node of the cluster that runs an earlier release, if any. */
-  readonly olderNode?: (() => string | undefined) | undefined;
+  readonly capabilities?: ClusterCapabilities | undefined;
   readonly now: () => number;
 }
 
@@ -219,7 +219,8 @@ export class LibrarySession {
       startLargeBatch: (batch) => {
         const calls = spread ? spread.reservations : localReservations(this.#deps.model);
         // An earlier release would not publish the children if it became the leader.
-        if (calls === undefined || this.#deps.olderNode?.() !== undefined) return undefined;
+        if (calls === undefined || this.#deps.capabilities?.supports("largeBatches") === false)
+          return undefined;
         return this.#startLargeBatch(name, batch, calls);
       },
     });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { clusterCapabilities } from "../../base/capabilities.ts";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 import { ReplicaNode } from "../../../test/support/replica-node.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
@@ -199,7 +200,11 @@ test("a cache can be set on a full disk, and goes on evicting after a crash", as
 
 test("a size is refused while a node of an earlier release is in the cluster", async (t) => {
   let older: string | undefined = "old";
-  const leading = { epoch: epoch(1), leadership: { isHeld: true }, olderNode: () => older };
+  const leading = {
+    epoch: epoch(1),
+    leadership: { isHeld: true },
+    capabilities: clusterCapabilities(() => older),
+  };
   const base = openMemoryTree();
   const replica = openReplica(base, 1_000_000);
   const { engine } = await openLimitsTestEngine({

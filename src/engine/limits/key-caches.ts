@@ -8,6 +8,7 @@
  * Unlike a limit, the setting belongs to the id, so that it cannot evict the keys of another
  * namespace that gets the same name.
  */
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
@@ -38,8 +39,7 @@ export interface KeyCachesDependencies {
   readonly keys: SharedKeyspaceServices;
   readonly namespaces: NamespacesService;
   readonly warnings: WarningThrottle;
-  /** Returns the name of a node that runs an earlier release, if any. */
-  readonly olderNode?: (() => string | undefined) | undefined;
+  readonly capabilities?: ClusterCapabilities | undefined;
 }
 
 export class KeyCaches implements NamespaceCaches {
@@ -150,7 +150,7 @@ export class KeyCaches implements NamespaceCaches {
   }
 
   #checkNodes(): void {
-    const node = this.#deps.olderNode?.();
+    const node = this.#deps.capabilities?.nodeWithout("keyCaches");
     if (node === undefined) return;
     const cause = `node ${node} runs an earlier release. Try again when all nodes are upgraded`;
     const details = { olderNode: node };

@@ -265,7 +265,7 @@ function opened(
       return node.leader;
     },
     get mayResumeClients() {
-      return node.holdsLease && node.olderNode === undefined;
+      return node.holdsLease && node.capabilities.supports("clientHandover");
     },
     get view() {
       const { view } = node;

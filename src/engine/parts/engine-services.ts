@@ -126,7 +126,7 @@ export class EngineServices {
         exist: () => this.limits.hasStorageQuotas,
         bytesOf: (namespace) => this.limits.storageQuotaOf(namespace),
       },
-      olderNode: deps.leading?.olderNode,
+      capabilities: deps.leading?.capabilities,
     });
     this.zmapWatches = new ZMapWatchRegistry(this.keysShard);
     this.users = new UserStore(this.keysShard, deps.random, deps.queryClock ?? deps.clock);
@@ -135,7 +135,7 @@ export class EngineServices {
       ...deps,
       shard: this.keysShard,
       events: this.keyspaceEvents,
-      olderNode: deps.leading?.olderNode,
+      capabilities: deps.leading?.capabilities,
       current: (namespace) => this.namespaces.current(namespace),
     });
     this.events = EventsService.start({
@@ -252,7 +252,7 @@ export class EngineServices {
       series,
       seriesWrites,
       keys: this.#keys,
-      olderNode: this.#deps.leading?.olderNode,
+      capabilities: this.#deps.leading?.capabilities,
       warnings: this.#warnings,
     });
   }
@@ -261,7 +261,8 @@ export class EngineServices {
     const purge = (tx: Transaction, id: number, budget: PurgeBudget): boolean => {
       if (!this.documents.purgeNamespace(tx, id)) return false;
       // An earlier release would let joins run if it became the leader between two steps.
-      if (this.#deps.leading?.olderNode?.() !== undefined) budget.topics = Number.POSITIVE_INFINITY;
+      if (this.#deps.leading?.capabilities?.supports("largeBatches") === false)
+        budget.topics = Number.POSITIVE_INFINITY;
       if (!purgeTopics(tx, this.#model.catalog, { namespaceId: id, budget })) return false;
       this.limits.caches.purge(tx, id);
       return true;

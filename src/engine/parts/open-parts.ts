@@ -83,7 +83,7 @@ export function createEventsModel(
     blockCacheBytes: sizeInBudget(GROUP_BLOCK_CACHE_BYTES, settings),
     creditsMax: settings.maxCredits,
     marks,
-    olderNode: leading?.olderNode,
+    capabilities: leading?.capabilities,
     unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
     isMeta: () => (readShardIdentity(shard.tip)?.shard ?? META_SHARD) === META_SHARD,
   });

@@ -9,6 +9,7 @@
  * topic-lifecycle.ts.
  */
 import { assert } from "../../base/assert.ts";
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { SIP_KEY_BYTES } from "../../base/sip-hash.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
@@ -97,8 +98,7 @@ export interface EventsModelOptions {
    * startup must read those events again to rebuild the dedup index.
    */
   readonly unreachedBytesMax?: number | undefined;
-  /** Returns the name of a node of the cluster that runs an earlier release, if any. */
-  readonly olderNode?: (() => string | undefined) | undefined;
+  readonly capabilities?: ClusterCapabilities | undefined;
   /**
    * Returns whether this is the meta shard, which creates topics and stores job batches. It may be
    * omitted if there is only one shard.
@@ -294,7 +294,7 @@ export class EventsModel implements DerivedState {
     shard,
     clock,
     listener,
-    olderNode,
+    capabilities,
     isMeta = () => true,
   }: EventsModelOptions): EventResultStore {
     return new EventResultStore({
@@ -304,7 +304,7 @@ export class EventsModel implements DerivedState {
       alarm: this.#alarm,
       groups: this.groups,
       largeBatches: this.largeBatches,
-      olderNode,
+      capabilities,
       isMeta,
       isRunStored,
       runs: () => this.runs,
@@ -313,10 +313,10 @@ export class EventsModel implements DerivedState {
     });
   }
 
-  #openRuns({ shard, clock, listener, olderNode }: EventsModelOptions): WorkflowRuns {
+  #openRuns({ shard, clock, listener, capabilities }: EventsModelOptions): WorkflowRuns {
     return new WorkflowRuns({
       ...this,
-      olderNode,
+      capabilities,
       shard,
       clock,
       alarm: this.#alarm,

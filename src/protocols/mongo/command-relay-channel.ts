@@ -56,7 +56,7 @@ export class CommandRelayChannel {
    * software version.
    */
   get others(): readonly number[] {
-    return this.links.olderNode === undefined ? this.links.others : [];
+    return this.links.supports("mongoRelay") ? this.links.others : [];
   }
 
   run(process: number, command: RelayedCommand): Promise<Buffer> {

@@ -89,7 +89,7 @@ export class GatewayMetricsReporter {
 
   /** Returns the memory of the other processes that answer in time. */
   async collectMemory(): Promise<ShardMemoryStatus[]> {
-    if (this.#links.outdatedNode !== undefined) return [];
+    if (!this.#links.supports("memoryReports")) return [];
     const replies = this.#links.others.map(async (shard) => {
       const asked = this.#service.call(shard, "memory").catch(() => undefined);
       const budget = await awaitWithTimeout(this.#clock, REPLY_TIMEOUT_MS, asked);

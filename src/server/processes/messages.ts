@@ -85,7 +85,7 @@ export type ShardToSupervisorMessage =
   /** Reports whether the shard accepts clients. In a cluster, only its leader does. */
   | { readonly kind: "serving"; readonly isOn: boolean }
   /**
-   * Reports whether any node runs an earlier version of CronosDB. Only the meta shard sends this.
+   * Reports whether any node lacks the capability "mongoRelay". Only the meta shard sends this.
    */
   | { readonly kind: "upgrading"; readonly isOn: boolean }
   /** Accepts or refuses an offered socket, before anything is read from it. */

@@ -6,6 +6,7 @@
 import type { Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { must } from "../../base/assert.ts";
+import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
@@ -201,8 +202,8 @@ export class ShardProcess {
     return () => server.stop();
   }
 
-  #watchUpgrade(server: { readonly isUpgrading: boolean }, wasOn: boolean): void {
-    const isOn = server.isUpgrading;
+  #watchUpgrade(server: Pick<ClusterCapabilities, "supports">, wasOn: boolean): void {
+    const isOn = !server.supports("mongoRelay");
     if (isOn !== wasOn) void sendToSupervisor({ kind: "upgrading", isOn });
     this.#deps.clock.after(UPGRADE_POLL_MS, () => this.#watchUpgrade(server, isOn));
   }

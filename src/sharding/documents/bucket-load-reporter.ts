@@ -79,7 +79,7 @@ export class BucketLoadReporter implements MovableUnitProvider {
     const { routes, links } = this.#host;
     const placer = this.#placer();
     this.#counts = undefined;
-    if (links.olderNode !== undefined) return [];
+    if (!links.supports("bucketPlacement")) return [];
     const requests = routes.map.shards.map(async (shard) => {
       return [shard, await this.#service.call(shard, "take")] as const;
     });

@@ -106,7 +106,10 @@ export class BucketPlacer {
     if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
     this.problem = undefined;
     if (!this.isMoving && isSameLayout(placementOf(bucket), layout)) return Promise.resolve();
-    this.#host.links.requireUpgraded(`${layout.key ? "divide" : "move"} bucket '${name.name}'`);
+    this.#host.links.requireSupport(
+      "bucketPlacement",
+      `${layout.key ? "divide" : "move"} bucket '${name.name}'`,
+    );
     checkBucketShardLayout(bucket, layout);
     return this.#move(name, choose);
   }

@@ -113,7 +113,8 @@ export class BucketSnapshotRegistry {
   /** Asks the shards to drop the snapshots of a failed read. Runs in the reader's process. */
   dropOn(shards: readonly number[], id: string): void {
     for (const shard of shards) {
-      if (!this.#host.links.lacksService(shard, SERVICE)) this.#service.notify(shard, "drop", id);
+      if (this.#host.links.shardSupports(shard, "snapshotRelease"))
+        this.#service.notify(shard, "drop", id);
     }
   }
 

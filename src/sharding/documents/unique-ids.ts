@@ -92,7 +92,9 @@ export class UniqueIdEnforcer {
    */
   isSupported(bucket: Bucket): boolean {
     const { links } = this.#deps.host;
-    return !placementOf(bucket).shards.some((shard) => links.lacksService(shard, SERVICE));
+    return placementOf(bucket).shards.every((shard) =>
+      links.shardSupports(shard, "uniqueDocumentIds"),
+    );
   }
 
   /**
@@ -202,7 +204,7 @@ class IdCheck implements IdUniquenessCheck {
       // Wait for the shard only if its link is down, not during a leader handover. The old leader
       // keeps replying, and waits for this write to finish before it hands over.
       if (host.links.linkToken(shard) === undefined) await host.links.whenUp(shard);
-      if (host.links.lacksService(shard, SERVICE)) return [];
+      if (!host.links.shardSupports(shard, "uniqueDocumentIds")) return [];
       try {
         return await service.call(shard, "find", rows);
       } catch (error) {
@@ -221,7 +223,7 @@ class IdCheck implements IdUniquenessCheck {
       lookups.announceArrival(address, bucket.id);
       await host.branches.service.call(address.process, "enlist", address, shard, false);
       if (host.links.linkToken(shard) === undefined) await host.links.whenUp(shard);
-      if (host.links.lacksService(shard, SERVICE)) return [];
+      if (!host.links.shardSupports(shard, "uniqueDocumentIds")) return [];
       const answer = await service.call(shard, "findInTransaction", lookup);
       const { taken, changes } = decodeWireValue(answer) as TransactionalIdLookupReply;
       if (changes.length > 0) {

@@ -7,7 +7,7 @@ import { LoadBalancer, BALANCER_ROUND_MS } from "./load-balancer.ts";
 function balanced(loads: readonly number[], failing?: number) {
   const clock = new SimulatedClock();
   const linkTo = (shard: number) => (shard === 3 ? undefined : {});
-  const links = { isClosed: false, olderNode: undefined, linkToken: linkTo };
+  const links = { isClosed: false, supports: () => true, linkToken: linkTo };
   const balancer = new LoadBalancer({ clock, links, owners: () => [0, 1, 2, 3] });
   const shards = loads.map(() => 0);
   for (const [at, load] of loads.entries()) {

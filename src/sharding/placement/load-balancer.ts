@@ -31,7 +31,7 @@ export interface MovableUnitProvider {
 
 export interface LoadBalancerDependencies {
   readonly clock: Clock;
-  readonly links: Pick<ShardLinkManager, "linkToken" | "isClosed" | "olderNode">;
+  readonly links: Pick<ShardLinkManager, "linkToken" | "isClosed" | "supports">;
   /** Returns the shards that own hash slots both now and in the shard plan. */
   readonly owners: () => readonly number[];
 }
@@ -89,7 +89,7 @@ export class LoadBalancer {
   }
 
   get #modeInForce(): BalancerMode {
-    return this.#deps.links.olderNode === undefined ? this.mode() : "off";
+    return this.#deps.links.supports("loadBalancing") ? this.mode() : "off";
   }
 
   get #targets(): readonly number[] {

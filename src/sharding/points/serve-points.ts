@@ -227,7 +227,7 @@ class OpenViews {
     });
     if (links.own === META_SHARD) return;
     shard.onSnapshotCost((grownBytes) => {
-      if (this.#open.size > 0 && !links.lacksService(META_SHARD, COST_SERVICE))
+      if (this.#open.size > 0 && links.shardSupports(META_SHARD, "snapshotCosts"))
         service.notify(META_SHARD, "grown", grownBytes);
     });
   }

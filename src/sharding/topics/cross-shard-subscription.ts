@@ -135,7 +135,7 @@ export class CrossShardSubscription implements EncodedEventSubscription {
    * older CronosDB release, it must route the subscription instead.
    */
   get #isDirect(): boolean {
-    return !this.#deps.places.runsEarlierRelease(META_SHARD);
+    return this.#deps.links.shardSupports(META_SHARD, "topicRouting");
   }
 
   readonly #topic = (): TopicLocation | undefined => {

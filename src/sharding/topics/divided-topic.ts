@@ -48,7 +48,7 @@ const merges = {
 };
 
 export interface DividedTopicDependencies {
-  readonly links: Pick<ShardLinkManager, "olderNode">;
+  readonly links: Pick<ShardLinkManager, "supports">;
   readonly groups: GroupIdentityCoordinator;
   readonly topicParts: ShardRpcClient<DividedTopicShardCalls>;
   on<Name extends TopicCallName>(
@@ -222,7 +222,7 @@ export class DividedTopicFanOut {
     const distinct = isByIds && ids.length <= SELECTED_IDS_MAX ? [...new Set(ids)] : undefined;
     const locations = distinct && (await this.#locate(distinct));
     const repeats = [...(locations?.values() ?? [])].flat().length - (distinct?.length ?? 0);
-    const mustAsk = repeats > 0 && this.#deps.links.olderNode === undefined;
+    const mustAsk = repeats > 0 && this.#deps.links.supports("topicRouting");
     const unknown = locations && mustAsk ? await this.#countUnknown(locations) : undefined;
     const requests = [...(locations?.keys() ?? shardsOfTopic(this.#topic))].map((shard) => {
       const own = locations?.get(shard);

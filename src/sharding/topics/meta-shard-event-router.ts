@@ -109,7 +109,7 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     const target = policy.deadLetterTopic;
     // During a rolling upgrade, bring the topic and its dead letter topic to the same shard,
     // because the older release cannot send dead letters between shards.
-    for (const each of target && this.#deps.places.isUpgrading ? [name, target] : []) {
+    for (const each of target && !this.#deps.links.supports("topicRouting") ? [name, target] : []) {
       const topic = this.#find(each);
       if (topic !== undefined) await this.#deps.placer.gather(topic);
     }
@@ -187,7 +187,7 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     name: Name,
     [request]: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {
-    const { routes, places, placer } = this.#deps;
+    const { routes, links, placer } = this.#deps;
     const { topics, merge } = runOperations[name];
     const [topicName] = topics([request]);
     const args = [requestWithCallerTrace(name, request)] as TopicCallArguments<Name>;
@@ -196,7 +196,9 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
       // A move that is under way may divide the topic.
       while (routes.mustWait(scope)) await routes.run(scope, async () => {});
       const topic = this.#find(topicName);
-      const isOnOlderShard = shardsOfTopic(topic).some((shard) => places.runsEarlierRelease(shard));
+      const isOnOlderShard = shardsOfTopic(topic).some(
+        (shard) => !links.shardSupports(shard, "topicRouting"),
+      );
       const mustMove = isOnOlderShard || (topic?.homes !== undefined && merge === undefined);
       const move = topic !== undefined && mustMove ? placer.gather(topic) : undefined;
       if (move === undefined) return this.at(topicName, name, args);

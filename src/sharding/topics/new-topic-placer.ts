@@ -80,7 +80,7 @@ export class NewTopicPlacer {
    * the older release can create topics only on the meta shard.
    */
   get isOn(): boolean {
-    return this.#deps.loadBalancer.mode() !== "off" && !this.#deps.places.isUpgrading;
+    return this.#deps.loadBalancer.mode() !== "off" && this.#deps.links.supports("topicRouting");
   }
 
   /** Returns the number of topics on a shard, counting new topics at their destinations. */

@@ -23,7 +23,6 @@ import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { eventLockName } from "./topic-locks.ts";
 import type { TransactionTopicChangeRouter } from "./routed-changes.ts";
-import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { linkAddedBy } from "../../models/events/results/run-message.ts";
 import type { RunMessage } from "../../models/events/results/run-message.ts";
@@ -45,7 +44,6 @@ interface Calls {
 
 export interface OutboxSenderDependencies extends TopicRoutingDependencies {
   readonly host: CoordinatorDependencies;
-  readonly places: TopicLocationDirectory;
   readonly changesOf: (
     coordinator: CrossShardCoordinator,
     found: RuntimeDiscoveredLocks,
@@ -92,7 +90,9 @@ export class OutboxSender {
   }
 
   async #flushOn(shards: readonly number[]): Promise<void> {
-    const upgraded = shards.filter((shard) => !this.#deps.places.runsEarlierRelease(shard));
+    const upgraded = shards.filter((shard) =>
+      this.#deps.links.shardSupports(shard, "topicRouting"),
+    );
     await allSettledOrThrow(upgraded.map((shard) => this.#service.call(shard, "flush")));
     // Flush the local outbox last, because the other shards' messages can add to it.
     await this.#flush();

@@ -70,7 +70,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   readonly #deps: TopicChangeRouterDependencies;
   readonly #coordinator: CrossShardCoordinator;
   readonly #isLocked: boolean;
-  readonly #isUpgrading: boolean;
+  readonly #needsMetaShard: boolean;
   readonly #names: TopicLockRequest["names"];
   #added: PendingTopicChange[] = [];
   /**
@@ -94,7 +94,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     this.#deps = deps;
     this.#coordinator = coordinator;
     this.#isLocked = coordinator.isLocked;
-    this.#isUpgrading = deps.places.isUpgrading;
+    this.#needsMetaShard = !deps.links.supports("topicRouting");
     this.#names = found?.topics?.names ?? new Map();
     if (found !== undefined) found.topics = { names: this.#names, ready: () => this.#ready() };
     coordinator.defer(this);
@@ -152,7 +152,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
         shardsOfTopic(target).map((shard) => service.call(shard, "isKnown", ref, id)),
       );
     };
-    const known = this.#isUpgrading ? find() : undefined;
+    const known = this.#needsMetaShard ? find() : undefined;
     if (known !== undefined && isRemoteTopic(known)) {
       this.mention({ kind: "publish", namespaceId, event, options: {} });
       if (this.#isLocked) this.#fail();
@@ -202,9 +202,9 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
 
   /** An earlier release does not know groups, and a group could change a predicted offset. */
   get #mayGroup(): boolean {
-    if (this.#added.length < GROUP_EVENTS_MIN || this.#isUpgrading) return false;
+    if (this.#added.length < GROUP_EVENTS_MIN) return false;
     const hasPrediction = this.#added.some(({ isForeseen }) => isForeseen);
-    return !hasPrediction && this.#deps.links.outdatedNode === undefined;
+    return !hasPrediction && this.#deps.links.supports("groupedEvents");
   }
 
   /** A transaction that holds key locks, or has few changes, does not pause. */
@@ -323,7 +323,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     const topic = this.#topicOf(change);
     // During a rolling upgrade, require the topic to move to the meta shard first. The older
     // software version cannot apply prepared event changes.
-    if (this.#isUpgrading && topic !== undefined && isRemoteTopic(topic)) return undefined;
+    if (this.#needsMetaShard && topic !== undefined && isRemoteTopic(topic)) return undefined;
     if (change.avoidsMeta === true && shardsOfTopic(topic).includes(META_SHARD)) return undefined;
     return splitChangeByShard(change, topic, this.#deps.clock.now());
   }

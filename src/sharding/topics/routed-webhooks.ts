@@ -38,7 +38,9 @@ export function createRoutedWebhookStore(
       return routes.run({ topics: () => undefined }, async () => {
         const lists = [META_SHARD, ...routes.others].map(async (shard) => {
           await links.whenUp(shard);
-          return places.runsEarlierRelease(shard) ? [] : service.call(shard, "list", namespaceId);
+          return !links.shardSupports(shard, "topicRouting")
+            ? []
+            : service.call(shard, "list", namespaceId);
         });
         const idOf = (topic: string): number => places.find(namespaceId, topic)?.id ?? 0;
         return (await Promise.all(lists)).flat().sort((a, b) => idOf(a.topic) - idOf(b.topic));

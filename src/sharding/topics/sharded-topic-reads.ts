@@ -265,7 +265,9 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
   #scheduled(ids: TopicIds): TopicIds {
     const whole = this.#find(ids).filter(({ homes }) => homes === undefined);
     return topicIdsOf(
-      whole.filter((topic) => !this.#deps.places.runsEarlierRelease(shardOfPartition(topic))),
+      whole.filter((topic) =>
+        this.#deps.links.shardSupports(shardOfPartition(topic), "topicRouting"),
+      ),
     );
   }
 

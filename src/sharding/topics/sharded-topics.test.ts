@@ -85,10 +85,10 @@ for (const isOldRouter of [false, true]) {
     const topics = ["begin", "multi", "spread", "library", "source", "dead"];
     for (const topic of topics) await world.create(topic, 2);
     for (const shard of [0, 1, 2]) {
-      Object.defineProperty(all.shards(shard).links, "olderNode", { value: "n2" });
+      all.shards(shard).links.supports = () => false;
     }
     // The process then sends its commands as the previous release does.
-    if (isOldRouter) all.shards(1).topics.places.runsEarlierRelease = () => true;
+    if (isOldRouter) all.shards(1).links.shardSupports = () => false;
     const publish = (topic: string): string => `EVENT.PUBLISH ${topic} 1 IN 0 x`;
     const commands = [
       ["BEGIN", publish("begin"), "COMMIT"],

@@ -91,9 +91,9 @@ export class ShardedTopicService {
     });
     const create = async (refs: readonly TopicRef[]): Promise<void> => {
       await parts.links.whenUp(META_SHARD);
-      if (!locations.isUpgrading) await placement.call(META_SHARD, "create", refs);
+      if (parts.links.supports("topicRouting")) await placement.call(META_SHARD, "create", refs);
     };
-    const outboxes = new OutboxSender({ ...parts, places: locations, changesOf: this.changesOf });
+    const outboxes = new OutboxSender({ ...parts, changesOf: this.changesOf });
     const shared = {
       ...parts,
       routes,
@@ -171,7 +171,8 @@ export class ShardedTopicService {
   /** Returns the topic's shard, or the meta shard if the topic is divided or unknown. */
   ownerOf(namespaceId: number, name: string): number {
     const topic = this.places.find(namespaceId, name);
-    const isDirect = topic?.homes === undefined && !this.places.runsEarlierRelease(META_SHARD);
+    const isDirect =
+      topic?.homes === undefined && this.#deps.links.shardSupports(META_SHARD, "topicRouting");
     return isDirect ? shardOfPartition(topic) : META_SHARD;
   }
 

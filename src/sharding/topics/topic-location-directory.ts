@@ -61,7 +61,6 @@ export class TopicLocationDirectory {
   readonly #byName = new Map<string, TopicLocation>();
   /** The locations from before the meta shard went down, kept until it sends new ones. */
   readonly #former = new Map<number, TopicLocation>();
-  readonly #upgraded = new Set<number>();
   #hold: Hold;
 
   constructor(deps: TopicRoutingDependencies, routes: TopicCallGate) {
@@ -74,10 +73,10 @@ export class TopicLocationDirectory {
         this.#replaceAll(locations);
         if (key === undefined) return;
         model.dispatcher.open.key = Buffer.from(key);
-        this.#upgraded.add(from);
+        links.confirmSupport(from, "topicRouting");
         this.#service.notify(from, "upgraded");
       },
-      upgraded: (from) => void this.#upgraded.add(from),
+      upgraded: (from) => links.confirmSupport(from, "topicRouting"),
       put: (_from, location) => this.#setLocation(location),
       remove: (_from, topicId) => this.#forget(topicId),
       hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
@@ -91,7 +90,6 @@ export class TopicLocationDirectory {
       ping: () => {},
       announced: (_from, ref) => routes.creating.get(model.catalog.find(ref)?.id ?? 0),
     });
-    links.onDown((other) => this.#upgraded.delete(other));
     if (links.own === META_SHARD) {
       links.onUp((other) => this.#sendAll(other));
       shard.attach({ rebuild: () => links.others.forEach((other) => this.#sendAll(other)) });
@@ -127,24 +125,6 @@ export class TopicLocationDirectory {
     return this.byId(topicId) ?? this.#former.get(topicId);
   }
 
-  /**
-   * Returns whether `shard` still runs an older CronosDB release, during a rolling upgrade. Either
-   * this shard or `shard` must be the meta shard.
-   */
-  runsEarlierRelease(shard: number): boolean {
-    const { links, isCopy } = this.#deps;
-    if (shard === links.own || isCopy === true) return false;
-    return links.linkToken(shard) !== undefined && !this.#upgraded.has(shard);
-  }
-
-  /**
-   * Whether some node still runs an older CronosDB release. Every node counts, because it could
-   * become the leader of any shard.
-   */
-  get isUpgrading(): boolean {
-    return this.#deps.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);
-  }
-
   /** Resolves when this process has received everything that the meta shard has sent so far. */
   async catchUp(): Promise<void> {
     await this.#service.call(META_SHARD, "ping");
@@ -156,7 +136,7 @@ export class TopicLocationDirectory {
    */
   async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
     const isRefused = outcomeOfFailedCall(error) === "moved";
-    if (!isRefused || this.isUpgrading) return false;
+    if (!isRefused || !this.#deps.links.supports("topicRouting")) return false;
     await this.#service.call(META_SHARD, "announced", ref);
     return this.find(topicRefNamespaceId(ref), topicRefName(ref)) !== undefined;
   }

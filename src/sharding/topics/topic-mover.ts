@@ -179,8 +179,8 @@ export class TopicMover {
         return isScanned;
       },
       hold: async () => {
-        const { places, copies } = this.#deps;
-        const mayPost = !places.runsEarlierRelease(from);
+        const { links, copies } = this.#deps;
+        const mayPost = links.shardSupports(from, "topicRouting");
         if (mayPost) await copies.service.call(from, "suspendWebhooks", topicId);
         await this.#close(sourceMove.joinsOthers ? [from, to] : [from], sourceMove);
         return this.#copyRest(sourceMove);

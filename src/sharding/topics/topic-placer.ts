@@ -82,7 +82,7 @@ export class TopicPlacer {
     // During a rolling upgrade, older nodes send the event changes of every transaction to the meta
     // shard. Move the affected topics to that shard.
     model.catalog.onRemote = ({ id }) => {
-      if (deps.places.isUpgrading) this.#moveOnDemand(id, META_SHARD).catch(() => {});
+      if (!deps.links.supports("topicRouting")) this.#moveOnDemand(id, META_SHARD).catch(() => {});
     };
   }
 
@@ -109,7 +109,7 @@ export class TopicPlacer {
     if (held !== undefined) return held.then(() => this.gather({ id }));
     // During a rolling upgrade, move the topic to the meta shard. Older software versions support
     // schedules, webhooks and transactions only there.
-    if (topic?.isWhole === false && links.olderNode !== undefined)
+    if (topic?.isWhole === false && !links.supports("topicRouting"))
       return this.#moveOnDemand(id, META_SHARD);
     if (topic?.homes === undefined) return undefined;
     const owners = this.#deps.owners();
@@ -127,7 +127,8 @@ export class TopicPlacer {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
       throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
     }
-    if (to !== META_SHARD) this.#deps.links.requireUpgraded(`move topic ${topic.name}`);
+    if (to !== META_SHARD)
+      this.#deps.links.requireSupport("topicRouting", `move topic ${topic.name}`);
     this.#bound.delete(topicId);
     const check = (): void => this.#check(topicId, to);
     check();
@@ -226,7 +227,7 @@ export class TopicPlacer {
         `Shard must be 0 or have slots: one of ${all}, got ${to}`,
       );
     }
-    if (this.#deps.places.runsEarlierRelease(to)) {
+    if (!this.#deps.links.shardSupports(to, "topicRouting")) {
       throw new CronosError("UNAVAILABLE", `Shard ${to} runs an earlier release: upgrade it first`);
     }
     const why = this.#immovableReason(topicId);

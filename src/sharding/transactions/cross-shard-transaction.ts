@@ -252,7 +252,7 @@ export class CrossShardTransaction {
     const stamps: (PrioritizedCommitStamp | undefined)[] = [];
     const usage: UsageByShard[number][] = [];
     // A commit-point shard of an earlier release would ignore the usage.
-    const reportsUsage = this.#host.links.olderNode === undefined;
+    const reportsUsage = this.#host.links.supports("usageAtCommit");
     let preparedCount = 0;
     const prepare = async (shard: number): Promise<void> => {
       // The shard whose commit decides the outcome locks last, so it must have the lowest number:
@@ -298,7 +298,7 @@ export class CrossShardTransaction {
       () => true,
       () => false,
     );
-    if (this.#host.links.olderNode !== undefined) return isPrepared;
+    if (!this.#host.links.supports("lockQueries")) return isPrepared;
     const reply = this.#service.call(shard, "holdsLocks", this.#client);
     return (await reply.catch(() => false)) || isPrepared;
   }

@@ -23,6 +23,6 @@ export function offerLongCommits(
   return (id) => {
     prolong(id);
     for (const shard of links.others)
-      if (!links.lacksService(shard, SERVICE)) service.notify(shard, "prolong", id);
+      if (links.shardSupports(shard, "longCommits")) service.notify(shard, "prolong", id);
   };
 }

@@ -272,10 +272,10 @@ export class BatchCoordinator {
   }
 
   #sendCancelled(tx: Transaction, number: number, indexes: readonly number[]): void {
-    const { outbox, olderNode } = this.#deps;
+    const { outbox, capabilities } = this.#deps;
     tx.useReserve();
     // An earlier release knows only the message for a single child.
-    if (olderNode?.() !== undefined) {
+    if (capabilities?.supports("largeBatches") === false) {
       for (const index of indexes)
         outbox.send(tx, { kind: "ended", number, index, end: cancelled });
       return;

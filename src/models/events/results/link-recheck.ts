@@ -5,6 +5,7 @@
  * One operation checks a page of links. A row records where to continue, and keeps the links of a
  * deleted topic until then.
  */
+import type { ClusterCapabilities } from "../../../base/capabilities.ts";
 import { readKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -34,7 +35,7 @@ export interface LinkRecheckDependencies {
   readonly clock: Clock;
   readonly catalog: TopicCatalog;
   readonly outbox: CrossShardOutbox;
-  readonly olderNode: (() => string | undefined) | undefined;
+  readonly capabilities: ClusterCapabilities | undefined;
   /** Returns the event's state, or undefined if the event is unknown. */
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
@@ -78,11 +79,14 @@ export class LinkRechecker {
 
   /** `topic` is undefined if it was deleted. */
   #checkPage(tx: Transaction, recheck: Recheck, topic: Topic | undefined): boolean {
-    const { outbox, stateOf, clock, olderNode } = this.#deps;
+    const { outbox, stateOf, clock, capabilities } = this.#deps;
     const { topicId, namespaceId } = recheck;
     const prefix = batchRowKeys.links(topicId);
     // An earlier release would not continue if it became the leader.
-    const limit = olderNode?.() === undefined ? LINKS_PER_OPERATION : Number.MAX_SAFE_INTEGER - 1;
+    const limit =
+      capabilities?.supports("largeBatches") !== false
+        ? LINKS_PER_OPERATION
+        : Number.MAX_SAFE_INTEGER - 1;
     const rows = tx.range(recheck.from, prefixUpperBound(prefix), { limit: limit + 1 });
     const links = Array.from(rows, ([key, value]) => {
       return [key, decodeJsonRowValue<BatchNumberAndChildIndex | StepLink>(value)] as const;

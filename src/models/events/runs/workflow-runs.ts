@@ -2,6 +2,7 @@
  * The workflow runs of one shard. A run's rows belong to its workflow's topic, so they change in one
  * operation with its event, and move with the topic. docs/design/workflows.md has the reasons.
  */
+import type { ClusterCapabilities } from "../../../base/capabilities.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -63,14 +64,14 @@ export type WorkflowRunsDependencies = RunEventAdapterDependencies &
   Omit<RunTimerDependencies, "operate"> & {
     readonly quota: NewRunWorkQuota;
     readonly largeBatches: LargeBatches;
-    readonly olderNode: (() => string | undefined) | undefined;
+    readonly capabilities: ClusterCapabilities | undefined;
   };
 
 export class WorkflowRuns {
   readonly timers: RunTimers;
   readonly #catalog: TopicCatalog;
   readonly #deps: RunDependencies;
-  readonly #olderNode: WorkflowRunsDependencies["olderNode"];
+  readonly #capabilities: WorkflowRunsDependencies["capabilities"];
   readonly #quota: NewRunWorkQuota;
   readonly #backlog: LargeBatches["backlog"];
   readonly #drafts: DraftRegistry;
@@ -83,7 +84,7 @@ export class WorkflowRuns {
     this.#quota = deps.quota;
     this.#backlog = deps.largeBatches.backlog;
     this.#drafts = deps.shard.drafts;
-    this.#olderNode = deps.olderNode;
+    this.#capabilities = deps.capabilities;
     this.timers = new RunTimers({ ...deps, operate: this.#operate.bind(this) });
     this.#deps = {
       clock,
@@ -134,7 +135,7 @@ export class WorkflowRuns {
         ? replyWithoutTopic(command)
         : this.#operate(tx, topic, (op) => {
             op.draftedSteps = drafted;
-            return this.#applyIfUpgraded(op, command);
+            return this.#applyIfSupported(op, command);
           });
     if (reply === true) this.#quota.check(tx, namespaceId, command);
     if (expected === undefined || reply === expected) return reply;
@@ -247,10 +248,10 @@ export class WorkflowRuns {
   }
 
   /** A node of 0.2.0 could become the leader, and would neither move nor delete run rows. */
-  #applyIfUpgraded(op: RunOperation, command: RunCommand): RunReply {
+  #applyIfSupported(op: RunOperation, command: RunCommand): RunReply {
     const reply = applyCommand(op, command);
     const addsRows = op.hasAddedRows || command.operation === "writeOutput";
-    const node = addsRows ? this.#olderNode?.() : undefined;
+    const node = addsRows ? this.#capabilities?.nodeWithout("workflowRuns") : undefined;
     if (node === undefined) return reply;
     const cause = `node ${node} runs an earlier release. Try again when all nodes are upgraded`;
     const text = `Cannot store workflow runs or output yet: ${cause}`;

@@ -122,7 +122,7 @@ export class CrossShardMultiExecutor {
       const runsOnMetaShard = isScript ? commandKeyNames(command).length === 0 : route === "meta";
       const isEventChange = isEventMutationCommand(command);
       if (isEventChange)
-        this.plan.addShard(shardOfEventMutation(routingContext.shards.topics, command, id));
+        this.plan.addShard(shardOfEventMutation(routingContext.shards, command, id));
       else if (runsOnMetaShard) this.plan.addShard(META_SHARD);
       this.mayNeedOthers ||= isScript || isEventChange;
       this.needsSteps ||= isEventChange && name !== client.session.namespaceName;
@@ -298,7 +298,7 @@ export class CrossShardMultiExecutor {
     const routingContext = this.#routingContext;
     if (
       isEventMutationCommand(command) &&
-      !routingContext.shards.topics.places.runsEarlierRelease(META_SHARD)
+      routingContext.shards.links.shardSupports(META_SHARD, "topicRouting")
     ) {
       tryOrUndefined(() => new DeferredEventCommand(routingContext, command).registerTopics());
     }

@@ -162,9 +162,9 @@ function checkTopics(client: RespClient, commands: readonly ParsedCommand[]): vo
     return;
   // On the meta shard, do not throw if the client's process runs the previous software version,
   // which would pass ScriptNeedsOtherShardError on to the client.
-  const { topics, branches, links } = must(client.router?.shards);
+  const { branches, links } = must(client.router?.shards);
   const [process = META_SHARD] = branches.clientOf(client.session.keysContext) ?? [];
-  if (links.own !== META_SHARD || !topics.places.runsEarlierRelease(process))
+  if (links.own !== META_SHARD || links.shardSupports(process, "topicRouting"))
     throw new ScriptNeedsOtherShardError();
 }
 

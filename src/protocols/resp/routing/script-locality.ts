@@ -103,14 +103,15 @@ function checkTopic(
   command: ParsedCommand,
   { keys }: ScriptDeclaredKeys,
 ): void {
-  const { topics, links } = must(client.router?.shards);
+  const shards = must(client.router?.shards);
+  const { links } = shards;
   const isMeta = links.own === META_SHARD;
   const hasKeys = keys.length > 0;
   // A script with keys outside the meta shard always changes events in a cross-shard transaction,
   // so that its reply (QUEUED) does not depend on where the topic is.
   if ((isMeta || !hasKeys) && canMutateEventsLocally(client, command)) return;
   const shard = shardOfEventMutation(
-    topics,
+    shards,
     command,
     tryOrUndefined(() => client.session.namespace.id),
   );

@@ -75,7 +75,7 @@ export function isLocalConsumerCommand(
   { shards }: TopicRoutingContext,
   { spec: { name } }: ParsedCommand,
 ): boolean {
-  if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META_SHARD);
+  if (name === "EVENT.TAKE") return shards.links.shardSupports(META_SHARD, "topicRouting");
   return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
 }
 
@@ -91,11 +91,11 @@ export function isEventMutationCommand({ spec: { name } }: ParsedCommand): boole
 
 /** Returns the shard on which an event change could run as part of a single operation. */
 export function shardOfEventMutation(
-  topics: ShardingRuntime["topics"],
+  { topics, links }: ShardingRuntime,
   { spec, args }: ParsedCommand,
   namespaceId: number | undefined,
 ): number {
-  if (topics.places.isUpgrading) return META_SHARD;
+  if (!links.supports("topicRouting")) return META_SHARD;
   if (deliveryCommands.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
   return namespaceId === undefined
     ? META_SHARD
@@ -125,11 +125,11 @@ export function isDeferredToCommit(
   command: ParsedCommand,
 ): boolean {
   const {
-    shards: { topics },
+    shards: { topics, links },
     coordinator,
     client,
   } = routingContext;
-  if (!isEventMutationCommand(command) || topics.places.runsEarlierRelease(META_SHARD))
+  if (!isEventMutationCommand(command) || !links.shardSupports(META_SHARD, "topicRouting"))
     return false;
   if (!routingContext.changesTree) return true;
   // If the EXEC changes namespaces, do not defer changes to topics on the meta shard: they must
@@ -150,8 +150,9 @@ export function moveTopicsToMetaShard(
   commands: readonly ParsedCommand[],
 ): Promise<unknown> | undefined {
   if (!commands.some(isEventMutationCommand)) return undefined;
-  const { places, placer } = must(router?.shards).topics;
-  if (placer === undefined || !places.isUpgrading) return undefined;
+  const shards = must(router?.shards);
+  const { places, placer } = shards.topics;
+  if (placer === undefined || shards.links.supports("topicRouting")) return undefined;
   const id = tryOrUndefined(() => session.namespace.id);
   const topics = commands.filter(isEventMutationCommand).flatMap(({ spec, args }) => {
     if (topicCommands.has(spec.name))

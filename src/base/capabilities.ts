@@ -1,0 +1,84 @@
+/**
+ * Names the features that some release cannot handle. During a rolling upgrade any node can become
+ * the leader of any shard, so a feature that stores new rows or makes new calls stays disabled
+ * until all nodes have announced its name. Nodes exchange these names: never rename one.
+ */
+
+/** Release 0.2.0 has these capabilities without announcing them. Release 0.1.0 has none. */
+const impliedCapabilities = [
+  /** Buckets can be moved and divided. */
+  "bucketPlacement",
+  /** A client's connection survives a change of the leader. */
+  "clientHandover",
+  /** RESP has lists, sets, sorted sets, streams, scripts and aliases of commands. */
+  "collectionCommands",
+  "loadBalancing",
+  /** A shard reports whether a transaction holds its locks. */
+  "lockQueries",
+  /** Every process serves MongoDB's port and accepts relayed commands. */
+  "mongoRelay",
+  /** A shard can have fewer replicas than the cluster has nodes. */
+  "replicaCounts",
+  /** Every process routes events, and every shard has schedules, webhooks and prepared events. */
+  "topicRouting",
+] as const;
+
+/** The capabilities that are newer than release 0.2.0. Add new names here. */
+export const announcedCapabilities = [
+  /** A large commit stores its changes of documents in chunks. */
+  "changeChunks",
+  /** A bucket with a collation has an implicit index on its ids. */
+  "collatedIdIndexes",
+  /** Clients send their calls to the shard that has the data. */
+  "directCalls",
+  /** A transaction sends its events to a shard in groups. */
+  "groupedEvents",
+  /** A hash can be stored under an id instead of its key. */
+  "hashIds",
+  /** A namespace has a home shard. */
+  "homeShards",
+  /** A namespace can be a cache that evicts keys. */
+  "keyCaches",
+  /** Batches of jobs are published, cancelled and deleted in steps, and RESP has EVENT.BATCH. */
+  "largeBatches",
+  /** A transaction begins on a shard when it first uses that shard. */
+  "lazyTransactions",
+  /** A long commit extends its timeout on the other shards. */
+  "longCommits",
+  "memoryReports",
+  /** A shard reports how much memory the snapshots of time-series queries retain. */
+  "snapshotCosts",
+  /** A failed read of a divided bucket releases its snapshots. */
+  "snapshotRelease",
+  /** Ids are unique across the shards of a divided bucket. */
+  "uniqueDocumentIds",
+  /** The commit-point shard checks quotas against the usage of all shards of a transaction. */
+  "usageAtCommit",
+  "workflowRuns",
+] as const;
+
+export type Capability =
+  | (typeof impliedCapabilities)[number]
+  | (typeof announcedCapabilities)[number];
+
+export interface ClusterCapabilities {
+  /** Returns whether all nodes have the capability. */
+  supports(name: Capability): boolean;
+  /** Returns the name of a node that lacks the capability, for error messages. */
+  nodeWithout(name: Capability): string | undefined;
+}
+
+export function clusterCapabilities(
+  nodeWithout: ClusterCapabilities["nodeWithout"],
+): ClusterCapabilities {
+  return { nodeWithout, supports: (name) => nodeWithout(name) === undefined };
+}
+
+/** The capabilities of a database that is not part of a cluster. */
+export const allCapabilities: ClusterCapabilities = clusterCapabilities(() => undefined);
+
+/** Returns the capabilities of release 0.2.0 or later, given the list that it has sent, if any. */
+export function decodeCapabilities(announced: unknown): Set<string> {
+  const names = Array.isArray(announced) ? announced.map(String) : [];
+  return new Set([...impliedCapabilities, ...names]);
+}
