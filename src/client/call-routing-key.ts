@@ -3,7 +3,6 @@
  */
 import { hashSlotOfKey } from "../base/crc16.ts";
 import { readUnvalidatedField } from "../engine/operations/operation.ts";
-import { operationsByName } from "../engine/operations/table.ts";
 import { tryOrUndefined } from "../base/or-undefined.ts";
 import { findElement, readDocument, readField } from "../bson/read.ts";
 import { bsonTypes } from "../bson/types.ts";
@@ -12,8 +11,8 @@ import { shardKeyOf, shardOfSlot } from "../models/documents/placement.ts";
 import type { BucketShardLayout } from "../models/documents/placement.ts";
 import type { ShardKey } from "../mql/divided/shard-key.ts";
 import { parseFilter } from "../mql/filter/parse-filter.ts";
-import { directShardOperationPattern } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
+import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
 
 const documentName = Buffer.from("document");
 const filterName = Buffer.from("filter");
@@ -26,19 +25,28 @@ export type CallRoutingKey =
   | readonly [...ShardLookupTarget, args?: Uint8Array | undefined]
   | number;
 
-/** Returns the target of a DataService.Call request, or undefined if no single shard owns it. */
-export function routingKeyOfCall(request: DataRequest): CallRoutingKey | undefined {
-  const {
-    operation,
-    namespace,
-    arguments: [first, second],
-  } = request;
-  if (!directShardOperationPattern.test(operation)) return undefined;
-  if (operation.startsWith("zmap.")) return ["map", namespace, ""];
-  if (operation.startsWith("bucket.")) {
-    return ["bucket", namespace, first?.text ?? "", second?.bytes];
+/**
+ * Returns the target of a request, or undefined if no single shard owns it. `scope` has the
+ * namespace of the call's metadata, and the topic if the request does not show it.
+ */
+export function routingKeyOfCall(
+  rpc: string,
+  request: object,
+  scope: { readonly namespace: string; readonly topic?: unknown },
+): CallRoutingKey | undefined {
+  const operation = operationOfRpc(rpc, request);
+  const { owner } = operation;
+  if (owner === undefined) return undefined;
+  const { namespace = scope.namespace, arguments: [first, second] = [] } =
+    request as Partial<DataRequest>;
+  if (owner === "topic") {
+    const argument = first?.fields?.values["topic"] ?? first;
+    const topic = scope.topic ?? argument?.text ?? readUnvalidatedField(request, "topic");
+    return typeof topic === "string" ? ["topic", namespace, topic] : undefined;
   }
-  const reach = readUnvalidatedField(operationsByName.get(operation), "reach");
+  if (owner === "map") return ["map", namespace, ""];
+  if (owner === "bucket") return ["bucket", namespace, first?.text ?? "", second?.bytes];
+  const reach = readUnvalidatedField(operation, "reach");
   if (reach !== "key" && reach !== "keys") return undefined;
   return hashSlotOfKey(first?.bytes ?? Buffer.from(first?.text ?? ""));
 }

@@ -163,6 +163,7 @@ class Consumers {
     return {
       subscribe: (options) => subscribe(options, 1),
       markSettled: (deliveryIds) => this.markSettled(deliveryIds),
+      topicOf: (deliveryId) => this.#topicOf(deliveryId),
       work: (options, handler) => {
         const worker = new Worker(options, handler, {
           clock,
@@ -185,6 +186,14 @@ class Consumers {
   async close(timeoutMs: number): Promise<boolean> {
     const closed = this.#closeAll(timeoutMs).then(() => true);
     return (await awaitWithTimeout(this.#clock, timeoutMs + CLOSE_GRACE_MS, closed)) ?? false;
+  }
+
+  #topicOf(deliveryId: string): string | undefined {
+    for (const subscription of this.#subscriptions) {
+      const topic = subscription.topicOf(deliveryId);
+      if (topic !== undefined) return topic;
+    }
+    return undefined;
   }
 
   async #closeAll(timeoutMs: number): Promise<void> {

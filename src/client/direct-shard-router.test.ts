@@ -5,6 +5,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { CallRoutingKey } from "./call-routing-key.ts";
 import { multiplexingChannelOf } from "./multiplexing-channel.ts";
 import { CALLS_BEFORE_DIRECT_ROUTING, DirectShardRouter } from "./direct-shard-router.ts";
+import { CronosError } from "../base/errors.ts";
 
 const topic = ["topic", "", "t"] as const;
 
@@ -13,7 +14,7 @@ function routed() {
   const tokens = ["a", "b", "c"];
   const { open, connected } = fakeProcesses({ server: tokens });
   const home = open("server");
-  const server = { owner: 1, asked: 0 };
+  const server = { owner: 1, asked: 0, isOld: false };
   const routes = new DirectShardRouter({
     clock,
     open,
@@ -21,11 +22,15 @@ function routed() {
     home: () => home,
     locate: async (wanted) => {
       server.asked++;
+      if (server.isOld && wanted.some(([kind]) => kind === "namespace")) {
+        throw new CronosError("INVALID_ARGUMENT", "Unknown kind");
+      }
       const processes = tokens.map((token) => ({ token }));
       const owners = wanted.map(() => server.owner);
       return {
         processes,
         owners,
+        hasAllDirectPaths: !server.isOld,
         slots: [
           [0, 99, 0],
           [100, 16_383, 2],
@@ -33,8 +38,8 @@ function routed() {
       };
     },
   });
-  const processOf = (target: CallRoutingKey): string | undefined => {
-    const client = routes.clientFor(target);
+  const processOf = (target: CallRoutingKey, rpc = "Publish"): string | undefined => {
+    const client = routes.clientFor(target, rpc);
     return client && multiplexingChannelOf(client).token;
   };
   const pass = async (ms: number): Promise<void> => {
@@ -50,7 +55,10 @@ test("DirectShardRouter connects only when busy and only to owners, and stops re
   assert.deepEqual([processOf(topic), server.asked], [undefined, 0]);
   await pass(60_000);
   assert.deepEqual([server.asked, connected()], [1, ["a", "b"]]);
-  assert.deepEqual([topic, 99, 100].map(processOf), ["b", "a", undefined]);
+  assert.deepEqual(
+    [topic, 99, 100].map((each) => processOf(each)),
+    ["b", "a", undefined],
+  );
   await pass(100);
   assert.equal(processOf(100), "c");
 });
@@ -67,4 +75,22 @@ test("a route changes only when the calls in progress have ended", async () => {
   routes.sent.end();
   await routes.switching;
   assert.equal(processOf(topic), "c");
+});
+
+test("the direct paths that release 0.2.0 lacks are used only after the upgrade", async () => {
+  const { server, processOf, pass } = routed();
+  const processes = () => [
+    processOf(topic),
+    processOf(["bucket", "", "b"], "Call"),
+    processOf(["bucket", "", "b"], "QueryDocuments"),
+    processOf(topic, "Call"),
+    processOf(["namespace", "", ""], "Transact"),
+  ];
+  server.isOld = true;
+  processes();
+  await pass(100);
+  assert.deepEqual(processes(), ["b", "b", undefined, undefined, undefined]);
+  server.isOld = false;
+  await pass(1_000);
+  assert.deepEqual(processes(), ["b", "b", "b", "b", "b"]);
 });

@@ -23,6 +23,8 @@ import { multiplexingChannelOf } from "./multiplexing-channel.ts";
 import { ShardConnectionPool } from "./shard-connection-pool.ts";
 import type { ShardConnectionPoolDependencies } from "./shard-connection-pool.ts";
 import { InFlightCallTracker } from "./in-flight-call-tracker.ts";
+import { hasDirectPath } from "../protocols/grpc/messages/direct-calls.ts";
+import { isCronosError } from "../base/errors.ts";
 
 /** The minimum number of calls that justifies opening direct connections. */
 export const CALLS_BEFORE_DIRECT_ROUTING = 50;
@@ -41,6 +43,9 @@ export interface DirectShardRouterDependencies extends ShardConnectionPoolDepend
 
 interface RoutingTable {
   readonly slots: SlotMap;
+  readonly hasAllDirectPaths: boolean;
+  /** The shard of the main connection's process. */
+  readonly homeShard: number;
   /** The shard that owns each topic, bucket or map, keyed by nameOf(). */
   readonly owners: ReadonlyMap<string, number | undefined>;
   /** The layout of each divided bucket, keyed by nameOf(). */
@@ -79,8 +84,8 @@ export class DirectShardRouter {
   }
 
   /** Returns the connection to the target's shard, or undefined if none is ready. */
-  clientFor(target: CallRoutingKey): Client | undefined {
-    const shard = this.#ownerOf(target);
+  clientFor(target: CallRoutingKey, rpc = "Publish"): Client | undefined {
+    const shard = this.#shardFor(target, rpc);
     const client = shard === undefined ? undefined : this.#table?.clients[shard];
     if (++this.#calls >= CALLS_BEFORE_DIRECT_ROUTING || client !== undefined)
       this.#timer ??= this.#refreshAfter(0);
@@ -99,6 +104,17 @@ export class DirectShardRouter {
     this.#closing.abort();
     this.#timer?.cancel();
     this.#connections.close();
+  }
+
+  #shardFor(target: CallRoutingKey, rpc: string): number | undefined {
+    const shard = this.#ownerOf(target);
+    const kind = typeof target === "number" ? "key" : target[0];
+    // The only direct path of release 0.2.0 is Call, for keys, ordered maps and buckets.
+    const isNew = rpc === "Call" ? kind === "topic" : hasDirectPath(rpc);
+    if (isNew && this.#table?.hasAllDirectPaths !== true) return undefined;
+    if (shard !== NO_OWNING_SHARD) return shard;
+    // Any process can route publishes and bucket calls, which takes load off the meta shard.
+    return isNew && kind !== "bucket" ? undefined : this.#table?.homeShard;
   }
 
   #ownerOf(target: CallRoutingKey): number | undefined {
@@ -130,12 +146,23 @@ export class DirectShardRouter {
     return this.#deps.clock.after(ms, () => void refresh());
   }
 
-  async #refresh(): Promise<void> {
-    const wanted = [...this.#lookupTargets.values()];
+  async #locate() {
+    const all = [...this.#lookupTargets.values()];
     // When the map of names to locate is full, clear it, so that it refills with the names in use
     // now.
-    if (wanted.length === SHARD_LOOKUP_TARGETS_MAX) this.#lookupTargets.clear();
-    const located = await this.#deps.locate(wanted, this.#closing.signal);
+    if (all.length === SHARD_LOOKUP_TARGETS_MAX) this.#lookupTargets.clear();
+    const ask = async (wanted: readonly ShardLookupTarget[]) => {
+      return { wanted, located: await this.#deps.locate(wanted, this.#closing.signal) };
+    };
+    return ask(all).catch((error: unknown) => {
+      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      // Release 0.2.0 rejects a request with this kind.
+      return ask(all.filter(([kind]) => kind !== "namespace"));
+    });
+  }
+
+  async #refresh(): Promise<void> {
+    const { wanted, located } = await this.#locate();
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
     const home = this.#deps.home();
     const connections = this.#connections;
@@ -154,13 +181,12 @@ export class DirectShardRouter {
       needed.filter(({ token }) => token !== homeToken),
       processes.length,
     );
-    // Data without a single owner goes to the main connection's process. Any process can route such
-    // calls, which takes load off the meta shard.
     const homeShard = processes.findIndex((each) => each !== undefined && each.token === homeToken);
-    const ownerAt = (at: number) => (owners[at] === NO_OWNING_SHARD ? homeShard : owners[at]);
     await this.#switchTo({
       slots,
-      owners: new Map(wanted.map((each, at) => [nameOf(each), ownerAt(at)])),
+      homeShard,
+      hasAllDirectPaths: located?.hasAllDirectPaths === true,
+      owners: new Map(wanted.map((each, at) => [nameOf(each), owners[at]])),
       layouts: new Map(wanted.map((each, at) => [nameOf(each), layouts[at]])),
       clients: processes.map((each) => {
         return each && (each.token === homeToken ? home : connections.get(each.token));
@@ -188,6 +214,8 @@ function nameOf([kind, namespace, name]: ShardLookupTarget): string {
 }
 
 function hasSameRoutes(old: RoutingTable, next: RoutingTable): boolean {
+  if (old.hasAllDirectPaths !== next.hasAllDirectPaths || old.homeShard !== next.homeShard)
+    return false;
   if (String(old.slots.ranges) !== String(next.slots.ranges)) return false;
   if (next.clients.some((client, shard) => client !== old.clients[shard])) return false;
   return [...next.owners].every(([name, shard]) => {

@@ -29,10 +29,12 @@ import type { CallOptions, RpcClient } from "./rpc-client.ts";
 import { replayRemoteEvents } from "./remote-replay.ts";
 import { createResultPoller, createOutputPoller } from "./remote-result.ts";
 import { createRemoteRunsApi } from "./remote-runs.ts";
+import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 
 /** The functions that create long-lived consumers, which the connection has to track. */
 export interface RemoteConsumerOperations extends Pick<EventsApi, "subscribe" | "work"> {
   readonly markSettled: (deliveryIds: readonly string[]) => void;
+  readonly topicOf: (deliveryId: string) => string | undefined;
 }
 
 /** Returns the events API of a server. */
@@ -53,6 +55,14 @@ export function createRemoteEventsApi(
     subscribe: (options) => consumers.subscribe(options),
     work: (options, handler) => consumers.work(options, handler),
     result: createResultPoller(calls, clock),
+    reportProgress: async (deliveryId, progress) => {
+      const args = [deliveryId, progress].map(encodeDataValue);
+      const { namespace } = calls;
+      const request = { operation: "events.reportProgress", namespace, arguments: args };
+      await calls.call("DataService", "Call", request, {
+        topic: consumers.topicOf(deliveryId) ?? "",
+      });
+    },
     replay: (options) => replayRemoteEvents(calls, options),
     createGroup: (group, topic) => createGroup(calls, group, topic),
     // Return nothing for an empty name, which the server would take as a request for all groups.

@@ -195,6 +195,11 @@ export class RemoteSubscription implements PullSubscription {
     for (const deliveryId of deliveryIds) this.#inProgress.get(deliveryId)?.markSettled();
   }
 
+  /** Returns the topic if a handler of this subscription has the delivery. */
+  topicOf(deliveryId: string): string | undefined {
+    return this.#inProgress.has(deliveryId) ? this.#request.topic : undefined;
+  }
+
   #recordDequeue(): void {
     const { clock } = this.#deps;
     if (this.#firstDequeueAt !== undefined) return;

@@ -14,8 +14,7 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { wasNotRun } from "../base/outcome.ts";
-import { directShardCallPath } from "../protocols/grpc/messages/direct-calls.ts";
-import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
+import { directPathOf, hasDirectPath } from "../protocols/grpc/messages/direct-calls.ts";
 import {
   errorFromStatus,
   isServiceError,
@@ -23,7 +22,7 @@ import {
 } from "../protocols/grpc/messages/grpc-status.ts";
 import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
-import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import type { RpcMethod, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import { routingKeyOfCall } from "./call-routing-key.ts";
 import type { CallRoutingKey } from "./call-routing-key.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
@@ -55,7 +54,7 @@ export interface CallOptions {
    * Whether the call may block indefinitely. Closing the connection does not wait for such calls.
    */
   readonly mayBlock?: boolean;
-  /** The topic of a publish, used to route the call to the topic's shard. */
+  /** The topic by which the call is routed, if the request is encoded or does not name it. */
   readonly topic?: unknown;
 }
 
@@ -193,7 +192,6 @@ export class RpcClient {
     let target = routes && this.#targetOf(name, request, options);
     if (target !== undefined && routes?.switching !== undefined) await routes.switching;
     const { channel, clock, retryMs, publishRetryMs } = this.#connection;
-    const method = findRpcMethod(service, name);
     const isPublish = name.startsWith("Publish");
     const retries = new CallRetryState({
       channel,
@@ -207,12 +205,13 @@ export class RpcClient {
       signal?.throwIfAborted();
       if (mayHaveRun && channel.isClosed) throw closedWithoutAnswer(name, channel.address);
       const { client: home, address } = channel;
-      const owner = target === undefined ? undefined : routes?.clientFor(target);
+      const owner = target === undefined ? undefined : routes?.clientFor(target, name);
       const client = owner ?? home;
+      const method = methodOf({ service, name }, owner);
       const unaryRequest = { method, request, metadata: withTraceContext(this.#metadata), signal };
-      const outcome = await (target === undefined
+      const outcome = await (target === undefined || options.mayBlock === true
         ? attemptUnaryCall(multiplexingChannelOf(client), unaryRequest)
-        : this.#callCounted(client, owner ? direct(name, unaryRequest) : unaryRequest));
+        : this.#callCounted(client, unaryRequest));
       channel.recordStatus(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
       const { wasSent } = outcome;
@@ -252,9 +251,7 @@ export class RpcClient {
   }
 
   #targetOf(rpc: string, request: object, options: CallOptions): CallRoutingKey | undefined {
-    const { topic, mayBlock = false } = options;
-    if (typeof topic === "string") return ["topic", this.namespace, topic];
-    return rpc === "Call" && !mayBlock ? routingKeyOfCall(request as DataRequest) : undefined;
+    return routingKeyOfCall(rpc, request, { namespace: this.namespace, topic: options.topic });
   }
 
   async #callCounted(client: Client, unaryRequest: UnaryRequest): Promise<CallOutcome> {
@@ -273,9 +270,20 @@ export class RpcClient {
     return owner === this.#connection.channel.current ? undefined : owner;
   }
 
+  /**
+   * Identifies the ready connection on which bidiStream() would open Transact for the target. That
+   * may be the main connection. Returns undefined if there is no direct route.
+   */
+  routeOf(target: CallRoutingKey): object | undefined {
+    return this.#routes?.clientFor(target, "Transact");
+  }
+
   /** Starts a server-streaming call. */
   read(service: ServiceName, name: string, request: object): ClientReadableStream<object> {
-    const method = findRpcMethod(service, name);
+    const routes = this.#routes;
+    const target = routes && this.#targetOf(name, request, {});
+    const owner = target === undefined ? undefined : routes?.clientFor(target, name);
+    const method = methodOf({ service, name }, owner);
     return this.#openStream((client) => {
       return client.makeServerStreamRequest(
         method.path,
@@ -284,12 +292,17 @@ export class RpcClient {
         request,
         withTraceContext(this.#metadata),
       );
-    });
+    }, owner);
   }
 
-  /** Starts a bidirectional streaming call. */
-  bidiStream(service: ServiceName, name: string): ClientDuplexStream<object, object> {
-    const method = findRpcMethod(service, name);
+  /** Starts a bidirectional streaming call, on the target's shard if a route to it is ready. */
+  bidiStream(
+    service: ServiceName,
+    name: string,
+    target?: CallRoutingKey,
+  ): ClientDuplexStream<object, object> {
+    const owner = target === undefined ? undefined : this.#routes?.clientFor(target, name);
+    const method = methodOf({ service, name }, owner);
     return this.#openStream((client) => {
       return client.makeBidiStreamRequest(
         method.path,
@@ -298,7 +311,7 @@ export class RpcClient {
         method.responseDeserialize,
         withTraceContext(this.#metadata),
       );
-    });
+    }, owner);
   }
 
   /**
@@ -401,18 +414,19 @@ export class RpcClient {
     });
     stream.once("metadata", () => channel.recordStatus(client, status.OK));
     stream.once("status", ({ code }: StatusObject) => {
-      if (owner !== undefined && code === status.UNAVAILABLE) routes?.failed(owner);
+      const hasFailed = code === status.UNAVAILABLE || code === status.UNIMPLEMENTED;
+      if (owner !== undefined && hasFailed) routes?.failed(owner);
       channel.recordStatus(client, code);
     });
     return stream;
   }
 }
 
-/** Returns the request for a direct connection, where DataService.Call has a different path. */
-function direct(rpc: string, unaryRequest: UnaryRequest): UnaryRequest {
-  return rpc === "Call"
-    ? { ...unaryRequest, method: { ...unaryRequest.method, path: directShardCallPath } }
-    : unaryRequest;
+/** Looks up an rpc. On the connection to the data's owner, it has its direct path. */
+function methodOf({ service, name }: TracedRpc, owner: Client | undefined): RpcMethod {
+  const method = findRpcMethod(service, name);
+  const isDirect = owner !== undefined && hasDirectPath(name);
+  return isDirect ? { ...method, path: directPathOf(method.path) } : method;
 }
 
 /** Returns whether a call was sent. Until then, gRPC reports the channel's target as the peer. */

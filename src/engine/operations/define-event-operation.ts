@@ -20,9 +20,10 @@ import type { OperationArguments, OperationDefinition } from "./operation.ts";
  *   topic    on the shard of its topic
  *   run      likewise, but without `merge` a divided topic is first consolidated
  *   meta     on the meta shard
- *   custom   the router has a method for it
+ *   custom   the meta shard's router has a method for it
+ *   any      every process has a method for it (sharding/topics/direct-events.ts)
  */
-export type EventOperationRouting = "topic" | "run" | "meta" | "custom";
+export type EventOperationRouting = "topic" | "run" | "meta" | "custom" | "any";
 
 /** How the results from the shards of a divided topic are combined (divided-topic.ts). */
 export type ShardResultMergeStrategy = "first" | "sum" | "topic" | "group" | "custom";
@@ -62,7 +63,10 @@ export function defineEventOperation(
     const more = { keysAreTopics: true, changesAllTopics, includes: includes?.(args) ?? [] };
     return [{ ...namespaceAccessRequest(namespace, rule), keys, ...more }];
   };
-  const own = { rule, topics, writes: () => writes, needs };
+  // The audit log is on the meta shard.
+  const needsMeta = routing.at === "meta" || routing.at === "custom" || audit !== undefined;
+  const owner = needsMeta ? undefined : "topic";
+  const own = { rule, topics, owner, writes: () => writes, needs } as const;
   return { ...takes, ...routing, ...(audit && { audit }), ...own };
 }
 
@@ -85,7 +89,7 @@ export function defineDeliveryOperation(rule: RequestedCommand): EventOperation 
   };
   const takes = { names: [], shapes: [], isAtOnce: false };
   return {
-    ...defineEventOperation(rule, extractNoTopics, { takes, at: "custom" }),
+    ...defineEventOperation(rule, extractNoTopics, { takes, at: "any" }),
     needs,
     isUnlimited: true,
   };

@@ -138,11 +138,16 @@ function withAccessRequestFields(
   return { ...operation, needs };
 }
 
-const inserting = onBucket("insert slow", "write");
-const querying = onBucket("query slow", "read");
-const updating = onBucket("update slow", "read and write");
-const deleting = onBucket("delete slow", "read and write");
-const modifying = onBucket("findandmodify slow", "read and write");
+/** Works like onBucket(), for operations that use only the documents of one bucket. */
+const onDocuments: typeof onBucket = (command, use) => (row) => {
+  return { ...onBucket(command, use)(row), owner: "bucket" };
+};
+
+const inserting = onDocuments("insert slow", "write");
+const querying = onDocuments("query slow", "read");
+const updating = onDocuments("update slow", "read and write");
+const deleting = onDocuments("delete slow", "read and write");
+const modifying = onDocuments("findandmodify slow", "read and write");
 const query = querying();
 const merge = updating();
 const remove = onBucket("remove fast", "write")();
@@ -199,7 +204,7 @@ const aggregate: OperationDefinition = {
   writes: (args) => bucketsInPipeline(pipelineIn(args)).some(({ isWritten }) => isWritten),
 };
 
-const count = onBucket(
+const count = onDocuments(
   "count slow",
   "read",
 )(
@@ -264,7 +269,7 @@ export const transactionalOperations = {
   aggregate,
   count,
   countDocuments: count,
-  distinct: onBucket(
+  distinct: onDocuments(
     "distinct slow",
     "read",
   )(defineCallSignature({ field: textShape, ...someFilter, options: searchOptions })),
@@ -315,7 +320,7 @@ export const transactionalOperations = {
       options: optional(objectWithFields<FindOneAndDeleteOptions<Doc>>(projected)),
     }),
   ),
-  searchVectors: onBucket(
+  searchVectors: onDocuments(
     "vector slow",
     "read",
   )(defineCallSignature({ field: textShape, vector, options: optional(vectorOptions) })),

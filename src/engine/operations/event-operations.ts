@@ -92,6 +92,7 @@ const ofReplay = markSignatureSynchronous(
 );
 
 const custom = { at: "custom" } as const;
+const anyProcess = { at: "any" } as const;
 const meta = { at: "meta" } as const;
 const atTopic = { at: "topic", merge: "custom" } as const;
 /**
@@ -101,7 +102,7 @@ const atTopic = { at: "topic", merge: "custom" } as const;
 const scheduleRouting = { at: "topic", merge: "first" } as const;
 
 const publishing: EventOperationSpec = {
-  ...custom,
+  ...anyProcess,
   takes: published,
   includes: ([, options]) =>
     hasReplaceOption(readUnvalidatedField(options, "replace")) ? [cancel] : [],
@@ -186,7 +187,7 @@ const results = {
     parseCommandRule("event.result read event slow observe blocking"),
     topicExtractorForArgument(0),
     {
-      ...custom,
+      ...anyProcess,
       takes: defineCallSignature({
         topic: textShape,
         id: textShape,
@@ -437,7 +438,10 @@ export const plainDataEventOperations: Readonly<Record<string, EventOperation>> 
   );
 
 /** The defaults for encoded operations, whose arguments the protocols validate while decoding. */
-const encodedOperationDefaults: EventOperationSpec = { ...custom, takes: defineCallSignature() };
+const encodedOperationDefaults: EventOperationSpec = {
+  ...anyProcess,
+  takes: defineCallSignature(),
+};
 const take = {
   ...parseCommandRule("event.take event blocking slow"),
   ...permissionsImplyingConsume,
@@ -475,7 +479,7 @@ export const eventOperations = {
     takes: markSignatureSynchronous(defineCallSignature()),
   }),
   replayEncoded: defineEventOperation(replay, extractRequestTopic, {
-    ...encodedOperationDefaults,
+    ...custom,
     takes: ofReplay,
   }),
   settleEncoded: {

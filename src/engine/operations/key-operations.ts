@@ -82,7 +82,8 @@ function defineKeyOperation(
     const ranges = reach === "range" ? [rangeIn(args[0])] : [];
     return [{ ...namespaceAccessRequest(namespace, rule), uses, ranges }];
   };
-  return { ...row, rule, reach, writes: () => writes, needs };
+  const owner = rule.categories.includes("zmap") ? "map" : "key";
+  return { ...row, rule, reach, owner, writes: () => writes, needs };
 }
 
 function keysIn(args: OperationArguments, reach: KeyAccessPattern): readonly string[] {

@@ -26,7 +26,12 @@ export interface OperationScope {
   readonly topicOfDelivery?: ((id: string) => DeliveryTopic | undefined) | undefined;
 }
 
+/** The kind of data whose shard can run an operation without the meta shard. */
+export type OperationOwner = "key" | "map" | "bucket" | "topic";
+
 export interface OperationDefinition extends CallSignature {
+  /** If set, every process accepts the operation, and connect() sends it to that data's shard. */
+  readonly owner?: OperationOwner | undefined;
   /** The command name and categories that ACL rules match for this operation. */
   readonly rule: RequestedCommand;
   /**

@@ -162,7 +162,7 @@ export const runOperations = {
   listRuns: define("listRuns", list, anyShard),
   countRuns: define("countRuns", list, anyShard),
   readOutput: {
-    ...define("readOutput", output, { at: "custom", merge: "custom" }),
+    ...define("readOutput", output, { at: "any", merge: "custom" }),
     ...defineCallSignature({
       request: runRequestShapes.readOutput,
       options: optional(waitOptions),

@@ -3,7 +3,7 @@
  */
 import type { SlotRange } from "../../cluster/slot-map.ts";
 
-export const shardLookupTargetKinds = ["topic", "bucket", "map"] as const;
+export const shardLookupTargetKinds = ["topic", "bucket", "map", "namespace"] as const;
 /** The maximum number of items in one locate request. */
 export const SHARD_LOOKUP_TARGETS_MAX = 1_000;
 /** The owner reported for data that does not exist or spans several shards. */
@@ -38,6 +38,8 @@ export interface ShardLocations {
   readonly owners: readonly number[];
   /** The layout of each requested item that is a divided bucket, in request order. */
   readonly layouts?: readonly (DividedBucketLayout | undefined)[];
+  /** Whether all processes serve the direct paths that release 0.2.0 lacks. */
+  readonly hasAllDirectPaths?: boolean;
 }
 
 export interface ShardLocator {

@@ -9,14 +9,7 @@
  * still finish.
  */
 import { logVerbosity, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
-import type {
-  Server,
-  ServerInterceptor,
-  ServerOptions,
-  ServiceDefinition,
-  UntypedServiceImplementation,
-} from "@grpc/grpc-js";
-import { must } from "../../base/assert.ts";
+import type { Server, ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -32,7 +25,7 @@ import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { withRequestSizeTracking } from "./services/call-limits.ts";
 import { ConnectionGates } from "./services/connection-gates.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
-import { directShardCallPath } from "./messages/direct-calls.ts";
+import { isRelayedToMetaShard } from "./messages/direct-calls.ts";
 import { fieldCountLimitInterceptor, withRequestFieldCountLimit } from "./messages/field-limit.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
 import { withSerializedReplies } from "./messages/data-replies.ts";
@@ -48,12 +41,14 @@ import { dispatchByNamespace } from "./services/namespace-handlers.ts";
 import { partitionServiceHandlers } from "./services/partition-service.ts";
 import { fullServiceName, serviceDefinition, serviceNames } from "./messages/proto-file.ts";
 import type { ServiceName } from "./messages/proto-file.ts";
-import { isRelayedToMetaShard, MetaShardCallRelay } from "./relay-calls.ts";
+import { MetaShardCallRelay } from "./relay-calls.ts";
 import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
 import { topicServiceHandlers } from "./services/topic-service.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import { createDirectService } from "./services/direct-service.ts";
+import type { ServedService } from "./services/direct-service.ts";
 
 /** The maximum number of concurrent calls on one connection. A subscription counts as a call. */
 const streamsPerConnectionMax = 100_000;
@@ -191,13 +186,17 @@ function addServices(
   },
 ): void {
   const { live, relayed, clock, gates } = options;
-  const serve = (all: ServiceDefinition, handlers: UntypedServiceImplementation): void => {
+  const register = ([all, handlers]: ServedService): void => {
     const own = relayed?.addTo(server, all) ?? all;
     if (Object.keys(own).length === 0) return;
     server.addService(
       withRequestFieldCountLimit(withRequestSizeTracking(own, engine.limits)),
       handlers,
     );
+  };
+  const serve = (...service: ServedService): void => {
+    register(service);
+    register(createDirectService(engine, service));
   };
   const add = (name: ServiceName, make: Parameters<typeof dispatchByNamespace>[1]): void => {
     const isEvents = name === "EventService";
@@ -224,10 +223,7 @@ function addServices(
     ...seriesHandlers(engine, live),
   };
   const service = withSerializedReplies(withLargeRequestsEncoded(serviceDefinition("DataService")));
-  serve(
-    { ...service, DirectCall: { ...must(service["Call"]), path: directShardCallPath } },
-    handlers,
-  );
+  serve(service, handlers);
 }
 
 /** Copies the engine's services into a plain object, because a spread would skip its getters. */

@@ -3,13 +3,17 @@ import { once } from "node:events";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { status } from "@grpc/grpc-js";
+import { Client, credentials, status } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
 import { GrpcCaller, nextStreamMessage } from "../../../test/support/grpc-caller.ts";
 import { open } from "../../engine/open/open.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { CronosError } from "../../base/errors.ts";
 import { listenGrpc } from "./listen.ts";
+import { directPathOf } from "./messages/direct-calls.ts";
+import { encodeDataValue } from "./messages/data-values.ts";
+import { findRpcMethod } from "./messages/proto-file.ts";
+import type { ServiceName } from "./messages/proto-file.ts";
 
 /** Serves two databases, so that a response shows which of them handled the call. */
 async function served(t: TestContext) {
@@ -81,4 +85,34 @@ test("calls fail as unavailable when either end stops", async (t) => {
     details: "Shard 0 is not running: 100 %",
   });
   await front.drain();
+});
+
+test("direct paths are served locally, and only for operations with an owner", async (t) => {
+  const { own, front, state } = await served(t);
+  state.isDown = true;
+  await own.events.publish({ topic: "t", id: "1", payload: "x" });
+  const client = new Client(front.address, credentials.createInsecure());
+  t.after(() => client.close());
+  const codeOf = (service: ServiceName, rpc: string, request: object) => {
+    const {
+      path,
+      requestSerialize: encode,
+      responseDeserialize: decode,
+    } = findRpcMethod(service, rpc);
+    return new Promise((resolve) => {
+      client.makeUnaryRequest(directPathOf(path), encode, decode, request, (error) => {
+        resolve(error?.code ?? status.OK);
+      });
+    });
+  };
+  const result = { operation: "events.result", arguments: ["t", "1"].map(encodeDataValue) };
+  for (const [service, rpc, request, code] of [
+    ["DataService", "Transact", { operation: "begin" }, status.OK],
+    ["DataService", "Call", result, status.OK],
+    ["EventService", "GetEvent", { topic: "t", message_id: "1" }, status.OK],
+    ["DataService", "Call", { operation: "namespaces.list" }, status.INVALID_ARGUMENT],
+    ["TopicService", "PauseTopic", { topic: "t" }, status.UNIMPLEMENTED],
+  ] as const) {
+    assert.equal(await codeOf(service, rpc, request), code, rpc);
+  }
 });

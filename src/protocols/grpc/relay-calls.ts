@@ -1,6 +1,6 @@
 /**
  * Relays gRPC calls from the process of any other shard to the meta shard, message by message and
- * without decoding them. The most frequent calls (publish, subscribe and ack) are served locally.
+ * without decoding them. messages/direct-calls.ts decides which calls are served locally instead.
  *
  * forward-calls.ts proxies whole HTTP/2 streams instead, so it parses local calls twice.
  */
@@ -12,13 +12,11 @@ import { toCronosError } from "../../base/errors.ts";
 import type { MetaShardConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { callNotExecutedTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
-import { directShardCallPath } from "./messages/direct-calls.ts";
+import { isRelayedToMetaShard } from "./messages/direct-calls.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
 import { failCall } from "./services/long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./services/long-lived-call-registry.ts";
 
-const localRpcPattern =
-  /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;
 /** The size of a gRPC message header: a compression flag and a 4-byte length. */
 const HEADER_BYTES = 5;
 /** Matches hop-by-hop headers, which are not relayed. */
@@ -30,10 +28,6 @@ type Call = ServerDuplexStream<Buffer, Buffer>;
 interface Peer {
   readonly socket: ClientSocket;
   session?: Promise<ClientHttp2Session> | undefined;
-}
-
-export function isRelayedToMetaShard(path: string): boolean {
-  return path !== directShardCallPath && !localRpcPattern.test(path);
 }
 
 export class MetaShardCallRelay {

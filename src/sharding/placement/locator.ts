@@ -45,6 +45,7 @@ export function createShardLocator(deps: LocatorDependencies): ShardLocator {
       slots: routes.map.ranges,
       owners: wanted.map((each) => (each === undefined ? NO_OWNING_SHARD : ownerOf(deps, each))),
       layouts: wanted.map((each) => each && layoutOf(deps, each)),
+      hasAllDirectPaths: links.supports("directCalls"),
     }),
   };
 }

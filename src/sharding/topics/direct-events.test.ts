@@ -58,3 +58,19 @@ test("an acknowledgement waits for a restart of the meta shard", async (t) => {
   await world.done(Promise.all([acknowledged, world.all.open(0)]));
   assert.equal(await world.done(world.events.eventState("t", "t-0")), "acknowledged");
 });
+
+test("any process reads new, divided and whole topics, and needs no meta shard for the last", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.divide("divided", [0, 1]);
+  await world.create("workflow.w", 1);
+  for (const topic of ["divided", "workflow.w"]) await world.publish(topic, 4, { in: 60_000 });
+  const other = world.eventsAt(2);
+  assert.equal((await world.done(other.listPending({ topic: "divided" }))).items.length, 4);
+  assert.equal(await world.done(other.get("new", "1")), undefined);
+  world.all.processes[0]?.clock.pause();
+  assert.equal(
+    (await world.done(other.result("workflow.w", "workflow.w-0", { waitMs: 5 })))?.state,
+    "pending",
+  );
+  assert.equal(await world.done(other.getRun({ topic: "workflow.w", id: "none" })), undefined);
+});

@@ -27,7 +27,18 @@ import type {
   TopicCallResult,
   TopicCallDispatcher,
 } from "./topic-calls.ts";
-import { shardOfPartition } from "./topic-location.ts";
+import { isUnassignedTopic, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+import type { TopicLocation } from "./topic-location.ts";
+import {
+  awaitResult,
+  isResultFinalOrUpdated,
+  awaitOutput,
+  hasOutputOrEnded,
+} from "../../engine/events/await-result.ts";
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
+import { requestWithCallerTrace } from "../../engine/events/run-trace.ts";
+import type { RunsApi } from "../../engine/events/runs-api.ts";
+import { runOperations } from "../../engine/operations/run-operations.ts";
 
 export interface DirectEventCallDependencies extends Omit<TopicStreamDependencies, "namespaceId"> {
   readonly calls: TopicCallDispatcher;
@@ -38,6 +49,12 @@ export interface DirectEventCallDependencies extends Omit<TopicStreamDependencie
    */
   readonly checkCurrent: () => void;
 }
+
+/**
+ * The longest single wait for an event's result on another shard. An abort signal cannot reach
+ * another process, so an abandoned wait ends only by timing out.
+ */
+const REMOTE_WAIT_MS_MAX = 5_000;
 
 export class DirectToShardEventCalls {
   /** The local shard's events service for the same namespace. */
@@ -83,6 +100,76 @@ export class DirectToShardEventCalls {
     return this.#deps.calls.route(this.scope.namespaceId(), "reschedule", args);
   }
 
+  /**
+   * Runs an operation on the shard of its topic. The meta shard routes it instead if the topic is
+   * new or divided, or during a rolling upgrade.
+   */
+  async at<Name extends TopicCallName>(
+    topic: string | undefined,
+    name: Name,
+    args: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
+    const { routes, links, calls, checkCurrent } = this.#deps;
+    checkCurrent();
+    const done = await routes.at(
+      () => this.#find(topic),
+      async (found) => {
+        const isWhole = !isUnassignedTopic(found) && found?.homes === undefined;
+        if (!isWhole || !links.supports("directCalls")) return undefined;
+        return { result: await this.on(shardOfPartition(found), name, args) };
+      },
+    );
+    if (done !== undefined) return done.result;
+    // The call has left the gate, because the meta shard may have to move the topic first.
+    await links.whenUp(META_SHARD);
+    return calls.route(this.scope.namespaceId(), name, args);
+  }
+
+  async atRun<Name extends keyof RunsApi>(
+    name: Name,
+    [request]: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
+    const args = [requestWithCallerTrace(name, request)] as TopicCallArguments<Name>;
+    return this.at(runOperations[name].topics(args)[0], name, args);
+  }
+
+  /**
+   * Waits for an event's result by alternately reading it and waiting for a change. A topic move is
+   * delayed only by the reads, and interrupts the waits.
+   */
+  result(...[name, id, options = {}]: TopicCallArguments<"result">) {
+    const read = () => this.at(name, "result", [name, id]);
+    return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
+      const value = await read();
+      if (leftMs === 0 || isResultFinalOrUpdated(value, options)) return value;
+      const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
+      const waits = shardsOfTopic(this.#find(name)).map((shard) => {
+        const signal = shard === this.#deps.links.own ? options.signal : undefined;
+        return this.on(shard, "result", [name, id, { ...wait, signal }]);
+      });
+      await Promise.all(waits);
+      return read();
+    });
+  }
+
+  /** Waits for output in the same way as result(). */
+  readOutput(...[request, options = {}]: TopicCallArguments<"readOutput">) {
+    const read = () => this.atRun("readOutput", [request]);
+    return awaitOutput(this.scope.parts.options.clock, options, async (leftMs) => {
+      const page = await read();
+      if (leftMs === 0 || hasOutputOrEnded(page)) return page;
+      const waitMs = Math.min(leftMs, REMOTE_WAIT_MS_MAX);
+      const waits = shardsOfTopic(this.#find(request.topic)).map((shard) => {
+        const signal = shard === this.#deps.links.own ? options.signal : undefined;
+        return this.on(shard, "readOutput", [request, { waitMs, signal }]);
+      });
+      const pages = await Promise.all(waits).catch((error: unknown) => {
+        return outcomeOfFailedCall(error) === "moved" ? [] : Promise.reject(error);
+      });
+      return pages.find(({ chunks }) => chunks.length > 0) ?? read();
+    });
+  }
+
   settleEncoded(...args: TopicCallArguments<"settleEncoded">) {
     return this.#callDeliveryShard("settleEncoded", args);
   }
@@ -105,11 +192,6 @@ export class DirectToShardEventCalls {
     // suggests another topic, and only the meta shard can filter that suggestion by permissions.
     const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
     return CrossShardSubscription.open(this.streamParts, wanted);
-  }
-
-  /** Starts a local worker. Only this shard's webhooks use it. */
-  work(...args: Parameters<EventsService["work"]>) {
-    return this.local.work(...args);
   }
 
   takeEncoded(options: EventPollOptions): EventPollHandle {
@@ -147,6 +229,10 @@ export class DirectToShardEventCalls {
     if (shard === links.own)
       return calls.runLocally(this.local, name, args) as TopicCallResult<Name>;
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
+  }
+
+  #find(name: unknown): TopicLocation | undefined {
+    return this.#deps.places.find(this.scope.namespaceId(), name);
   }
 
   #publish<Kind extends AnyPublishReceipt>(request: PublishCall): Promise<Kind> {

@@ -14,43 +14,33 @@ import type { EventRouterDependencies } from "./meta-shard-event-router.ts";
 import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
 import type { RunsApi } from "../../engine/events/runs-api.ts";
 
-const onMeta = createApiFromOperations<NamespaceEventsApi, MetaShardEventRouter, EventOperation>(
-  eventOperations,
-  (name, { at, topics }) => {
-    const call = createMethodInvoker(name);
-    if (at === "meta") return ({ local }, args) => call(local, args);
-    if (at === "run") {
-      return (router, args) =>
-        router.atRun(name as keyof RunsApi, args as TopicCallArguments<keyof RunsApi>);
-    }
-    if (at === "topic") {
-      return async (router, args) => {
-        return router.at(
-          topics(args)[0],
-          name as TopicCallName,
-          args as TopicCallArguments<TopicCallName>,
-        );
-      };
-    }
-    assert(
-      name in MetaShardEventRouter.prototype,
-      `MetaShardEventRouter must have the method ${name}`,
-    );
-    return call;
-  },
-);
-
-/**
- * Builds the events API of a process other than the meta shard's. It supports only the methods of
- * DirectToShardEventCalls; that process's gateways forward all other requests to the meta shard.
- */
-const onOthers = createApiFromOperations<NamespaceEventsApi, DirectToShardEventCalls>(
-  eventOperations,
-  (name) => {
-    if (name in DirectToShardEventCalls.prototype) return createMethodInvoker(name);
-    return () => assert(false, `${name}() must be called on the meta shard`);
-  },
-);
+const routedApi = createApiFromOperations<
+  NamespaceEventsApi,
+  DirectToShardEventCalls,
+  EventOperation
+>(eventOperations, (name, { at, topics }) => {
+  const call = createMethodInvoker(name);
+  if (at === "meta") return ({ local }, args) => call(local, args);
+  if (at === "run") {
+    return (router, args) =>
+      router.atRun(name as keyof RunsApi, args as TopicCallArguments<keyof RunsApi>);
+  }
+  if (at === "topic") {
+    return async (router, args) => {
+      return router.at(
+        topics(args)[0],
+        name as TopicCallName,
+        args as TopicCallArguments<TopicCallName>,
+      );
+    };
+  }
+  const { prototype } = at === "any" ? DirectToShardEventCalls : MetaShardEventRouter;
+  assert(name in prototype, `The router must have the method ${name}`);
+  return (router, args) => {
+    assert(name in router, `${name}() must be called on the meta shard`);
+    return call(router, args);
+  };
+});
 
 /** Returns the meta shard's events API, which routes every operation to its topic. */
 export function createMetaShardEventsApi(
@@ -58,16 +48,16 @@ export function createMetaShardEventsApi(
   local: EventsService,
 ): NamespaceEventsApi {
   const router = new MetaShardEventRouter(deps, local);
-  return scoped(onMeta(router), router, (other) => createMetaShardEventsApi(deps, other));
+  return scoped(routedApi(router), router, (other) => createMetaShardEventsApi(deps, other));
 }
 
-/** Returns the events API of the other shards, which can publish, subscribe and acknowledge. */
+/** Returns the events API of the other shards, which lacks the "custom" operations. */
 export function createNonMetaShardEventsApi(
   deps: DirectEventCallDependencies,
   local: EventsService,
 ): NamespaceEventsApi {
   const router = new DirectToShardEventCalls(deps, local);
-  return scoped(onOthers(router), router, (other) => createNonMetaShardEventsApi(deps, other));
+  return scoped(routedApi(router), router, (other) => createNonMetaShardEventsApi(deps, other));
 }
 
 /**

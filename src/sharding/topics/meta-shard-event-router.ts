@@ -1,12 +1,6 @@
 /** Implements the event operations that need custom routing on the meta shard. */
-import { awaitAllWrites, outcomeOfFailedCall } from "../../base/outcome.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import {
-  awaitResult,
-  isResultFinalOrUpdated,
-  awaitOutput,
-  hasOutputOrEnded,
-} from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -45,12 +39,6 @@ export interface EventRouterDependencies
   readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopicPlacer, "create" | "settled">;
   readonly outboxes: Pick<OutboxSender, "catchUp">;
 }
-
-/**
- * The longest single wait for an event's result on another shard. An abort signal cannot reach
- * another process, so an abandoned wait ends only by timing out.
- */
-const REMOTE_WAIT_MS_MAX = 5_000;
 
 type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
@@ -145,45 +133,8 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     return this.local.listBatchChildren(...args);
   }
 
-  /**
-   * Waits for an event's result by alternately reading it and waiting for a change. A topic move is
-   * delayed only by the reads, and interrupts the waits.
-   */
-  result(...[name, id, options = {}]: TopicCallArguments<"result">) {
-    const read = () => this.at(name, "result", [name, id]);
-    return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
-      const value = await read();
-      if (leftMs === 0 || isResultFinalOrUpdated(value, options)) return value;
-      const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
-      const waits = shardsOfTopic(this.#find(name)).map((shard) => {
-        const signal = shard === META_SHARD ? options.signal : undefined;
-        return this.on(shard, "result", [name, id, { ...wait, signal }]);
-      });
-      await Promise.all(waits);
-      return read();
-    });
-  }
-
-  /** Waits for output in the same way as result(). */
-  readOutput(...[request, options = {}]: TopicCallArguments<"readOutput">) {
-    const read = () => this.atRun("readOutput", [request]);
-    return awaitOutput(this.scope.parts.options.clock, options, async (leftMs) => {
-      const page = await read();
-      if (leftMs === 0 || hasOutputOrEnded(page)) return page;
-      const waitMs = Math.min(leftMs, REMOTE_WAIT_MS_MAX);
-      const waits = shardsOfTopic(this.#find(request.topic)).map((shard) => {
-        const signal = shard === META_SHARD ? options.signal : undefined;
-        return this.on(shard, "readOutput", [request, { waitMs, signal }]);
-      });
-      const pages = await Promise.all(waits).catch((error: unknown) => {
-        return outcomeOfFailedCall(error) === "moved" ? [] : Promise.reject(error);
-      });
-      return pages.find(({ chunks }) => chunks.length > 0) ?? read();
-    });
-  }
-
   /** Like at(), but first moves the topic if the operation cannot run where the topic is now. */
-  async atRun<Name extends keyof RunsApi>(
+  override async atRun<Name extends keyof RunsApi>(
     name: Name,
     [request]: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {
@@ -275,7 +226,7 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     return this.#deps.model.catalog.find(topicRef(this.#namespaceId, name));
   }
 
-  at<Name extends TopicCallName>(
+  override at<Name extends TopicCallName>(
     topic: string | undefined,
     name: Name,
     args: TopicCallArguments<Name>,

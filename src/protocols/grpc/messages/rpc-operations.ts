@@ -8,9 +8,10 @@ import { orderedMapOperations } from "../../../engine/operations/key-operations.
 import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
 import type { OperationDefinition } from "../../../engine/operations/operation.ts";
 import { operationsByName } from "../../../engine/operations/table.ts";
+import type { EventOperation } from "../../../engine/operations/define-event-operation.ts";
 
 export type RpcOperation = Pick<OperationDefinition, "writes" | "isUnlimited" | "audit"> &
-  Partial<OperationDefinition>;
+  Partial<EventOperation>;
 
 /** Placeholders for the server and time-series rpcs, which check their permissions themselves. */
 const reading: RpcOperation = { writes: () => false };

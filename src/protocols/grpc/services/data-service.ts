@@ -6,7 +6,6 @@ import type {
   sendUnaryData,
 } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
-import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { onRevoked, permissionOfAccount } from "../../../engine/auth/while-allowed.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
@@ -20,7 +19,6 @@ import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { encodeCallReply } from "../messages/data-replies.ts";
 import type { DataReply } from "../messages/data-replies.ts";
 import { decodeDataValue } from "../messages/data-values.ts";
-import { directShardOperationPattern } from "../messages/direct-calls.ts";
 import { decodeArguments, isLargeDataRequest } from "../messages/large-requests.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -64,27 +62,19 @@ export function dataServiceHandlers(
       blocking?.end();
     }
   };
-  const callHandler = (check?: (operation: string) => void) => {
-    return (call: DataCall, callback: sendUnaryData<DataReply>) => {
-      const serve = unaryHandler(async (request: DataRequest) => {
-        check?.(request.operation);
-        if (!isLargeDataRequest(request)) {
-          const values = request.arguments.map((each) => decodeDataValue(each));
-          return run(call, values);
-        }
-        const decoded = runInSlices(decodeArguments(request), clock);
-        return gates.of(call).after(decoded, (values) => run(call, values));
-      });
-      serve(call, callback);
-    };
+  const callHandler = (call: DataCall, callback: sendUnaryData<DataReply>) => {
+    const serve = unaryHandler(async (request: DataRequest) => {
+      if (!isLargeDataRequest(request)) {
+        const values = request.arguments.map((each) => decodeDataValue(each));
+        return run(call, values);
+      }
+      const decoded = runInSlices(decodeArguments(request), clock);
+      return gates.of(call).after(decoded, (values) => run(call, values));
+    });
+    serve(call, callback);
   };
   return {
-    Call: callHandler(),
-    DirectCall: callHandler((operation) => {
-      engine.shards?.locator?.checkCurrent();
-      if (directShardOperationPattern.test(operation)) return;
-      throw invalidArgumentError("Operation", operation, "one that any shard can run");
-    }),
+    Call: callHandler,
     Locate: locateShardHandler(engine),
     WatchMap: watchHandler(engine, live),
     Transact: transactHandler(engine, live, clock),
