@@ -233,6 +233,12 @@ export class InteractiveTransaction implements Transaction {
     return typeof this.#reads.snapshot.conflict({ keys: [key], ranges: [] }) === "object";
   }
 
+  /** Throws CONFLICT if another transaction has written something that this one has read. */
+  checkReads(): void {
+    this.#use();
+    this.#reads.check();
+  }
+
   checkRow(key: Key): void {
     this.#rows.read(key, true);
   }

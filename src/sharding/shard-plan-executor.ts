@@ -13,6 +13,7 @@ import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
 import type { BucketPlacer } from "./documents/bucket-placer.ts";
 import { runDataMove } from "./moves/run-move.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
+import type { CommitOutcomeService } from "./transactions/commit-outcomes.ts";
 import type { PointMover } from "./points/point-mover.ts";
 import type { OrderedMapMover } from "./moves/map-mover.ts";
 import type { KeyMover } from "./moves/key-mover.ts";
@@ -38,6 +39,7 @@ interface Movers {
   readonly keys: KeyMover;
   readonly maps: OrderedMapMover;
   readonly points: PointMover;
+  readonly outcomes: CommitOutcomeService;
   readonly topics: TopicPlacer | undefined;
   readonly buckets: BucketPlacer | undefined;
 }
@@ -53,16 +55,18 @@ export class ShardPlanExecutor {
   readonly #keys: KeyMover;
   readonly #maps: OrderedMapMover;
   readonly #points: PointMover;
+  readonly #outcomes: CommitOutcomeService;
   readonly #topics: Movers["topics"];
   readonly #buckets: Movers["buckets"];
   readonly #service: ShardRpcClient<Calls>;
   #working: Promise<void> | undefined;
 
-  constructor(own: LocalShardServices, { keys, maps, points, topics, buckets }: Movers) {
+  constructor(own: LocalShardServices, { keys, maps, points, outcomes, topics, buckets }: Movers) {
     this.#own = own;
     this.#keys = keys;
     this.#maps = maps;
     this.#points = points;
+    this.#outcomes = outcomes;
     this.#topics = topics;
     this.#buckets = buckets;
     this.#service = own.links.offer<Calls>("balancer", {
@@ -177,7 +181,10 @@ export class ShardPlanExecutor {
     if (!map.isMoving) return this.#maps.finish();
     const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
     await allSettledOrThrow(drains);
-    await this.#store(map.settled());
+    const settled = map.settled();
+    for (const leaving of map.shards.slice(settled.shards.length))
+      await this.#outcomes.takeOver(leaving);
+    await this.#store(settled);
   }
 
   /**

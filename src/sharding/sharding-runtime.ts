@@ -15,6 +15,7 @@ import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { allKeysReadWriteSet } from "../shard/retry-priorities.ts";
+import { createNamespaceShardLookup } from "./documents/namespace-shards.ts";
 import { ShardedDocumentService } from "./documents/sharded-documents.ts";
 import { ShardedTopicService } from "./topics/sharded-topics.ts";
 import type { LocalEventDependencies } from "./topics/topic-dependencies.ts";
@@ -184,13 +185,16 @@ export class ShardingRuntime implements CrossShardServices {
     const { documents } = engine;
     const maps = new OrderedMapMover(own);
     const run = Buffer.from(random.bytes(9)).toString("base64");
-    const { prepared, branches, snapshots } = (this.#host = createTransactionsHost(own, {
+    const { prepared, branches, snapshots, outcomes } = (this.#host = createTransactionsHost(own, {
       run,
       maps,
       fetch: (namespaceId, keys) => mover.fetch(namespaceId, keys),
       finishers: documents.finishers,
       onRecovered: () => documents.rowsChanged(),
-      hasSpreadDocuments: () => this.documents.hasRemoteBuckets,
+      documentShardsOf: createNamespaceShardLookup(
+        documents.shardParts.parts.buckets.catalog,
+        shard.tip,
+      ),
     }));
     const mover: KeyMover = new KeyMover(this.#host, new MovingKeyElementStager(own));
     this.#own = own;
@@ -209,7 +213,7 @@ export class ShardingRuntime implements CrossShardServices {
     const points = new PointMover(shard, series.models);
     this.documents = new ShardedDocumentService({ ...this.#host, documents, owners, loadBalancer });
     const placers = { topics: topics.placer, buckets: this.documents.placer };
-    this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, ...placers });
+    this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, outcomes, ...placers });
     const self = { token: run, address: options.grpcAddress };
     this.locator = createShardLocator({ ...own, self, topics, documents, checkCurrent });
     const meta = (this.#meta = new MetaRowReplicator(own, engine));
@@ -319,14 +323,18 @@ export class ShardingRuntime implements CrossShardServices {
     return createRoutedZMap({ run, apart, namespace });
   }
 
-  /** Wraps a library session on the meta shard, so that its transactions can use all shards. */
+  /** Wraps a library session, so that its transactions can use all shards. */
   spread(session: Session): CrossShardSession {
     const coordinator = this.coordinate(session);
     return {
       transactions: coordinator,
+      isOnMetaShard: this.links.own === META_SHARD,
+      begin: (isExclusive, namespace) =>
+        coordinator.begin(isExclusive, { namespace, router: this.links.own }),
+      validateReads: () => coordinator.validateReads(),
       keysOf: (namespace) => createRoutedKeysApi((work) => work(coordinator), namespace),
       zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
-      useOwn: () => coordinator.use(META_SHARD, false),
+      useOwn: () => coordinator.use(this.links.own, false),
       changeEvents: (namespaceId, change) => {
         const changes = this.topics.changesOf(coordinator);
         if ("batch" in change) changes.addBatch(namespaceId, change.batch);

@@ -12,6 +12,7 @@ import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
 import type { DocumentService } from "../documents/document-service.ts";
 import type { AnyEventInput } from "../events/events-api.ts";
 import type { BucketCallExecutor } from "../documents/library/bucket-call-executor.ts";
@@ -45,6 +46,12 @@ import { schedulerOf } from "../../ports/scheduler.ts";
 /** A session whose keys and ordered maps are on several shards. */
 export interface CrossShardSession {
   readonly transactions: TransactionControl;
+  /** If this is false, the session cannot change catalogs, start batches or write points. */
+  readonly isOnMetaShard?: boolean;
+  /** Begins a transaction that is expected to use this namespace. */
+  begin?(isExclusive: boolean, namespace: string): Promise<void>;
+  /** Returns a promise that rejects if the reads so far are not from one state of the database. */
+  validateReads?(): Promise<void> | undefined;
   keysOf(namespace: string): KeysApi;
   zmapOf(namespace: string): ZMapApi;
   /** Must be called before the transaction uses local data other than keys and ordered maps. */
@@ -96,11 +103,25 @@ export class LibrarySession {
   /**
    * Begins a transaction. An exclusive transaction blocks all other writes; see Session.begin().
    */
-  async begin(isExclusive = false): Promise<void> {
-    const { session } = this.#deps;
+  async begin(isExclusive = false, namespace: string = globalNamespace.name): Promise<void> {
+    const { session, spread } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
     void this.#releaseBatches();
-    await this.#transactions.begin(isExclusive);
+    await (spread?.begin?.(isExclusive, namespace) ?? this.#transactions.begin(isExclusive));
+  }
+
+  /** See CrossShardSession.isOnMetaShard. */
+  get isOnMetaShard(): boolean {
+    return this.#deps.spread?.isOnMetaShard !== false;
+  }
+
+  /**
+   * Withholds the result or error of a call until it is known to fit the transaction's earlier
+   * reads, so that the user's function never acts on half of another transaction.
+   */
+  consistent<T>(call: Promise<T>): Promise<T> {
+    const validateReads = this.#deps.spread?.validateReads;
+    return validateReads === undefined ? call : call.finally(validateReads);
   }
 
   get sliceClock(): Clock {
@@ -145,9 +166,8 @@ export class LibrarySession {
    * transaction was not applied and never will be.
    */
   async outcomeOf(token: Key): Promise<Uint8Array | undefined> {
-    const { stamp } = await this.#transactions.outcomeOf(token);
-    // Tokens are stored on the meta shard, which also serves the sessions of remote clients.
-    if (stamp !== undefined) return (await this.#deps.session.outcomeOf(token)).receipt;
+    const { stamp, receipt } = await this.#transactions.outcomeOf(token);
+    if (stamp !== undefined) return receipt;
     const state = "was not applied, and never will be";
     throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
   }

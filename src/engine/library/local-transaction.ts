@@ -27,6 +27,7 @@ import {
   createArgumentCheckedTransaction,
   transactionEndedError,
 } from "./async-transaction.ts";
+import { isDeferredOperation } from "./atomic/bound-call.ts";
 import { AtomicCallSequence } from "./atomic/call-sequence.ts";
 import { StepwiseAtomicConnection } from "./atomic/stepwise-connection.ts";
 import { copyArguments } from "./copy-arguments.ts";
@@ -67,7 +68,7 @@ export function createLocalTransactionForms(
   );
 }
 
-class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJobs> {
+export class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJobs> {
   readonly isLost = false;
   readonly #session: LibrarySession;
   readonly #clock: Clock;
@@ -84,7 +85,12 @@ class LocalConnection implements TransactionConnection<AsyncTransactionWithoutJo
     const calls = tracksCalls ? new TransactionCallTracker() : undefined;
     let isOver = false;
     const enqueue: Target["enqueue"] = (name, call) => {
-      return isOver ? Promise.reject(transactionEndedError(name)) : this.#enqueue(call);
+      if (isOver) return Promise.reject(transactionEndedError(name));
+      return this.#enqueue(() => {
+        const result = call();
+        const mayHaveRead = result instanceof Promise && !isDeferredOperation(name);
+        return mayHaveRead ? this.#session.consistent(result) : result;
+      });
     };
     const target = (namespace: string = globalNamespace.name): Target => {
       return { conversation: this.#session, namespace, enqueue };

@@ -14,6 +14,7 @@
 import { isError } from "../../base/any-realm.ts";
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
+import { SINGLE_USE_TOKEN_SUFFIX } from "../../models/commits/commit-tokens.ts";
 import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
@@ -76,6 +77,11 @@ export interface TransactionAttempt<Tx> {
 export interface TransactionConnection<Tx> {
   /** True once the connection has closed or stopped responding. */
   readonly isLost: boolean;
+  /**
+   * Whether the commit should leave out the meta shard if it can. In return, the lookup of a lost
+   * reply needs all shards.
+   */
+  readonly avoidsMetaShard?: boolean;
   /** A caller that awaits each call can pass false, so that allDone() has nothing to track. */
   lend(tracksCalls?: boolean): TransactionAttempt<Tx>;
   begin(isExclusive: boolean): Promise<void>;
@@ -211,7 +217,7 @@ async function commit<Tx>(
   connection: TransactionConnection<Tx>,
   retryMs: number,
 ): Promise<unknown> {
-  const token = newToken();
+  const token = newToken() + (connection.avoidsMetaShard === true ? SINGLE_USE_TOKEN_SUFFIX : "");
   try {
     await connection.commit(token);
     return undefined;
@@ -276,9 +282,9 @@ function isUncounted(error: unknown): boolean {
   return isCronosError(error) && error.details["needsOtherForm"] === true;
 }
 
-export function needsOtherFormError(): CronosError {
+export function needsOtherFormError(message = "Calls cannot be sent in one request"): CronosError {
   const details = { needsOtherForm: true };
-  return new CronosError("CONFLICT", "Calls cannot be sent in one request", { details });
+  return new CronosError("CONFLICT", message, { details });
 }
 
 function hasNotBegun(error: unknown): boolean {

@@ -149,18 +149,37 @@ export class SessionTransactionManager {
       this.#conflictedReadWriteSet = transaction.failed;
       this.#conflictedNamespaces = [...this.#state.namespaceNames.keys()];
       this.#state.visibility.reveal();
-      const { key } = error.details;
-      if (typeof key !== "string") throw error;
-      const { namespaceNames } = this.#state;
-      const name = describeRow(
-        key,
-        (id) => namespaceNames.get(id) ?? this.#deps.namespaces.pathOf(id),
-      );
-      throw new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
-        cause: error,
-        details: { ...error.details, name, isOnlyRead: transaction.hasReadConflict },
-      });
+      throw this.#described(error, transaction.hasReadConflict);
     }
+  }
+
+  /** Throws the CONFLICT with which a commit would now fail because of the reads so far. */
+  checkReads(transaction: InteractiveTransaction): void {
+    try {
+      transaction.checkReads();
+    } catch (error) {
+      if (!isCronosError(error, "CONFLICT")) throw error;
+      this.#deps.metrics.count("transactionConflicts");
+      throw this.#described(error, true);
+    }
+  }
+
+  #described(conflict: CronosError, isOnlyRead: boolean): CronosError {
+    const { key } = conflict.details;
+    if (typeof key !== "string") return conflict;
+    const { namespaceNames } = this.#state;
+    const name = describeRow(
+      key,
+      (id) => namespaceNames.get(id) ?? this.#deps.namespaces.pathOf(id),
+    );
+    return new CronosError("CONFLICT", `Modified by another transaction: ${name}`, {
+      cause: conflict,
+      details: { ...conflict.details, name, isOnlyRead },
+    });
+  }
+
+  receiptOf(transaction: InteractiveTransaction): Uint8Array | undefined {
+    return receipts.get(transaction);
   }
 
   /** Makes the commit store these bytes with its token. outcomeOf() returns them. */

@@ -5,6 +5,7 @@
  * Reads and writes go through a SessionCallContext. An asynchronous call takes `context` once, when
  * it starts. Synchronous calls can use the methods of the same names here, which delegate to it.
  */
+import { must } from "../../base/assert.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
@@ -321,6 +322,17 @@ export class Session {
     return this.#transactions.begin(isExclusive, conflicts);
   }
 
+  beginWithoutPriority(): InteractiveTransaction {
+    this.#transactions.forgetConflict();
+    void this.#transactions.begin(false);
+    return must(this.transaction);
+  }
+
+  /** See SessionTransactionManager.checkReads(). */
+  checkReads(transaction: InteractiveTransaction): void {
+    this.#transactions.checkReads(transaction);
+  }
+
   /** See Shard.memoryRetryTurn(). */
   memoryRetryTurn(): Promise<void> {
     return this.#shard.memoryRetryTurn();
@@ -337,6 +349,10 @@ export class Session {
   /** See SessionTransactionManager.keepWithToken(). */
   keepWithToken(transaction: InteractiveTransaction, receipt: Uint8Array): void {
     this.#transactions.keepWithToken(transaction, receipt);
+  }
+
+  receiptOf(transaction: InteractiveTransaction): Uint8Array | undefined {
+    return this.#transactions.receiptOf(transaction);
   }
 
   outcomeOf(token: Key): Promise<CommitOutcome> {

@@ -33,6 +33,7 @@ export const TOKEN_OVERHEAD_BYTES = 256;
 /** The maximum number of expired outcomes that each write removes. */
 const REMOVED_AT_ONCE = 4;
 const SWEEP_PAUSE_MS = 1000;
+const PAGE_BYTES = 32 * 1024;
 
 /**
  * Where and when removeOld() continues, for each shard's operations. Otherwise every commit would
@@ -105,6 +106,35 @@ export function findOutcomeOrAbortToken(tx: Transaction, token: Key): CommitOutc
   if (known !== undefined) return known;
   write(tx, token, () => head(ABORTED, tx.now));
   return { stamp: undefined };
+}
+
+/** Follows the 40 hexadecimal digits of a token that is never sent with a second transaction. */
+export const SINGLE_USE_TOKEN_SUFFIX = "-once";
+const singleUseToken = new RegExp(`^[0-9a-f]{40}${SINGLE_USE_TOKEN_SUFFIX}$`);
+
+export function isSingleUseToken(token: Key): boolean {
+  return singleUseToken.test(token);
+}
+
+export type CommitOutcomeRow = readonly [token: Key, value: Uint8Array];
+
+/** Returns the next page of stored outcomes, which is empty at the end. */
+export function readCommitOutcomeRows(view: ReadView, after: Key): CommitOutcomeRow[] {
+  const rows: CommitOutcomeRow[] = [];
+  let bytes = 0;
+  for (const [key, value] of view.range(`${outcomeKind}${after}\0`, ageKind)) {
+    rows.push([key.slice(outcomeKind.length), Buffer.from(value)]);
+    if ((bytes += key.length + value.length) >= PAGE_BYTES) break;
+  }
+  return rows;
+}
+
+/** Stores the commits of another shard. They replace what a lookup has recorded here. */
+export function adoptCommitOutcomes(tx: Transaction, rows: readonly CommitOutcomeRow[]): void {
+  for (const [token, value] of rows) {
+    if (outcomeIn(value, tx.now)?.stamp === undefined) continue;
+    write(tx, token, () => Buffer.concat([head(COMMITTED, tx.now), value.subarray(STAMP_AT)]));
+  }
 }
 
 /** Throws INVALID_ARGUMENT if the token is empty or too long. */

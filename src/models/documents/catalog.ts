@@ -54,6 +54,8 @@ interface CachedDefinition {
 }
 
 export class BucketCatalog {
+  /** Grows whenever a definition has been saved. */
+  revision = 0;
   readonly #cache = new Map<Key, CachedDefinition>();
   readonly #onChanged: (definitionKey: Key) => void;
   readonly #onRemoved: () => void;
@@ -121,7 +123,10 @@ export class BucketCatalog {
     const key = bucketDefinitionKey(bucket.namespaceId, bucket.name);
     tx.checkRow?.(key);
     tx.put(key, encodeBucket(bucket));
-    tx.onApplied(() => this.#onChanged(key));
+    tx.onApplied(() => {
+      this.revision++;
+      this.#onChanged(key);
+    });
   }
 
   /**

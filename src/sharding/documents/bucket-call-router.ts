@@ -11,6 +11,8 @@ import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { andThen } from "../../engine/documents/maybe-promise.ts";
+import { bucketsInPipeline } from "../../engine/operations/pipeline-resources.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -34,6 +36,7 @@ import {
   openNamespaceContext,
 } from "./document-shard-dependencies.ts";
 import type { DocumentCallName, DocumentResultOf } from "./document-shard-dependencies.ts";
+import type { TransactionBranch } from "../transactions/branch.ts";
 import { runBucketCallOnLocalShard } from "./bucket-shard-call.ts";
 import type { BucketShardCall } from "./bucket-shard-call.ts";
 import {
@@ -135,8 +138,13 @@ export class BucketCallRouter {
     context: SessionCallContext,
     call: BucketShardCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
-    if (context.transaction !== undefined) throw bucketMovedError(call.request.bucket);
-    return this.#server.call(META_SHARD, { ...call, namespace: context.namespaceName }, context);
+    const { branches, links } = this.host;
+    const forwarded = { ...call, namespace: context.namespaceName };
+    if (context.transaction === undefined) return this.#server.call(META_SHARD, forwarded, context);
+    const mayJoin = branches.coordinatedHere(context)?.isOptimistic === true;
+    if (!mayJoin || !links.supports("lazyTransactions"))
+      throw bucketMovedError(call.request.bucket);
+    return this.#inTransaction(context, META_SHARD, forwarded);
   }
 
   /**
@@ -150,6 +158,11 @@ export class BucketCallRouter {
   ): MaybePromise<DocumentResultOf<Name>> {
     const { links, held, traffic } = this.host;
     const { context, bucket } = target;
+    if (context.transaction !== undefined && shard !== META_SHARD && !call.mode) {
+      const branch =
+        isOnlyOnShard(bucket, links.own) && this.host.branches.coordinatedHere(context);
+      if (branch && branch.isOptimistic) return this.#runOnCoordinator(target, branch, call);
+    }
     const isDirect =
       context.transaction === undefined ? held.isEmpty : isOnlyOnShard(bucket, META_SHARD);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
@@ -159,6 +172,26 @@ export class BucketCallRouter {
     traffic.count(bucket.id);
     const part = { context, bucket, address: undefined };
     return runBucketCallOnLocalShard(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
+  }
+
+  /** Runs a call of a transaction that has begun on the shard of its bucket. */
+  #runOnCoordinator<Name extends DocumentCallName>(
+    { context, bucket }: RoutedBucketContext,
+    branch: TransactionBranch,
+    call: BucketShardCall<Name>,
+  ): MaybePromise<DocumentResultOf<Name>> {
+    const { links, traffic, calls } = this.host;
+    const isWrite = isWriteCall(call.name);
+    void must(branch.onEnlist)(must(branch.transactionId), links.own, isWrite);
+    traffic.count(bucket.id);
+    return andThen(invokeDocumentCall(calls, context, call), (result) => {
+      if (isWrite) this.#countWrite(must(context.transaction));
+      return result;
+    });
+  }
+
+  #countWrite(transaction: object): void {
+    this.#writes.set(transaction, (this.#writes.get(transaction) ?? 0) + 1);
   }
 
   /**
@@ -244,7 +277,7 @@ export class BucketCallRouter {
     // Fail a transaction that has no coordinator. It began when all buckets were on the meta shard,
     // and cannot reach other shards.
     if (address === undefined) throw bucketMovedError(call.request.bucket);
-    const isWrite = isWriteCall(call.name) && call.mode !== "trial" && call.mode !== "receipt";
+    const isWrite = mayWrite(call);
     try {
       await branches.service.call(address.process, "enlist", address, shard, isWrite);
       // Wait for this process's own link to the shard. After a change of leader, it may still be
@@ -252,7 +285,7 @@ export class BucketCallRouter {
       if (this.host.links.linkToken(shard) === undefined) await this.host.links.whenUp(shard);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
       const result = await this.#server.call(shard, { ...call, transaction }, context);
-      if (isWrite) this.#writes.set(own, (this.#writes.get(own) ?? 0) + 1);
+      if (isWrite) this.#countWrite(own);
       return result;
     } catch (thrown) {
       // If this process has lost its link to the shard, abort the transaction explicitly. The
@@ -305,4 +338,10 @@ export class BucketCallRouter {
       this.host.links.isClosed || this.host.clock.monotonic() - since > SHARD_RESTART_WAIT_MS_MAX
     );
   }
+}
+
+function mayWrite({ name, mode, request }: BucketShardCall): boolean {
+  if ("pipeline" in request)
+    return bucketsInPipeline(request.pipeline).some(({ isWritten }) => isWritten);
+  return isWriteCall(name) && mode !== "trial" && mode !== "receipt";
 }

@@ -44,7 +44,7 @@ export function createCoordinatedTransaction(
   return {
     async begin(isExclusive) {
       try {
-        await coordinator.begin(isExclusive, true);
+        await coordinator.begin(isExclusive, "all");
         // Abort if there is no consistent snapshot of all shards, because the transaction could
         // read half of another transaction unnoticed.
         if (isExclusive !== true && !coordinator.isAligned)
@@ -106,7 +106,7 @@ export async function transactWithRetries<T>(
   try {
     for (let tries = 1; ; tries++) {
       try {
-        await coordinator.begin(false, aligns);
+        await coordinator.begin(false, aligns ? "all" : "none");
         const result = await work(session.context, coordinator.isAligned);
         await coordinator.end();
         return result;

@@ -39,6 +39,8 @@ export interface BranchBeginRequest {
 
 export interface BranchCommitRequest {
   readonly token?: Key | undefined;
+  /** The bytes to store with the token. */
+  readonly receipt?: Uint8Array | undefined;
   /**
    * "writers" if other shards have prepared the transaction, and "readers" if this shard only
    * validates its reads. It is absent if no other shard takes part.

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 
-test("a transaction reads the state of BEGIN on all shards, and is checked on each", async (t) => {
+test("a transaction reads each shard as of its first use, and is checked on each", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, b, c] = all.keys();
   const one = all.connect(0);
   const other = all.connect(1);
-  await one.call("BEGIN");
+  await one.pipeline("BEGIN", `GET ${all.keyOn(2, "first")}`);
   await other.call(`SET ${c} new`);
   assert.deepEqual(await one.pipeline(`GET ${c}`, `SET ${b} 1`), [undefined, "OK"]);
   assert.match(String(await one.call("COMMIT")), new RegExp(`^-NOT_COMMITTED .* key ${c}`));

@@ -38,20 +38,20 @@ import type {
 import type { CommitDecisionStore } from "./decisions.ts";
 import { InDoubtReadDetector } from "./in-doubt-reads.ts";
 import type { QueuedRowLock } from "./row-locks.ts";
-import { allKeysLock, collectLockNames, lockCovers, lockCoversInSteps } from "./key-locks.ts";
+import { allKeysLock, collectLockNames, lockCovers } from "./key-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { requiredKeyLocksInSteps, commitStampPriorities } from "./lock-names.ts";
-import type { RequiredKeyLocks } from "./lock-names.ts";
 import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
 import {
   abortReasonAlreadyEnded,
   abortReasonKeysReserved,
+  abortReasonSlotsMoved,
   transactionAbortedError,
   withoutQuotas,
 } from "../links/local-shard.ts";
 import type { PreparedTransactionStore } from "./prepared.ts";
-import { encodeLockNames } from "./prepared-writes.ts";
-import type { EncodedLockNames } from "./prepared-writes.ts";
+import { findKeyLocks } from "./find-key-locks.ts";
+import type { FoundKeyLocks } from "./find-key-locks.ts";
 import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-write-set.ts";
 import { whenLocksUnreserved } from "./reserved-locks.ts";
 
@@ -112,7 +112,9 @@ export class TransactionBranch {
    * Adds a shard to the client's transaction, for TransactionBranchCalls.enlist(). It is set only
    * in the coordinator's process.
    */
-  onEnlist: ((id: string, shard: number, isWrite: boolean) => void) | undefined;
+  onEnlist:
+    | ((id: string, shard: number, isWrite: boolean) => Promise<void> | undefined)
+    | undefined;
   readonly #host: TransactionBranchDependencies;
   readonly #coordinator: number;
   #open: OpenTransaction | undefined;
@@ -148,28 +150,7 @@ export class TransactionBranch {
    */
   async begin(request: BranchBeginRequest): Promise<boolean> {
     const { routes, locks, shard } = this.#host;
-    this.rollback();
-    this.session.assumedPaths.clear();
-    const open: OpenTransaction = {
-      ...request,
-      lock: undefined,
-      rows: new DocumentReadWriteSet(request.names && { writes: request.names }),
-      claim: undefined,
-      timer: undefined,
-      mayMiss: false,
-      awaited: [],
-      inDoubtReads: undefined,
-      placement: undefined,
-      stamp: undefined,
-      isEnding: false,
-      isLong: request.isLong === true,
-    };
-    // With two branches of one transaction on this shard, CommitDecisionStore could abort one while
-    // the other still commits.
-    assert(!this.#host.open.has(open.id), "A transaction must have one branch on a shard");
-    this.#open = open;
-    this.admission.setTransaction(open);
-    this.#host.open.set(open.id, this);
+    const open = this.#start(request);
     await routes.whenVersion(open.version);
     this.#stillOpen(open);
     const wanted = request.isExclusive === true ? allKeysLock : request.lock;
@@ -205,11 +186,77 @@ export class TransactionBranch {
     return open.purpose === "exec" && this.session.watchedChanged();
   }
 
-  async #beginInteractive(open: OpenTransaction): Promise<void> {
-    const { routes, shard } = this.#host;
-    open.mayMiss = routes.map.isMoving;
+  /** Works like begin() for an optimistic transaction without priority, and never waits. */
+  join(request: BranchBeginRequest): void {
+    const { map } = this.#host.routes;
+    const open = this.#start(request);
+    try {
+      if (map.version !== open.version) throw transactionAbortedError(abortReasonSlotsMoved);
+      open.placement = map;
+      this.#failedRows = undefined;
+      this.#beforeSnapshot(open);
+      const transaction = this.session.beginWithoutPriority();
+      transaction.checkAtCommit(() => this.admission.checkSlotMap(open.version, open));
+    } catch (error) {
+      this.rollback();
+      throw error;
+    }
+  }
+
+  /** Throws CONFLICT if a committed or prepared transaction has written what this one has read. */
+  validate(): void {
+    const { transaction } = this.session;
+    const { prepared } = this.#host;
+    if (this.#open === undefined || transaction === undefined) throw ended();
+    this.session.checkReads(transaction);
+    if (prepared.ids.length === 0) return;
+    const rows = new DocumentReadWriteSet();
+    finishSteps(requiredKeyLocksInSteps(transaction, rows));
+    if (new InDoubtReadDetector(this.#host, prepared).affect(transaction, rows))
+      throw transactionAbortedError("it has read data that another transaction is changing");
+  }
+
+  /** Whether a transaction is open that takes its locks only at its end. */
+  get isOptimistic(): boolean {
+    return this.#open !== undefined && this.#open.inDoubtReads !== undefined;
+  }
+
+  #start(request: BranchBeginRequest): OpenTransaction {
+    this.rollback();
+    this.session.assumedPaths.clear();
+    const open: OpenTransaction = {
+      ...request,
+      lock: undefined,
+      rows: new DocumentReadWriteSet(request.names && { writes: request.names }),
+      claim: undefined,
+      timer: undefined,
+      mayMiss: false,
+      awaited: [],
+      inDoubtReads: undefined,
+      placement: undefined,
+      stamp: undefined,
+      isEnding: false,
+      isLong: request.isLong === true,
+    };
+    // With two branches of one transaction on this shard, CommitDecisionStore could abort one while
+    // the other still commits.
+    assert(!this.#host.open.has(open.id), "A transaction must have one branch on a shard");
+    this.#open = open;
+    this.admission.setTransaction(open);
+    this.#host.open.set(open.id, this);
+    return open;
+  }
+
+  /** Notes what the snapshot that is taken next may lack. */
+  #beforeSnapshot(open: OpenTransaction): void {
+    open.mayMiss = this.#host.routes.map.isMoving;
     open.awaited = this.#host.maps.awaited;
     open.inDoubtReads = new InDoubtReadDetector(this.#host, this.#host.prepared);
+  }
+
+  async #beginInteractive(open: OpenTransaction): Promise<void> {
+    const { shard } = this.#host;
+    this.#beforeSnapshot(open);
     await this.session.beginBranch(open.isExclusive, open.conflicts);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
@@ -379,6 +426,7 @@ export class TransactionBranch {
     const { token, among } = request;
     const { shard, locks, held, links, decisions } = this.#host;
     const { open, transaction } = this.#ending();
+    if (request.receipt !== undefined) this.session.keepWithToken(transaction, request.receipt);
     const found = this.#findLocks("commit");
     const needed = found instanceof Promise ? await found : found;
     this.#stillOpen(open);
@@ -563,35 +611,6 @@ export class TransactionBranch {
     this.admission.setTransaction(undefined);
     this.results = [];
   }
-}
-
-interface FoundKeyLocks extends RequiredKeyLocks {
-  /** The lock that the transaction held, if it includes these names. */
-  readonly coveredBy: KeyLock | undefined;
-  /** The names of that lock, or else these names, for the prepared row. */
-  readonly encodedNames: EncodedLockNames | undefined;
-}
-
-/** Does the work for each name in advance, because taking the lock and preparing cannot pause. */
-function* findKeyLocks(
-  transaction: InteractiveTransaction,
-  {
-    rows,
-    held,
-    next,
-  }: {
-    readonly rows: DocumentReadWriteSet | undefined;
-    readonly held: KeyLock | undefined;
-    readonly next: "prepare" | "commit";
-  },
-): Steps<FoundKeyLocks> {
-  const needed = yield* requiredKeyLocksInSteps(transaction, rows);
-  const coveredBy =
-    held !== undefined && (yield* lockCoversInSteps(held, needed)) ? held : undefined;
-  const { nameSet } = coveredBy ?? needed;
-  const encodedNames =
-    next === "prepare" && nameSet !== undefined ? yield* encodeLockNames(nameSet) : undefined;
-  return { ...needed, coveredBy, encodedNames };
 }
 
 function ended(): Error {

@@ -8,6 +8,8 @@ test("a branch ends with its client, and with the process of its client", async 
   const first = all.connect(0);
   const second = all.connect(1);
   await Promise.all([first.call("BEGIN"), second.call("BEGIN")]);
+  assert.equal(await open(), 0);
+  await Promise.all([first, second].map((client) => client.call(`GET ${all.keyOn(2)}`)));
   assert.equal(await open(), 2);
   first.close();
   await all.settle();

@@ -58,6 +58,8 @@ export interface TransactionBranchAddress {
  */
 export interface TransactionBranchCalls {
   begin(client: number, request: BranchBeginRequest): boolean;
+  join(client: number, request: BranchBeginRequest): void;
+  validate(client: number): void;
   /** Returns when the reservation that has aborted a begin() with these lock names has ended. */
   whenUnreserved(names: readonly Key[], isAllKeys?: boolean): void;
   keepAlive(client: number, isLong?: boolean): void;
@@ -109,6 +111,8 @@ export class TransactionBranchServer {
    * KeyChange.by.
    */
   readonly #clients = new WeakMap<object, readonly [process: number, client: number]>();
+  /** The addresses of the transactions in which forwarded calls have run. */
+  readonly #forwarded = new WeakMap<InteractiveTransaction, TransactionBranchAddress>();
 
   constructor(host: TransactionBranchDependencies) {
     this.#host = host;
@@ -116,6 +120,8 @@ export class TransactionBranchServer {
     this.#all = createPerShardArray(() => new Map());
     this.service = links.offer<TransactionBranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
+      join: (from, client, request) => this.of(from, client).join(request),
+      validate: (from, client) => this.of(from, client).validate(),
       whenUnreserved: (_from, names, isAllKeys) =>
         whenLocksUnreserved(host.shard.reservations, isAllKeys === true ? undefined : names),
       keepAlive: (from, client, isLong) => {
@@ -133,7 +139,7 @@ export class TransactionBranchServer {
       enlist: (...[, { process, client, id }, shard, isWrite]) => {
         const enlist = this.find(process, client)?.onEnlist;
         if (enlist === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
-        enlist(id, shard, isWrite);
+        return enlist(id, shard, isWrite);
       },
       moved: (_from, id) =>
         host.open.get(id)?.session.transaction?.end(transactionAbortedError(abortReasonSlotsMoved)),
@@ -185,13 +191,22 @@ export class TransactionBranchServer {
     context.throwIfEnded();
     const [process = -1, client = -1] = this.clientOf(context.sessionKey) ?? [];
     const id = this.find(process, client)?.transactionId;
-    return id === undefined ? undefined : { process, client, id };
+    if (id !== undefined) return { process, client, id };
+    return context.transaction && this.#forwarded.get(context.transaction);
+  }
+
+  /** Returns the branch of a call's session, if this process coordinates its transaction. */
+  coordinatedHere(context: SessionCallContext): TransactionBranch | undefined {
+    const [process, client = -1] = this.clientOf(context.sessionKey) ?? [];
+    const branch = process === this.#host.links.own ? this.find(process, client) : undefined;
+    return branch?.session.transaction === context.transaction ? branch : undefined;
   }
 
   /** Returns this shard's part of a transaction. Throws CONFLICT if the transaction has ended. */
-  transactionAt({ id }: TransactionBranchAddress): InteractiveTransaction {
+  transactionAt({ process, client, id }: TransactionBranchAddress): InteractiveTransaction {
     const transaction = this.#host.open.get(id)?.session.transaction;
     if (transaction === undefined) throw transactionAbortedError(abortReasonAlreadyEnded);
+    this.#forwarded.set(transaction, { process, client, id });
     return transaction;
   }
 

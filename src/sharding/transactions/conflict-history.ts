@@ -9,6 +9,10 @@ interface Retry {
   /** The shards on which the attempt gets retry priority. */
   readonly shards: ReadonlySet<number>;
   readonly conflicts: number;
+  /** The shards that the aborted attempt needed, on which this one begins. */
+  readonly wanted: Iterable<number>;
+  /** Whether an attempt has failed for lack of one snapshot of these shards. */
+  readonly needsOneSnapshot: boolean;
 }
 
 export class ConflictHistory {
@@ -17,12 +21,22 @@ export class ConflictHistory {
   /** A shard that has reserved rows stays in this set until the conflicts end. */
   readonly #all = new Set<number>();
   #conflicts = 0;
+  #wanted: Iterable<number> | undefined;
+  #needsOneSnapshot = false;
+
+  aborted(wanted: Iterable<number>, needsOneSnapshot: boolean): void {
+    this.#wanted = wanted;
+    this.#needsOneSnapshot ||= needsOneSnapshot;
+  }
 
   nextAttempt(): Retry {
     const conflicts = (this.#conflicts = this.latest.size === 0 ? 0 : this.#conflicts + 1);
     if (conflicts <= CONFLICTS_BEFORE_RESERVING) this.#all.clear();
     for (const shard of this.latest) this.#all.add(shard);
     this.latest.clear();
-    return { shards: this.#all, conflicts };
+    const wanted = this.#wanted ?? [];
+    const needsOneSnapshot = (this.#needsOneSnapshot &&= this.#wanted !== undefined);
+    this.#wanted = undefined;
+    return { shards: this.#all, conflicts, wanted, needsOneSnapshot };
   }
 }

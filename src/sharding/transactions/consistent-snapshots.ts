@@ -1,7 +1,7 @@
 /**
- * Gives transactions a consistent snapshot of all shards, so that they never see half of another
- * transaction, and need no validation if they only read. The meta shard runs one round at a time,
- * for all transactions that are waiting:
+ * Gives transactions a consistent snapshot of several shards, so that they never see half of another
+ * transaction, and need no validation if they only read. For each set of shards, the meta shard runs
+ * one round at a time, for all transactions that are waiting:
  *
  *   1. Each shard takes a snapshot, and delays the acknowledgement of later writes.
  *   2. When all shards have done so, the delay ends. So no snapshot contains an effect of a write
@@ -11,10 +11,11 @@
  *      holds its rows until it finishes.
  */
 import { must } from "../../base/assert.ts";
-import { pushToMapList } from "../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import type { Steps } from "../../base/steps.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { commitDecisionPrefix, preparedTransactionPrefix } from "../../engine/layout/rows.ts";
@@ -47,12 +48,13 @@ type Taken = ReadonlyMap<number, readonly InDoubt[]>;
 
 interface Calls {
   /**
-   * Includes a transaction the next time that the meta shard has all shards take snapshots. Returns
-   * the shards on which it got the consistent snapshot.
+   * Includes a transaction the next time that the meta shard has these shards, or else all, take
+   * snapshots. Returns the shards on which it got the consistent snapshot.
    */
-  join(id: string): readonly number[];
+  join(id: string, shards?: readonly number[]): readonly number[];
   take(round: number, ids: readonly string[], delayMs: number): readonly InDoubt[];
-  resume(): void;
+  /** Release 0.2.0 runs one round at a time, and names none. */
+  resume(round?: number): void;
   /** Returns the subset of `ids` that are committed in this shard's snapshot. */
   committed(round: number, ids: readonly string[]): readonly string[];
   add(round: number, ids: readonly string[]): void;
@@ -69,6 +71,17 @@ interface Part {
   readonly members: readonly InteractiveTransaction[];
 }
 
+/** The rounds of one set of shards. */
+interface Queue {
+  next: { readonly ids: string[]; readonly shards: Promise<readonly number[]> } | undefined;
+  taking: Promise<unknown>;
+}
+
+interface Delay {
+  readonly over: Promise<void>;
+  end(): void;
+}
+
 type Host = Pick<TransactionBranchDependencies, "shard" | "links" | "clock" | "open" | "prepared">;
 
 export class CrossShardSnapshotService {
@@ -81,17 +94,18 @@ export class CrossShardSnapshotService {
   readonly #service: ShardRpcClient<Calls>;
   readonly #parts = new Map<number, Part>();
   readonly #trials = new DryRunExecutor();
-  #resume = (): void => {};
+  readonly #delays = new Map<number, Delay>();
+  readonly #queues = new Map<string, Queue>();
   #lastRound = 0;
-  #next: { readonly ids: string[]; readonly shards: Promise<readonly number[]> } | undefined;
-  #taking: Promise<unknown> = Promise.resolve();
 
   constructor(host: Host) {
     this.#host = host;
     this.#service = host.links.offer<Calls>("snapshots", {
-      join: (_from, id) => this.#join(id),
+      join: (_from, id, shards) => this.#join(id, shards),
       take: (...[, round, ids, delayMs]) => this.#take(round, ids, delayMs),
-      resume: () => this.#resume(),
+      resume: (_from, round) => {
+        for (const [each, delay] of this.#delays) if (each === (round ?? each)) delay.end();
+      },
       committed: (_from, round, ids) => this.#committed(round, ids),
       add: (_from, round, ids) => runInSlices(this.#addInSteps(round, ids), host.clock),
       end: (_from, round) => this.#end(round),
@@ -106,49 +120,67 @@ export class CrossShardSnapshotService {
 
   /**
    * Gives a consistent snapshot to a transaction that has begun on `shards` and has not read yet.
-   * Returns false if a shard is down or too slow, in which case the snapshots may be inconsistent.
+   * Returns them, or none if one is down or too slow. Unless `isSelective`, all shards take part.
    */
-  async align(id: string, shards: readonly number[]): Promise<boolean> {
-    const aligned = await this.#service.call(META_SHARD, "join", id).catch(noShards);
-    return shards.every((shard) => aligned.includes(shard));
+  async align(id: string, shards: readonly number[], isSelective: boolean) {
+    const joined = this.#service.call(META_SHARD, "join", id, isSelective ? shards : undefined);
+    const aligned = await joined.catch(noShards);
+    return shards.every((shard) => aligned.includes(shard)) ? shards : [];
   }
 
-  #join(id: string): Promise<readonly number[]> {
-    if (this.#next === undefined) {
+  #join(id: string, wanted: readonly number[] | undefined): Promise<readonly number[]> {
+    const name = String(wanted);
+    const queue = getOrCreate(this.#queues, name, (): Queue => {
+      return { next: undefined, taking: Promise.resolve() };
+    });
+    if (queue.next === undefined) {
       const ids: string[] = [];
       const round = ++this.#lastRound;
-      const taken = this.#taking.then(() => {
-        this.#next = undefined;
-        return this.#takeAll(round, ids);
+      const asked = new Set<number>();
+      const taken = queue.taking.then(() => {
+        queue.next = undefined;
+        for (const shard of wanted ?? [META_SHARD, ...this.#host.links.others]) asked.add(shard);
+        return this.#takeAll(round, ids, asked);
       });
-      this.#taking = taken.catch(() => {});
+      const forget = (): void => void (queue.next === undefined && this.#queues.delete(name));
+      queue.taking = taken.then(forget, forget);
       const shards = taken
         .then((each) => this.#complete(round, each))
         .finally(() => {
-          for (const shard of this.#linked) this.#service.notify(shard, "end", round);
+          for (const shard of asked) this.#service.notify(shard, "end", round);
         });
-      this.#next = { ids, shards };
+      queue.next = { ids, shards };
     }
-    this.#next.ids.push(id);
-    return this.#next.shards;
+    queue.next.ids.push(id);
+    return queue.next.shards;
   }
 
-  get #linked(): readonly number[] {
-    return [META_SHARD, ...this.#host.links.others];
-  }
-
-  async #takeAll(round: number, ids: readonly string[]): Promise<Taken> {
+  /** Adds to `shards` the commit-point shards of the transactions that are prepared on them. */
+  async #takeAll(round: number, ids: readonly string[], shards: Set<number>): Promise<Taken> {
     const { clock } = this.#host;
-    for (const delayMs of DELAYS_MS) {
-      const shards = this.#linked;
+    const needed = new Set(shards);
+    for (let attempt = 0; attempt < DELAYS_MS.length;) {
+      const delayMs = must(DELAYS_MS[attempt]);
       const start = clock.monotonic();
       const taken = new Map<number, readonly InDoubt[]>();
       const take = async (shard: number): Promise<void> => {
-        taken.set(shard, await this.#service.call(shard, "take", round, ids, delayMs));
+        const call = this.#service.call(
+          shard,
+          "take",
+          round,
+          needed.has(shard) ? ids : [],
+          delayMs,
+        );
+        // A transaction must not wait for long for a shard that it does not use.
+        const inDoubt = await (needed.has(shard) ? call : awaitWithTimeout(clock, delayMs, call));
+        if (inDoubt !== undefined) taken.set(shard, inDoubt);
       };
-      await allSettledOrThrow(shards.map((shard) => take(shard).catch(noShards)));
-      for (const shard of shards) this.#service.notify(shard, "resume");
-      if (clock.monotonic() - start < USABLE_PART * delayMs) return taken;
+      await allSettledOrThrow(Array.from(shards, (shard) => take(shard).catch(noShards)));
+      for (const shard of shards) this.#service.notify(shard, "resume", round);
+      const { size } = shards;
+      for (const [, decider] of [...taken.values()].flat()) shards.add(decider);
+      if (clock.monotonic() - start >= USABLE_PART * delayMs) attempt++;
+      else if (shards.size === size) return taken;
     }
     return new Map();
   }
@@ -178,21 +210,29 @@ export class CrossShardSnapshotService {
     const state = shard.begin();
     state.snapshot.pin();
     this.#parts.set(round, { state, members });
-    this.#beginDelay(delayMs);
+    this.#beginDelay(round, delayMs);
     return prepared.deciders.filter(([id]) => !state.lacks(preparedTransactionPrefix + id));
   }
 
-  #beginDelay(ms: number): void {
-    this.#resume();
-    const timer = this.#host.clock.after(ms, () => this.#resume());
-    const over = new Promise<void>((resolve) => {
-      this.#resume = () => {
-        timer.cancel();
-        this.delay = undefined;
-        resolve();
-      };
-    });
-    this.delay = () => over;
+  #beginDelay(round: number, ms: number): void {
+    this.#delays.get(round)?.end();
+    let resolve = (): void => {};
+    const over = new Promise<void>((own) => (resolve = own));
+    const end = (): void => {
+      timer.cancel();
+      this.#delays.delete(round);
+      this.#combineDelays();
+      resolve();
+    };
+    const timer = this.#host.clock.after(ms, end);
+    this.#delays.set(round, { over, end });
+    this.#combineDelays();
+  }
+
+  /** A write waits only for the rounds that are in progress when it runs. */
+  #combineDelays(): void {
+    const all = Array.from(this.#delays.values(), ({ over }) => over);
+    this.delay = all.length === 0 ? undefined : async () => void (await Promise.all(all));
   }
 
   async #committed(round: number, ids: readonly string[]): Promise<readonly string[]> {

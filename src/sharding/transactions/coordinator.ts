@@ -26,6 +26,7 @@ import type { TransactionBranch } from "./branch.ts";
 import type { BranchBeginRequest, CommitResult } from "./branch-messages.ts";
 import type { TransactionBranchCalls, TransactionBranchServer } from "./branches.ts";
 import type { CrossShardSnapshotService } from "./consistent-snapshots.ts";
+import type { CommitOutcomeService } from "./commit-outcomes.ts";
 import { ConflictHistory } from "./conflict-history.ts";
 import { CrossShardTransaction } from "./cross-shard-transaction.ts";
 import type { BranchBeginOptions, ChangesDeferredToCommit } from "./cross-shard-transaction.ts";
@@ -54,8 +55,9 @@ const trials = new DryRunExecutor();
 export interface CoordinatorDependencies extends LocalShardServices {
   readonly branches: TransactionBranchServer;
   readonly snapshots: CrossShardSnapshotService;
-  /** Whether any documents are outside of the meta shard. */
-  hasRemoteBuckets(): boolean;
+  readonly outcomes: CommitOutcomeService;
+  /** Returns the shards that have documents of the namespace, as far as this process knows. */
+  documentShardsOf(namespaceId: number): ReadonlySet<number>;
   /** Returns a transaction id that no process has used before. */
   newId(): string;
   newClient(): number;
@@ -90,6 +92,15 @@ export interface LockOptions extends Pick<BranchBeginRequest, "purpose"> {
   readonly names?: ReadonlyMap<number, StoredKeyRangeSet>;
 }
 
+/**
+ * The shards of which an interactive transaction needs one snapshot from the start: all, none, or
+ * those with the documents of a namespace, and the `router` that reads their definitions.
+ */
+export type SnapshotScope =
+  | "all"
+  | "none"
+  | { readonly namespace: string; readonly router: number };
+
 export class CrossShardCoordinator implements TransactionControl {
   /** The coordinator's id within this process. */
   readonly client: number;
@@ -113,10 +124,16 @@ export class CrossShardCoordinator implements TransactionControl {
     this.client = host.newClient();
     this.branch = host.branches.of(host.links.own, this.client, session);
     this.#reached.add(host.links.own);
-    this.branch.onEnlist = (id, shard, isWrite) => {
-      if (this.#open?.id !== id) throw transactionAbortedError(abortReasonAlreadyEnded);
-      this.use(shard, isWrite);
-    };
+    this.branch.onEnlist = (id, shard, isWrite) => this.#enlist(id, shard, isWrite);
+  }
+
+  /** The caller may be another process, whose calls must not reach the shard before the join. */
+  #enlist(id: string, shard: number, isWrite: boolean): Promise<void> | undefined {
+    if (this.#open?.id !== id) throw transactionAbortedError(abortReasonAlreadyEnded);
+    const starting = this.whenUsable(shard);
+    if (starting !== undefined) return starting.then(() => this.#enlist(id, shard, isWrite));
+    this.use(shard, isWrite);
+    return this.#open.whenJoined(shard);
   }
 
   /** The slot map with which the open transaction began, or else the current slot map. */
@@ -176,7 +193,7 @@ export class CrossShardCoordinator implements TransactionControl {
     }
   }
 
-  /** Whether the open transaction has a consistent snapshot of all shards. */
+  /** Whether the open transaction has one snapshot of all shards that it has used. */
   get isAligned(): boolean {
     return this.#open?.isAligned === true;
   }
@@ -227,12 +244,36 @@ export class CrossShardCoordinator implements TransactionControl {
     this.#reached.add(shard);
   }
 
+  /** Returns a promise if the shard is starting, unless the open transaction cannot wait for it. */
+  whenUsable(shard: number): Promise<void> | undefined {
+    return this.#open?.mayJoin(shard) === false ? undefined : this.#host.links.whenUp(shard);
+  }
+
+  /** Works like reach(), and makes the session on that shard a part of the open transaction. */
+  visit(shard: number): void {
+    this.reach(shard);
+    if (this.#open?.mayJoin(shard) === true) this.#open.join(shard);
+  }
+
+  /**
+   * Returns a promise if the reads so far might not fit together, because they are from separate
+   * snapshots. It rejects with CONFLICT unless they are all still current.
+   */
+  validateReads(): Promise<void> | undefined {
+    const open = this.#open;
+    if (open === undefined || this.failure !== undefined) return undefined;
+    return open.validateReads()?.catch((error: unknown) => {
+      const abort = convertUnknownOutcomeToAbort(error);
+      return this.#open === open ? this.fail(abort) : Promise.reject(abort);
+    });
+  }
+
   /**
    * Adds a shard to the open transaction, if there is one. Throws if the transaction has been
    * aborted.
    */
   use(shard: number, isWrite: boolean): void {
-    this.reach(shard);
+    this.visit(shard);
     const open = this.#open;
     if (open === undefined) return;
     const { routes } = this.#host;
@@ -240,6 +281,9 @@ export class CrossShardCoordinator implements TransactionControl {
     if (!open.isIntact(shard)) this.fail(transactionAbortedError(`shard ${shard} was not running`));
     if (!open.isLocked && open.map.version !== routes.map.version)
       this.fail(transactionAbortedError(abortReasonSlotsMoved));
+    // Like a shard that joins, this one needs no snapshot from before its first use.
+    const isLate = shard === this.#host.links.own && open.used.size > 0 && !open.used.has(shard);
+    if (isLate && open.isLazy && open.aligned.length === 0) this.branch.renewSnapshot();
     open.used.add(shard);
     open.hasWrites ||= isWrite;
     open.keepAlive();
@@ -259,8 +303,11 @@ export class CrossShardCoordinator implements TransactionControl {
   ): Promise<KeyOperationResult<Name>> {
     // The caller chose the shard with this version, and the map can change during the wait.
     const { version } = this.map;
-    const starting = this.isOpen ? undefined : this.#host.links.whenUp(shard);
+    const open = this.#open;
+    const starting = this.whenUsable(shard);
     if (starting !== undefined) await starting;
+    if (open !== undefined && this.#open !== open)
+      throw transactionAbortedError(abortReasonAlreadyEnded);
     this.use(shard, use.isWrite);
     const { assumed } = this.branch.session;
     const transaction = this.transactionId;
@@ -274,30 +321,48 @@ export class CrossShardCoordinator implements TransactionControl {
   }
 
   /**
-   * Begins an interactive transaction with a snapshot on every shard. `aligns` makes the snapshots
-   * mutually consistent, which costs a round trip but spares a read-only transaction the validation
-   * at commit. Document queries need that, because they read too much to pass validation while
-   * others write.
+   * Begins an interactive transaction on this shard and those of `scope`. Others join on first use.
+   *
+   * One snapshot of several shards costs a round trip, but spares a read-only transaction the
+   * validation at commit. Document queries need that, because they read too much to pass validation
+   * while others write.
    */
-  begin(wantsExclusive = false, aligns = this.#host.hasRemoteBuckets()): Promise<void> {
+  begin(wantsExclusive = false, scope?: SnapshotScope): Promise<void> {
     const { links, routes, snapshots } = this.#host;
     return routes.runRouted(async () => {
-      for (const shard of routes.map.shards) await links.whenUp(shard);
+      this.rollback();
+      const retry = this.#conflicts.nextAttempt();
+      const isLazy = !wantsExclusive && scope !== "all" && links.supports("lazyTransactions");
+      const expected = this.#shardsIn(scope);
+      const wanted = new Set([...expected, ...retry.wanted, ...retry.shards]);
+      const isWanted = (shard: number): boolean => !isLazy || wanted.has(shard);
+      for (const shard of routes.map.shards) if (isWanted(shard)) await links.whenUp(shard);
       const open = this.#start(routes.map, false);
-      const all = new Set([...open.map.shards, links.own].toSorted((a, b) => b - a));
+      open.isLazy = isLazy;
+      const all = new Set([...open.map.shards.filter(isWanted), links.own].sort((a, b) => b - a));
       const shards = [...all].filter((shard) => links.linkToken(shard) !== undefined);
       // Do not lock exclusively while hash slots move, because that would block fetching keys from
       // their former shards.
       const isExclusive = wantsExclusive && !open.map.isMoving;
-      const { shards: contended, conflicts } = this.#conflicts.nextAttempt();
-      const first = isExclusive ? shards : shards.filter((shard) => contended.has(shard));
+      const first = isExclusive ? shards : shards.filter((shard) => retry.shards.has(shard));
+      const { conflicts } = retry;
       await this.#orRollBack(open, async () => {
         for (const shard of first) await this.#beginOn(open, shard, { isExclusive, conflicts });
         const others = shards.filter((shard) => !first.includes(shard));
         await Promise.all(others.map((shard) => this.#beginOn(open, shard, {})));
-        if (aligns && !isExclusive) open.isAligned = await snapshots.align(open.id, shards);
+        if (isExclusive || (expected.length === 0 && !retry.needsOneSnapshot)) return;
+        open.aligned = await snapshots.align(open.id, shards, isLazy);
       });
     });
+  }
+
+  /** Returns no shards if one suffices. */
+  #shardsIn(scope: SnapshotScope | undefined): readonly number[] {
+    if (typeof scope === "string") return scope === "all" ? this.#host.routes.map.shards : [];
+    const { namespace = this.branch.session.namespaceName, router = META_SHARD } = scope ?? {};
+    const id = this.namespaceIdOf(namespace);
+    const shards = id === undefined ? [] : [...this.#host.documentShardsOf(id)];
+    return shards.some((shard) => shard !== router) ? [...shards, router] : [];
   }
 
   /**
@@ -437,8 +502,10 @@ export class CrossShardCoordinator implements TransactionControl {
       const { transaction } = this.branch.session;
       if (this.failure !== undefined) throw this.failure;
       if (transaction?.hasWrites === true) this.use(own, true);
-      if (token !== undefined && open.hasWrites) this.use(META_SHARD, true);
-      const committed = await open.commit(token);
+      if (token !== undefined && open.hasWrites && this.#host.outcomes.isStoredOnMeta(token))
+        this.use(META_SHARD, true);
+      const receipt = transaction && this.branch.session.receiptOf(transaction);
+      const committed = await open.commit({ token, receipt });
       for (const hook of open.hooks) hook();
       // Wait for the session's pending writes outside of the transaction, and ignore their failure.
       // Left pending, such a failure would turn the commit's reply into an error, although the
@@ -446,6 +513,7 @@ export class CrossShardCoordinator implements TransactionControl {
       if (open.hasWrites) await this.branch.session.settled()?.catch(() => {});
       return committed;
     } catch (error) {
+      open.failure ??= error;
       throw open.isLocked ? convertAbortToNotRunError(error) : error;
     } finally {
       if (this.#open === open) this.rollback();
@@ -454,13 +522,14 @@ export class CrossShardCoordinator implements TransactionControl {
 
   rollback(): void {
     const open = this.#open;
+    if (open?.isLocked === false && isCronosError(this.failure, "CONFLICT"))
+      this.#conflicts.aborted(open.wanted, open.needsOneSnapshot);
     this.#open = undefined;
     open?.rollback();
   }
 
-  async outcomeOf(token: Key): Promise<CommitOutcome> {
-    await this.#host.links.whenUp(META_SHARD);
-    return { stamp: await this.#service.call(META_SHARD, "stampOf", token) };
+  outcomeOf(token: Key): Promise<CommitOutcome> {
+    return this.#host.outcomes.find(token);
   }
 
   /**

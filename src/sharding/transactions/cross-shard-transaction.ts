@@ -4,7 +4,7 @@
  *   1. All of the transaction's shards but the lowest *prepare*: they lock its keys, validate its
  *      reads, and store its writes.
  *   2. The lowest shard, the *commit-point shard*, commits its own part together with a decision
- *      row. From then on the transaction is committed, whichever process crashes.
+ *      row and the commit token. From then on the transaction is committed, whichever process crashes.
  *   3. The other shards *finish* by applying the writes. The client then gets its reply.
  *
  * The coordinator stores nothing: a shard that gets no outcome from it asks the commit-point shard.
@@ -16,10 +16,8 @@
  */
 import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
-import type { Key } from "../../base/key.ts";
 import { shardDownError } from "../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
-import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import type { UsageByShard } from "../../shard/write-usage.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -40,6 +38,13 @@ import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The minimum interval between keep-alive messages to the shards of an active transaction. */
 const KEEP_ALIVE_MS = 250;
+/**
+ * A validation visits all reads so far. So that the total is not quadratic, one may be skipped until
+ * the number of calls has grown by this factor. The first 256 calls are all validated.
+ */
+const VALIDATION_GROWTH = 1 + 1 / 256;
+
+type TokenAndReceipt = Pick<BranchCommitRequest, "token" | "receipt">;
 
 export type BranchBeginOptions = Omit<BranchBeginRequest, "id" | "version">;
 
@@ -73,8 +78,12 @@ export class CrossShardTransaction {
   readonly used = new Set<number>();
   /** The shards on which the transaction locks all keys. */
   readonly whollyLocked = new Set<number>();
-  /** Whether the transaction has a consistent snapshot of all shards. */
-  isAligned = false;
+  /** Whether further shards may join on first use. */
+  isLazy = false;
+  /** The shards on which the transaction has begun, or has tried to. */
+  readonly wanted = new Set<number>();
+  /** The shards of which the transaction has one consistent snapshot. */
+  aligned: readonly number[] = [];
   hasWrites = false;
   hasWriteLocks = false;
   /** The error that has aborted the transaction, if any. */
@@ -86,7 +95,10 @@ export class CrossShardTransaction {
   readonly #service: ShardRpcClient<TransactionBranchCalls>;
   readonly #client: number;
   readonly #conflictShards: Set<number>;
+  readonly #joins = new Map<number, Promise<void>>();
   #keptAliveAt: number;
+  #calls = 0;
+  #validatedCalls = 0;
   #isAbandoned = false;
   #isLong = false;
 
@@ -101,6 +113,54 @@ export class CrossShardTransaction {
     this.#keptAliveAt = host.clock.monotonic();
   }
 
+  get isAligned(): boolean {
+    const { aligned } = this;
+    return aligned.length > 0 && [...this.used].every((shard) => aligned.includes(shard));
+  }
+
+  /** Whether a retry with one snapshot would avoid validations that this transaction has needed. */
+  get needsOneSnapshot(): boolean {
+    return this.isLazy && this.used.size > 1 && (!this.hasWrites || this.#calls > 0);
+  }
+
+  mayJoin(shard: number): boolean {
+    return this.isLazy && !this.wanted.has(shard) && !this.#isAbandoned;
+  }
+
+  /**
+   * Begins the transaction on a further shard, unless that is down. Calls from this process may
+   * follow at once, and fail if the shard has refused.
+   */
+  join(shard: number): void {
+    this.wanted.add(shard);
+    const link = this.#host.links.linkToken(shard);
+    if (link === undefined) return;
+    this.links.set(shard, link);
+    const request = { id: this.id, version: this.map.version, isLong: this.#isLong };
+    const joined = this.#service.call(shard, "join", this.#client, request);
+    joined.catch((error: unknown) => (this.failure ??= convertUnknownOutcomeToAbort(error)));
+    this.#joins.set(shard, joined);
+  }
+
+  whenJoined(shard: number): Promise<void> | undefined {
+    return this.#joins.get(shard);
+  }
+
+  /**
+   * Every snapshot is from before this call. So if each shard finds its reads unchanged, they were
+   * all current at the moment of the call.
+   */
+  validateReads(): Promise<void> | undefined {
+    if (!this.isLazy || this.used.size < 2 || this.isAligned) return undefined;
+    if (++this.#calls < this.#validatedCalls * VALIDATION_GROWTH) return undefined;
+    this.#validatedCalls = this.#calls;
+    const checks = Array.from(this.used, async (shard) => {
+      if (!this.isIntact(shard)) throw transactionAbortedError(`shard ${shard} was not running`);
+      await this.#service.call(shard, "validate", this.#client);
+    });
+    return Promise.all(checks).then(() => {});
+  }
+
   /** Whether prolong() was called. */
   get isLong(): boolean {
     return this.#isLong;
@@ -112,6 +172,7 @@ export class CrossShardTransaction {
   beginOn(shard: number, how: BranchBeginOptions): Promise<boolean> {
     const link = this.#host.links.linkToken(shard);
     if (link === undefined) throw shardDownError(shard);
+    this.wanted.add(shard);
     this.links.set(shard, link);
     if (how.lock !== undefined && how.lock.names === undefined) this.whollyLocked.add(shard);
     const request = { ...how, id: this.id, version: this.map.version, isLong: this.#isLong };
@@ -167,7 +228,7 @@ export class CrossShardTransaction {
    * Commits on the shards that the transaction has used, and rolls back on those where it has only
    * begun.
    */
-  commit(token: Key | undefined): Promise<CommitResult> {
+  commit(token: TokenAndReceipt): Promise<CommitResult> {
     const shards = [...this.used].sort((a, b) => b - a);
     const lost = shards.find((shard) => !this.isIntact(shard));
     if (lost !== undefined) throw transactionAbortedError(`shard ${lost} was not running`);
@@ -179,13 +240,13 @@ export class CrossShardTransaction {
    * Commits on `shards`, which must be in descending order. It uses two phases if there are several
    * shards and the transaction has writes.
    */
-  async #commitOn(shards: number[], token: Key | undefined): Promise<CommitResult> {
+  async #commitOn(shards: number[], token: TokenAndReceipt): Promise<CommitResult> {
     const commit = (
       shard: number,
       among?: "writers" | "readers",
       prepared?: Pick<BranchCommitRequest, "stamp" | "usage">,
     ) => {
-      const request = { token: shard === META_SHARD ? token : undefined, among, ...prepared };
+      const request = { ...(among !== "readers" && token), among, ...prepared };
       return this.#endBranch(shard, this.#service.call(shard, "commit", this.#client, request));
     };
     if (!this.hasWrites && this.isAligned) return this.#endReading(shards);
@@ -199,10 +260,6 @@ export class CrossShardTransaction {
       );
       return { place: undefined, results: [] };
     }
-    assert(
-      token === undefined || commitPointShard === META_SHARD,
-      "A token must be stored with the decision",
-    );
     const finish = (isCommitted: boolean | undefined) => this.#finish(shards, isCommitted);
     const prepared = await this.#prepare(shards, commitPointShard).catch(async (error: unknown) => {
       await finish(false);

@@ -2,6 +2,7 @@
 import type { LocalShardServices } from "../links/local-shard.ts";
 import type { TransactionBranch, TransactionBranchDependencies } from "./branch.ts";
 import { TransactionBranchServer } from "./branches.ts";
+import { CommitOutcomeService } from "./commit-outcomes.ts";
 import { CrossShardSnapshotService } from "./consistent-snapshots.ts";
 import type { CoordinatorDependencies } from "./coordinator.ts";
 import { CommitDecisionStore } from "./decisions.ts";
@@ -13,12 +14,12 @@ interface Dependencies
   extends PreparedTransactionCallbacks, Pick<TransactionBranchDependencies, "fetch" | "maps"> {
   /** A random id of this run of the process, which makes its transaction ids unique. */
   readonly run: string;
-  readonly hasSpreadDocuments: () => boolean;
+  readonly documentShardsOf: CoordinatorDependencies["documentShardsOf"];
 }
 
 export function createTransactionsHost(
   own: LocalShardServices,
-  { run, hasSpreadDocuments, ...models }: Dependencies,
+  { run, documentShardsOf, ...models }: Dependencies,
 ): CoordinatorDependencies & Pick<TransactionBranchDependencies, "prepared"> {
   const open = new Map<string, TransactionBranch>();
   const abort = (id: string): void => open.get(id)?.rollback();
@@ -29,13 +30,15 @@ export function createTransactionsHost(
     prepared.prolong(id);
   });
   const parts = { open, decisions, prepared, prolongEverywhere };
+  const branches = new TransactionBranchServer({ ...own, ...models, ...parts });
   let lastId = 0;
   let lastClient = 0;
   return {
     ...own,
     prepared,
-    hasRemoteBuckets: hasSpreadDocuments,
-    branches: new TransactionBranchServer({ ...own, ...models, ...parts }),
+    documentShardsOf,
+    branches,
+    outcomes: new CommitOutcomeService(own, branches.service),
     snapshots: new CrossShardSnapshotService({ ...own, open, prepared }),
     newId: () => run + (++lastId).toString(36),
     newClient: () => ++lastClient,

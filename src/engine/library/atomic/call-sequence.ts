@@ -20,12 +20,11 @@ export class AtomicCallSequence {
     this.#session = session;
   }
 
-  /** `check` runs right before the transaction begins, and may throw. */
-  async begin(check?: () => void): Promise<void> {
+  /** `check` runs right before the transaction begins, and throws or returns its namespace. */
+  async begin(check?: () => string | undefined): Promise<void> {
     this.failedAtCommit = undefined;
     await this.#session.turnAlone();
-    check?.();
-    await this.#session.begin();
+    await this.#session.begin(false, check?.());
     this.#pauseAt = this.#session.sliceClock.monotonic() + UNPAUSED.ms;
   }
 

@@ -12,9 +12,10 @@
  * one fails, the transaction is rolled back. `defersEvents` promises that no valid event operation
  * will be refused for permissions or limits, so that a client can send them in this way. Without an
  * open transaction, a commit looks up the outcome of its token.
+ *
+ * With several shards, the namespace of `begin` and `atomic` says where the transaction begins.
  */
 import { status } from "@grpc/grpc-js";
-import { toCronosError } from "../../../base/errors.ts";
 import {
   beginAccessRequest,
   beginExclusiveAccessRequest,
@@ -29,13 +30,18 @@ import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
 import { linkCallToSession, turnOfCall } from "./call-tracking.ts";
+import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { failCall } from "./long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { commitWithRequests, runAtomicRequest } from "./transaction-batches.ts";
 import { TransactionCursorRegistry } from "./transaction-documents.ts";
-import { runTransactionRequest, unlimitedOperations } from "./transaction-request.ts";
+import {
+  errorFieldsOf,
+  runTransactionRequest,
+  unlimitedOperations,
+} from "./transaction-request.ts";
 import type { TransactCall, TransactStream } from "./transaction-request.ts";
 
 export function transactHandler(
@@ -109,8 +115,7 @@ async function respondTo(stream: TransactStream, request: DataRequest): Promise<
     const account = authenticateCaller(engine, call);
     return await encodeTransactReply((await run(stream, request, account)) ?? undefined, clock);
   } catch (thrown) {
-    const { code, message } = toCronosError(thrown);
-    return encodeDataValue({ code, message });
+    return encodeDataValue(errorFieldsOf(thrown));
   }
 }
 
@@ -145,7 +150,7 @@ async function begin(
     if (isExclusive) requireAccess(account, beginExclusiveAccessRequest);
   }
   cursors.close();
-  await conversation.begin(isExclusive);
+  await conversation.begin(isExclusive, namespaceOfRequest(request, account));
   const isUnrestricted = account === undefined || account.access.isUnrestricted;
   return { defersEvents: isUnrestricted && engine.limits?.isOn !== true };
 }

@@ -13,7 +13,7 @@
  * fields `hasBegun`, `request` (the position of the failed one) and `result` (the unexpected one).
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { CronosError, toCronosError } from "../../../base/errors.ts";
+import { CronosError } from "../../../base/errors.ts";
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -42,9 +42,10 @@ import { decodeDataRequest } from "../messages/large-requests.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import { messageCodecByName } from "../messages/proto-file.ts";
 import { validateBsonArguments } from "./bucket-operations.ts";
+import { namespaceOfRequest } from "./data-operations.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
 import { TransactionCursorRegistry } from "./transaction-documents.ts";
-import { runTransactionRequest } from "./transaction-request.ts";
+import { errorFieldsOf, runTransactionRequest } from "./transaction-request.ts";
 import type { OperationRequest, TransactStream } from "./transaction-request.ts";
 
 /** The results stay on disk for as long as the token does, and no quota counts them. */
@@ -79,6 +80,7 @@ export function runAtomicRequest(stream: TransactStream, request: DataRequest): 
 
 class AtomicRequest {
   readonly #stream: TransactStream;
+  readonly #request: DataRequest;
   readonly #token: Key;
   readonly #arguments: readonly DataValueMessage[];
   readonly #sequence: AtomicCallSequence;
@@ -94,6 +96,7 @@ class AtomicRequest {
 
   constructor(stream: TransactStream, request: DataRequest) {
     this.#stream = stream;
+    this.#request = request;
     this.#token = tokenOf(request);
     this.#arguments = request.arguments.slice(1);
     this.#sequence = new AtomicCallSequence(stream.conversation);
@@ -120,19 +123,25 @@ class AtomicRequest {
     } catch (thrown) {
       // This also waits until the data that the error reveals is durable.
       if (conversation.transaction !== undefined) await conversation.rollback();
-      const { code, message } = toCronosError(thrown);
       const request = this.#running ?? this.#sequence.failedAtCommit;
       const result = this.#unexpected;
-      return encodeDataValue({ code, message, hasBegun: this.#hasBegun, request, result });
+      return encodeDataValue({
+        ...errorFieldsOf(thrown),
+        hasBegun: this.#hasBegun,
+        request,
+        result,
+      });
     }
   }
 
-  #authorize(): void {
+  /** Returns the namespace in which the transaction begins. */
+  #authorize(): string {
     const { engine, call } = this.#stream;
     // The session of a cancelled call is closed, and nothing would roll its transaction back.
     if (call.cancelled) throw new CronosError("CLOSED", "Call was cancelled");
     this.#account = authenticateCaller(engine, call);
     if (this.#account !== undefined) requireAccess(this.#account, beginAccessRequest);
+    return namespaceOfRequest(this.#request, this.#account);
   }
 
   async #runOne(position: number): Promise<void> {

@@ -3,7 +3,7 @@
  * data-operations.ts, transaction-documents.ts, transaction-events.ts and transaction-series.ts.
  */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { isCronosError } from "../../../base/errors.ts";
+import { CronosError, isCronosError, toCronosError } from "../../../base/errors.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { beginAccessRequest } from "../../../engine/auth/exclusive-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
@@ -63,6 +63,7 @@ export async function runTransactionRequest(
 ): Promise<DataValue | void> {
   const { engine, call, conversation, cursors, topicOfDelivery, clock } = stream;
   const { request, account } = given;
+  if (!conversation.isOnMetaShard) checkRunsHere(stream, request.operation);
   if (engine.limits?.isOn === true) admit(stream, given);
   const values = isLargeDataRequest(request)
     ? await runInSlices(decodeArguments(request), clock)
@@ -83,10 +84,36 @@ export async function runTransactionRequest(
       topicOfDelivery,
     });
   if (TransactionCursorRegistry.has(operation))
-    return cursors.run({ account, namespace, args, operation });
+    return conversation.consistent(cursors.run({ account, namespace, args, operation }));
   const itemsMax = engine.commandItemsMax;
   const caller = { database: conversation, account, namespace, itemsMax, clock };
-  return (await findOperation(operation).run(caller, values)) as DataValue;
+  const result = Promise.resolve(findOperation(operation).run(caller, values));
+  return (await conversation.consistent(result)) as DataValue;
+}
+
+/** Aborts a transaction that needs the meta shard as its coordinator. The client repeats it there. */
+function checkRunsHere({ engine, conversation }: TransactStream, operation: string): void {
+  engine.shards?.locator?.checkCurrent();
+  if (!metaShardOperations.has(operation)) return;
+  const details = { needsMetaShard: true };
+  const error = new CronosError("CONFLICT", `Call ${operation} must run on shard 0`, { details });
+  conversation.transaction?.end(error);
+  throw error;
+}
+
+const metaShardOperations: ReadonlySet<string> = new Set([
+  "series.write",
+  "events.startBatch",
+  "bucket.createIndex",
+  "bucket.listIndexes",
+  "bucket.dropIndex",
+  "bucket.drop",
+]);
+
+/** The fields of a response that report this error. */
+export function errorFieldsOf(thrown: unknown): Record<string, DataValue> {
+  const { code, message, details } = toCronosError(thrown);
+  return { code, message, needsMetaShard: details["needsMetaShard"] === true || undefined };
 }
 
 /**

@@ -118,6 +118,7 @@ export class ShardForwarder {
    */
   sessionOn(shard: number): SessionProxy {
     const known = this.#remotes[shard];
+    if (this.coordinator.isOpen) this.coordinator.visit(shard);
     if (known !== undefined && !known.isLost) return known;
     if (this.#host.shards.links.linkToken(shard) === undefined) throw shardDownError(shard);
     this.coordinator.reach(shard);

@@ -210,7 +210,7 @@ test("a consistent snapshot includes a large transaction that is still prepared"
   t.after(() => coordinator.close());
   let pauses = 0;
   onPause(t, () => void pauses++);
-  await all.until(coordinator.begin(false, true));
+  await all.until(coordinator.begin(false, "all"));
   assert.deepEqual([coordinator.isAligned, pauses > 0], [true, true]);
   const keys = names.slice(-3);
   const use = { shard: 2, namespace: "global", keys, isWrite: false };

@@ -314,13 +314,10 @@ export class ShardCommandRouter implements CommandRouter {
     const { parts } = this.#executor.state;
     const { coordinator, links, forwarder } = parts;
     const { spec, args } = command;
-    if (coordinator.isOpen) {
-      if (commandBehaviorInTransaction(spec.name) === "part")
-        coordinator.use(shard, isWriteCommand(command));
-    } else {
-      const starting = links.whenUp(shard);
-      if (starting) return this.#retryAfter(starting, command, reply);
-    }
+    const starting = coordinator.whenUsable(shard);
+    if (starting) return this.#retryAfter(starting, command, reply);
+    if (coordinator.isOpen && commandBehaviorInTransaction(spec.name) === "part")
+      coordinator.use(shard, isWriteCommand(command));
     if (shard === links.own) return this.#executor.runLocally(command, reply);
     client.tracking?.afterCommand(spec, args);
     if (spec.name === "SERIES.STREAM") {
