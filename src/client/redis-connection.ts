@@ -88,6 +88,7 @@ function databaseOf(client: RedisClient): number {
 export class RedisConnection<
   Client extends RedisClient = RedisClient,
 > implements TransactionConnection<Client> {
+  readonly avoidsMetaShard = true;
   readonly client: Client;
   readonly #original: Client;
   readonly #clock: Clock;

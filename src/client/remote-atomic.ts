@@ -25,6 +25,7 @@ import { RemoteTransactionConnection } from "./remote-transaction.ts";
 import type { RemoteTransactionDependencies } from "./remote-transaction.ts";
 import { createRemoteTransactionApi, requestOf } from "./transaction-requests.ts";
 import type { SendRequest } from "./transaction-requests.ts";
+import type { StreamLease } from "./transaction-stream-pool.ts";
 import { encodeTransactionRequest } from "./transaction-stream.ts";
 import type { TransactionStream, TransactResponse } from "./transaction-stream.ts";
 
@@ -72,8 +73,8 @@ export class RemoteAtomicProviders {
     return {
       connected: async () =>
         isStepwise
-          ? new StepwiseAtomicConnection(new RemoteTransactionConnection(lease.current(), deps))
-          : new OneRequestConnection(lease.current(), progress, deps),
+          ? new StepwiseAtomicConnection(new RemoteTransactionConnection(lease, deps))
+          : new OneRequestConnection(lease, progress, deps),
       close: lease.release,
     };
   }
@@ -81,21 +82,31 @@ export class RemoteAtomicProviders {
 
 /** Serves one attempt, or one lookup of its outcome. */
 class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
-  readonly #stream: TransactionStream;
+  readonly #lease: StreamLease;
   readonly #progress: Progress;
   readonly #deps: RemoteTransactionDependencies;
+  #chosen: TransactionStream | undefined;
   #isAttempt = false;
   /** The call that is being recorded. */
   #current: Pick<RecordedRequest, "call" | "position"> | undefined;
 
-  constructor(stream: TransactionStream, progress: Progress, deps: RemoteTransactionDependencies) {
-    this.#stream = stream;
+  constructor(lease: StreamLease, progress: Progress, deps: RemoteTransactionDependencies) {
+    this.#lease = lease;
     this.#progress = progress;
     this.#deps = deps;
   }
 
+  /** It is chosen as late as possible, because it depends on the namespace of the first call. */
+  get #stream(): TransactionStream {
+    return (this.#chosen ??= this.#lease.current());
+  }
+
+  get avoidsMetaShard(): boolean {
+    return this.#stream.isDirect;
+  }
+
   get isLost(): boolean {
-    return this.#stream.isLost;
+    return this.#chosen?.isLost === true;
   }
 
   /**
@@ -142,6 +153,7 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
     const { call, position } = must(this.#current);
     const { requests } = this.#progress;
     const bytes = encodeTransactionRequest(request);
+    this.#lease.namespace ??= request.namespace;
     if (isDeferredOperation(request.operation)) {
       requests.push({ bytes, call, position });
       return Promise.resolve({});
@@ -163,7 +175,8 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
     });
     let response: TransactResponse | undefined;
     try {
-      response = await stream.send(encodeTransactionRequest(requestOf("atomic", [token, ...args])));
+      const request = requestOf("atomic", [token, ...args], this.#lease.namespace);
+      response = await stream.send(encodeTransactionRequest(request));
       return this.#resolveAll(stream.valueOf(response));
     } catch (error) {
       progress.hasLostStream ||= stream.isLost;

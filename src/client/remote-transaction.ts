@@ -21,7 +21,7 @@ import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { USER_DEFAULT_NAMESPACE } from "./remote-data.ts";
 import { createRemoteTransactionApi, requestOf } from "./transaction-requests.ts";
 import type { SendRequest, TransactionRequest } from "./transaction-requests.ts";
-import type { TransactionStreamPool } from "./transaction-stream-pool.ts";
+import type { StreamLease, TransactionStreamPool } from "./transaction-stream-pool.ts";
 import { encodeTransactionRequest } from "./transaction-stream.ts";
 import type { TransactionStream } from "./transaction-stream.ts";
 
@@ -39,18 +39,23 @@ export function openRemoteTransactionProvider(
   deps: RemoteTransactionDependencies,
 ): TransactionProvider<AsyncTransactionWithoutJobs> {
   const lease = deps.streams.lease();
-  const connection = () => new RemoteTransactionConnection(lease.current(), deps);
   return {
-    connected: async () => connection(),
-    pipelining: () => (deps.streams.isConnected ? connection() : undefined),
+    connected: async () => new RemoteTransactionConnection(lease, deps),
+    pipelining: () => {
+      const { isConnected, isSharded } = deps.streams;
+      return isConnected ? new RemoteTransactionConnection(lease, deps, isSharded) : undefined;
+    },
     close: lease.release,
   };
 }
 
 /** Serves one attempt, or one lookup of a commit's outcome. */
 export class RemoteTransactionConnection implements TransactionConnection<AsyncTransactionWithoutJobs> {
-  readonly #stream: TransactionStream;
+  readonly #lease: StreamLease;
   readonly #deps: RemoteTransactionDependencies;
+  #chosen: TransactionStream | undefined;
+  /** Sends a begin() that is waiting for the first call. */
+  #sendBegin: (() => void) | undefined;
   /** Whether the server has promised to accept valid event operations. */
   #mayDefer = false;
   /** The namespaces that the server has accepted in this attempt. */
@@ -60,13 +65,23 @@ export class RemoteTransactionConnection implements TransactionConnection<AsyncT
   /** The error of an operation that has already resolved. It fails the transaction. */
   #lateFailure: unknown;
 
-  constructor(stream: TransactionStream, deps: RemoteTransactionDependencies) {
-    this.#stream = stream;
+  /** With `awaitsFirstCall`, the namespace of that call decides where the transaction begins. */
+  constructor(lease: StreamLease, deps: RemoteTransactionDependencies, awaitsFirstCall = false) {
+    this.#lease = lease;
     this.#deps = deps;
+    if (!awaitsFirstCall) this.#chosen = lease.current();
+  }
+
+  get #stream(): TransactionStream {
+    return (this.#chosen ??= this.#lease.current());
+  }
+
+  get avoidsMetaShard(): boolean {
+    return this.#stream.isDirect;
   }
 
   get isLost(): boolean {
-    return this.#stream.isLost;
+    return this.#chosen?.isLost === true;
   }
 
   lend(): TransactionAttempt<AsyncTransactionWithoutJobs> {
@@ -75,6 +90,8 @@ export class RemoteTransactionConnection implements TransactionConnection<AsyncT
     let isOver = false;
     const ask: SendRequest = async (request, isChecked = false) => {
       if (isOver) throw transactionEndedError(request.operation);
+      this.#lease.namespace ??= request.namespace;
+      this.#sendBegin?.();
       return isChecked && this.#defer(request) ? {} : this.#request(request);
     };
     const api = createRemoteTransactionApi(ask, answered, this.#deps.clock.now());
@@ -84,13 +101,23 @@ export class RemoteTransactionConnection implements TransactionConnection<AsyncT
         await operations.allDone();
         if (this.#lateFailure !== undefined) throw this.#lateFailure;
       },
-      end: () => void (isOver = true),
+      end: () => {
+        isOver = true;
+        this.#sendBegin?.();
+      },
       onCommitted: () => this.#deps.onAnswered(answered),
     };
   }
 
-  async begin(isExclusive: boolean): Promise<void> {
-    const reply = await this.#stream.request(requestOf("begin", isExclusive ? ["exclusive"] : []));
+  begin(isExclusive: boolean): Promise<void> {
+    if (this.#chosen !== undefined) return this.#begin(isExclusive);
+    return new Promise((resolve) => (this.#sendBegin = () => resolve(this.#begin(isExclusive))));
+  }
+
+  async #begin(isExclusive: boolean): Promise<void> {
+    this.#sendBegin = undefined;
+    const args = isExclusive ? ["exclusive"] : [];
+    const reply = await this.#stream.request(requestOf("begin", args, this.#lease.namespace));
     this.#mayDefer = reply.fields?.values["defersEvents"]?.boolean === true;
   }
 

@@ -103,6 +103,15 @@ export class RpcClient {
     return !channel.isClosed && multiplexingChannelOf(channel.current).isReady;
   }
 
+  get isSharded(): boolean {
+    return this.#routes !== undefined;
+  }
+
+  /** Whether calls may reach other processes of the server than the main connection does. */
+  get hasDirectConnections(): boolean {
+    return this.#routes?.hasTable === true;
+  }
+
   /** Resolves once connected. Rejects with UNAVAILABLE if there is no connection by `deadline`. */
   ready(deadline: number, tls: boolean | ConnectTls = false): Promise<void> {
     return waitUntilConnected(this.#connection, deadline, tls);

@@ -1,10 +1,14 @@
 /**
  * Passes the stream of a committed transaction on to the next one, because opening a stream costs
  * both sides more than a request does. TransactionLimiter bounds the number of streams.
+ *
+ * With several shards, a stream goes to the home of the namespace of its transaction's first call.
  */
+import { pushToMapList } from "../base/maps.ts";
 import type { Timer } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { activeTraceFields } from "../ports/trace-context.ts";
+import type { CallRoutingKey } from "./call-routing-key.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { TransactionStream } from "./transaction-stream.ts";
 
@@ -21,10 +25,14 @@ const clock = new RealClock();
 interface Pooled {
   readonly stream: TransactionStream;
   readonly usableUntil: number;
+  /** The direct connection that the stream uses, if any. */
+  readonly route: object | undefined;
 }
 
 /** Supplies the stream for all attempts of one transaction. */
 export interface StreamLease {
+  /** The namespace that the transaction uses first, once that is known. */
+  namespace: string | undefined;
   /** Returns the same stream as long as it works, because its retries get priority. */
   current(): TransactionStream;
   release(hasCommitted: boolean): void;
@@ -32,7 +40,7 @@ export interface StreamLease {
 
 export class TransactionStreamPool {
   readonly #calls: RpcClient;
-  readonly #idle: Pooled[] = [];
+  readonly #idle = new Map<Pooled["route"], Pooled[]>();
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -42,15 +50,28 @@ export class TransactionStreamPool {
 
   /** Whether a request is likely to reach a server at once. */
   get isConnected(): boolean {
-    return !this.#isClosed && this.#calls.isConnected;
+    return !this.#isClosed && (this.#calls.isConnected || this.#calls.hasDirectConnections);
+  }
+
+  get isSharded(): boolean {
+    return this.#calls.isSharded;
   }
 
   lease(): StreamLease {
     let own: Pooled | undefined;
-    return {
+    let needsMetaShard = false;
+    const lease: StreamLease = {
+      namespace: undefined,
       current: () => {
-        if (own === undefined) own = this.#take();
-        else if (own.stream.isLost) own = this.#open();
+        if (own?.stream.needsMetaShard === true) {
+          needsMetaShard = true;
+          own.stream.close();
+        } else if (own?.stream.isLost === false) return own.stream;
+        const { namespace } = lease;
+        const isAimed = namespace !== undefined && !needsMetaShard;
+        // Idle streams may have lost their connection too, without having noticed it yet.
+        const mayReuse = own?.stream.isLost !== true;
+        own = this.#take(isAimed ? ["namespace", namespace, ""] : undefined, mayReuse);
         return own.stream;
       },
       release: (hasCommitted) => {
@@ -58,6 +79,7 @@ export class TransactionStreamPool {
         else own?.stream.close();
       },
     };
+    return lease;
   }
 
   close(): void {
@@ -65,21 +87,19 @@ export class TransactionStreamPool {
     this.#closeIdle();
   }
 
-  #take(): Pooled {
-    if (activeTraceFields() !== undefined) return this.#open();
+  #take(target: CallRoutingKey | undefined, mayReuse: boolean): Pooled {
+    const route = target && this.#calls.routeOf(target);
+    // A stream belongs to the trace in which it was opened.
+    const isTraced = activeTraceFields() !== undefined;
+    const idle = mayReuse && !isTraced ? this.#idle.get(route) : undefined;
     // A new transaction must not overtake calls that are waiting to be merged.
     this.#calls.releaseHeld();
-    for (let next = this.#idle.pop(); next !== undefined; next = this.#idle.pop()) {
+    for (let next = idle?.pop(); next !== undefined; next = idle?.pop()) {
       if (this.#isUsable(next)) return next;
       next.stream.close();
     }
-    return this.#open();
-  }
-
-  #open(): Pooled {
-    // A stream belongs to the trace in which it was opened.
-    const usableUntil = activeTraceFields() === undefined ? clock.monotonic() + AGE_MS_MAX : 0;
-    return { stream: new TransactionStream(this.#calls), usableUntil };
+    const stream = new TransactionStream(this.#calls, route && target);
+    return { stream, route, usableUntil: isTraced ? 0 : clock.monotonic() + AGE_MS_MAX };
   }
 
   #isUsable({ stream, usableUntil }: Pooled): boolean {
@@ -88,13 +108,14 @@ export class TransactionStreamPool {
   }
 
   #keep(pooled: Pooled): void {
-    this.#idle.push(pooled);
+    pushToMapList(this.#idle, pooled.route, pooled);
     this.#timer ??= clock.after(IDLE_MS_MAX, () => this.#closeIdle());
   }
 
   #closeIdle(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    for (const { stream } of this.#idle.splice(0)) stream.close();
+    for (const { stream } of [...this.#idle.values()].flat()) stream.close();
+    this.#idle.clear();
   }
 }

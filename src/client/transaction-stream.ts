@@ -7,9 +7,11 @@ import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { wasNotRun } from "../base/outcome.ts";
+import { needsOtherFormError } from "../engine/library/run-transaction.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
+import type { CallRoutingKey } from "./call-routing-key.ts";
 import { oversizedRequestMessage } from "./multiplexed-call.ts";
 import { isNotLeaderError } from "./retries.ts";
 import type { RpcClient } from "./rpc-client.ts";
@@ -30,15 +32,20 @@ export function encodeTransactionRequest(request: TransactionRequest): Buffer {
 export class TransactionStream {
   /** The size of the largest request so far. */
   requestBytesMax = 0;
+  /** Whether the stream goes to the home shard of a namespace, instead of the meta shard. */
+  readonly isDirect: boolean;
+  /** Whether the server has asked for the transaction to be repeated on the meta shard. */
+  needsMetaShard = false;
   readonly #calls: RpcClient;
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #waiting = new Fifo<Waiting>();
   #lost: CronosError | undefined;
   #hasResponded = false;
 
-  constructor(calls: RpcClient) {
+  constructor(calls: RpcClient, target?: CallRoutingKey) {
+    this.isDirect = target !== undefined;
     this.#calls = calls;
-    this.#stream = calls.bidiStream("DataService", "Transact");
+    this.#stream = calls.bidiStream("DataService", "Transact", target);
     this.#stream.on("data", (response: DataValueMessage) => {
       this.#hasResponded = true;
       this.#waiting.shift()?.resolve(response.fields?.values ?? {});
@@ -79,8 +86,12 @@ export class TransactionStream {
   }
 
   /** Returns the value in a response, or throws its error. */
-  valueOf({ code, message, value }: TransactResponse): DataValueMessage {
+  valueOf({ code, message, value, needsMetaShard }: TransactResponse): DataValueMessage {
     if (code === undefined) return value ?? {};
+    if (needsMetaShard?.boolean === true) {
+      this.needsMetaShard = true;
+      throw needsOtherFormError(message?.text);
+    }
     const known = isErrorCode(code.text) ? code.text : "INTERNAL";
     const error = new CronosError(known, message?.text ?? "");
     if (isNotLeaderError(error)) this.#leave(error);

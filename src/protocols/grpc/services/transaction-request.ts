@@ -9,6 +9,7 @@ import { beginAccessRequest } from "../../../engine/auth/exclusive-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { Account } from "../../../engine/auth/user-store.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
+import { isDeferredOperation } from "../../../engine/library/atomic/bound-call.ts";
 import type { LibrarySession } from "../../../engine/library/library-session.ts";
 import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
 import { eventsOfRunOperation } from "../../../engine/operations/run-operations.ts";
@@ -94,21 +95,20 @@ export async function runTransactionRequest(
 /** Aborts a transaction that needs the meta shard as its coordinator. The client repeats it there. */
 function checkRunsHere({ engine, conversation }: TransactStream, operation: string): void {
   engine.shards?.locator?.checkCurrent();
-  if (!metaShardOperations.has(operation)) return;
+  if (!needsMetaShard(operation)) return;
   const details = { needsMetaShard: true };
   const error = new CronosError("CONFLICT", `Call ${operation} must run on shard 0`, { details });
   conversation.transaction?.end(error);
   throw error;
 }
 
-const metaShardOperations: ReadonlySet<string> = new Set([
-  "series.write",
-  "events.startBatch",
-  "bucket.createIndex",
-  "bucket.listIndexes",
-  "bucket.dropIndex",
-  "bucket.drop",
-]);
+/** The meta shard has the series index, the batches and the definitions of buckets. */
+function needsMetaShard(operation: string): boolean {
+  if (isDeferredOperation(operation))
+    return operation === "series.write" || operation === "events.startBatch";
+  if (TransactionCursorRegistry.has(operation) || !operation.startsWith("bucket.")) return false;
+  return findOperation(operation).operation.owner === undefined;
+}
 
 /** The fields of a response that report this error. */
 export function errorFieldsOf(thrown: unknown): Record<string, DataValue> {
