@@ -89,7 +89,7 @@ test("a shard that is no longer the leader rejects reads and operations", async 
   assert.throws(() => shard.current, refused);
   assert.throws(() => shard.snapshot(), refused);
   assert.throws(() => shard.begin(), refused);
-  const notRun = { code: "UNAVAILABLE", details: { wasRun: false } };
+  const notRun = { code: "UNAVAILABLE", details: { wasRun: false, isNotLeader: true } };
   await assert.rejects(
     shard.execute((tx) => tx.get("a")),
     notRun,

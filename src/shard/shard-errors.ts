@@ -3,7 +3,7 @@ import { CronosError } from "../base/errors.ts";
 
 export function notLeaderError(details = {}): CronosError {
   const text = "This node is not the leader: try another node";
-  return new CronosError("UNAVAILABLE", text, { details });
+  return new CronosError("UNAVAILABLE", text, { details: { ...details, isNotLeader: true } });
 }
 
 export function closedError(): CronosError {

@@ -107,6 +107,7 @@ export async function mongoFixture(options: Partial<MongoListenOptions> = {}) {
     log,
     faults,
     server: listener.server,
+    port: listener.port,
     connect: () => new MongoSocket(listener.port),
     async close() {
       log.release();

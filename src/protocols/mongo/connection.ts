@@ -34,7 +34,7 @@ import type { PendingReply } from "./dispatch.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import { closeCursorOfReply } from "./repeatable-read.ts";
 import { encodeReply } from "./request/reply.ts";
-import { errorReply } from "./request/failure.ts";
+import { asNodeUnavailable, errorReply } from "./request/failure.ts";
 import {
   compressMessage,
   compressedOpcode,
@@ -416,7 +416,7 @@ export class MongoConnection implements ClientConnection {
       this.#served.pipeTo(connection, this.#server.clock);
     } catch (error) {
       this.#isProxied = false;
-      const answer = encodeReply(errorReply(error), this.#server.time.fields());
+      const answer = encodeReply(errorReply(asNodeUnavailable(error)), this.#server.time.fields());
       this.#output.add(encodeReplyMessage({ requestId: requestIdOf(bytes), isOld: false }, answer));
       if (this.#server.isClosing) this.closeSoon();
       return;

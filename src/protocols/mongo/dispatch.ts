@@ -29,6 +29,7 @@ import type { CommandReply } from "./request/reply.ts";
 import { targetCollectionName, CommandArguments } from "./request/arguments.ts";
 import { checkReadAndWriteConcerns, writeConcernError } from "./request/concerns.ts";
 import {
+  asNodeUnavailable,
   errorReply,
   isInternalError,
   errorLabelsOf,
@@ -67,7 +68,9 @@ export function dispatchMongoCommand(
     return { document: failed(error), settled: client.session.settled(), instead: failed };
   };
   const failed = (error: unknown): Buffer => {
-    return encodeReply(errorReply(error, scope), client.server.time.fields());
+    const isDown = client.isRefused || client.server.topology.state === "other";
+    const reported = isDown ? asNodeUnavailable(error) : error;
+    return encodeReply(errorReply(reported, scope), client.server.time.fields());
   };
   try {
     const args = new CommandArguments(message);

@@ -99,8 +99,7 @@ export class MongoServer {
   readonly sessions: ClientSessionRegistry;
   readonly snapshots: SnapshotRegistry;
   readonly failPoints: FailPointRegistry | undefined;
-  /** The node's replica set state, or undefined on a standalone server. */
-  readonly topology: TopologyTracker | undefined;
+  readonly topology: TopologyTracker;
   readonly traffic = new TrafficCounters();
   readonly startedAt: number;
   /** Whether the listener is closing, in which case waiting commands reply immediately. */
@@ -137,8 +136,7 @@ export class MongoServer {
     const { cluster } = options;
     const own = { isFollower: options.leader !== undefined, isClosing: () => this.isClosing };
     const isGateway = (options.relayLink?.links.own ?? META_SHARD) !== META_SHARD;
-    this.topology =
-      cluster && new TopologyTracker({ clock, random, cluster, isFront: isGateway, ...own });
+    this.topology = new TopologyTracker({ clock, random, cluster, isFront: isGateway, ...own });
   }
 
   get documents(): DocumentService {

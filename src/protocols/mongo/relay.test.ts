@@ -45,6 +45,16 @@ test("a change stream is resumable when its process is killed during a getMore",
   assert.deepEqual((await db.all.until(more))["errorLabels"], ["ResumableChangeStreamError"]);
 });
 
+test("a shard that is down is HostUnreachable, after which drivers keep their pool", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.move("b", 2);
+  db.all.kill(2);
+  const write = { insert: "b", documents: keyedDocuments(1), ...retryableWriteFields(1, 1) };
+  const { codeName, errorLabels } = await db.ask(write, 1);
+  assert.deepEqual([codeName, errorLabels], ["HostUnreachable", ["RetryableWriteError"]]);
+  assert.equal((await db.ask({ find: "b" }, 1))["codeName"], "HostUnreachable");
+});
+
 test("many updates of a whole collection run in the process of its shard", async (t) => {
   const db = await BucketShards.divided(t, 50);
   await db.move("b", 1);

@@ -99,7 +99,9 @@ test("a node that has closed its listener refuses commands with retryable errors
   assert.equal(await socket.message(), undefined);
 });
 
-test("hello of a single server has no topologyVersion, so drivers poll", async (t) => {
+test("hello of a single server waits and returns the same topologyVersion", async (t) => {
   const { socket } = await connectTo(t);
-  assert.equal((await socket.ask({ hello: 1 }))?.["topologyVersion"], undefined);
+  const topologyVersion = must((await socket.ask({ hello: 1 }))?.["topologyVersion"]);
+  const next = await socket.ask({ hello: 1, topologyVersion, maxAwaitTimeMS: 1 });
+  assert.deepEqual(next?.["topologyVersion"], topologyVersion);
 });

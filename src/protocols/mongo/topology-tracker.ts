@@ -1,7 +1,11 @@
 /**
- * Tracks a cluster node's replica set state, and the `topologyVersion` that counts its changes. A
+ * Tracks a server's replica set state, and the `topologyVersion` that counts its changes. A
  * driver that knows a version sends a hello that waits for the next version, so it learns of a
  * failover immediately instead of at its next heartbeat.
+ *
+ * A server outside a cluster has a version too. Without one, the Node.js driver polls, and does not
+ * reset its monitor after a network error. If all connections close together, it can then write
+ * a heartbeat to a destroyed socket and wait for "drain" forever.
  */
 import { ObjectId } from "../../bson/types.ts";
 import { leaderOf } from "../../cluster/cluster-view.ts";
@@ -26,7 +30,7 @@ export interface TopologyVersion {
 export interface TopologyTrackerDependencies {
   readonly clock: Clock;
   readonly random: Random;
-  readonly cluster: () => ClusterView;
+  readonly cluster: (() => ClusterView) | undefined;
   readonly isFollower: boolean;
   /**
    * Whether this is a gateway process (any shard but the meta shard), which reports the role of its
@@ -64,6 +68,7 @@ export class TopologyTracker {
    */
   get state(): "primary" | "secondary" | "other" {
     const { cluster, isFollower, isFront = false, isClosing } = this.#deps;
+    if (cluster === undefined) return "primary";
     const { node, nodes, leader } = cluster();
     if (isClosing()) return "other";
     const isSecondary = isFront ? leader !== node : isFollower;
@@ -73,7 +78,8 @@ export class TopologyTracker {
   }
 
   get version(): TopologyVersion {
-    const view = this.#deps.cluster();
+    const view = this.#deps.cluster?.();
+    if (view === undefined) return { processId: this.#processId, counter: this.#counter };
     const hosts = view.nodes.map(({ addresses }) => addresses.mongo);
     const description = [this.state, leaderOf(view)?.name, view.epoch, ...hosts].join();
     if (description !== this.#description) this.#counter++;
@@ -100,7 +106,7 @@ export class TopologyTracker {
   }
 
   #watch(): void {
-    if (this.#isWatching || this.#waiting.size === 0) return;
+    if (this.#isWatching || this.#waiting.size === 0 || this.#deps.cluster === undefined) return;
     this.#isWatching = true;
     this.#deps.clock.after(POLL_MS, () => {
       this.#isWatching = false;

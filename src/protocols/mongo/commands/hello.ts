@@ -42,14 +42,14 @@ async function hello(
   const speculation = isHere ? await speculate(client, login) : undefined;
   const known = server.leader === undefined ? negotiateCompressors(compression) : [];
   const { isLeading, ...member } = describeReplicaSetMembership(client);
-  const version = server.topology?.version;
+  const { version } = server.topology;
   if (waiting !== undefined) client.awaitedVersion = version;
   return bsonDocumentFromFields({
     ...(args.value("helloOk") === true ? { helloOk: true } : {}),
     [isOld ? "ismaster" : "isWritablePrimary"]: isLeading,
-    topologyVersion: version && bsonDocumentFromFields({ ...version }),
+    topologyVersion: bsonDocumentFromFields({ ...version }),
     ...member,
-    secondary: server.topology?.state === "secondary",
+    secondary: server.topology.state === "secondary",
     maxBsonObjectSize: DOCUMENT_BYTES_MAX,
     maxMessageSizeBytes: MESSAGE_BYTES_MAX,
     maxWriteBatchSize: WRITE_BATCH_STATEMENTS_MAX,
@@ -73,7 +73,7 @@ async function hello(
 function untilChange(client: MongoClient, args: CommandArguments): Promise<void> | undefined {
   const { topology } = client.server;
   const given = args.document("topologyVersion");
-  if (topology === undefined || given === undefined) return undefined;
+  if (given === undefined) return undefined;
   const waitMs = args.count("maxAwaitTimeMS") ?? args.missing("maxAwaitTimeMS");
   const fields = FieldReader.of("topologyVersion", given);
   const processId = fields.value("processId");
@@ -111,7 +111,7 @@ export function describeReplicaSetMembership({ server, connection }: MongoClient
   const me = server.publicAddress ?? connection.reachedAt;
   const view = server.cluster?.();
   const leader = view && view.leader !== view.node ? leaderOf(view) : undefined;
-  const isLeading = (server.topology?.state ?? "primary") === "primary";
+  const isLeading = server.topology.state === "primary";
   const hosts = new Set([me]);
   for (const { addresses } of view?.nodes ?? []) {
     if (addresses.mongo !== undefined) hosts.add(addresses.mongo);

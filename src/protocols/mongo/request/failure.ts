@@ -26,7 +26,8 @@ const codesOf: Readonly<Record<ErrorCode, number>> = {
   DISK_FULL: mongoErrorCodes.OutOfDiskSpace,
   READ_ONLY: mongoErrorCodes.NotWritablePrimary,
   FENCED: mongoErrorCodes.NotWritablePrimary,
-  UNAVAILABLE: mongoErrorCodes.ShutdownInProgress,
+  // Drivers retry after this code and keep their connections. See asNodeUnavailable().
+  UNAVAILABLE: mongoErrorCodes.HostUnreachable,
   OVERLOADED: mongoErrorCodes.IngressRequestRateLimitExceeded,
   LIMIT_EXCEEDED: mongoErrorCodes.IngressRequestRateLimitExceeded,
   TIMEOUT: mongoErrorCodes.MaxTimeMSExpired,
@@ -94,7 +95,20 @@ export interface ErrorLabelContext {
 export function toMongoErrorCode(error: unknown): number {
   const known = toCronosError(error);
   if (isQuotaRefusal(known)) return mongoErrorCodes.QuotaExceeded;
+  if (known.details["isNotLeader"] === true) return mongoErrorCodes.NotWritablePrimary;
   return mongoCodeOf(error) ?? codesOf[known.code];
+}
+
+/**
+ * Converts UNAVAILABLE for a node that can serve no command at all. Drivers then close all their
+ * connections to the node, and select a server again before they retry.
+ */
+export function asNodeUnavailable(error: unknown): unknown {
+  if (!isCronosError(error, "UNAVAILABLE")) return error;
+  return mqlError("ShutdownInProgress", error.message, {
+    details: error.details,
+    kind: error.code,
+  });
 }
 
 /** Adds the label that makes drivers resume a change stream, if the error's code is resumable. */

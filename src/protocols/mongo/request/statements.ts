@@ -16,7 +16,7 @@ const fatal: ReadonlySet<number> = new Set([
   mongoErrorCodes.WriteConflict,
   mongoErrorCodes.MaxTimeMSExpired,
   mongoErrorCodes.NotWritablePrimary,
-  mongoErrorCodes.ShutdownInProgress,
+  mongoErrorCodes.HostUnreachable,
   mongoErrorCodes.InterruptedAtShutdown,
   mongoErrorCodes.NoSuchTransaction,
   mongoErrorCodes.IngressRequestRateLimitExceeded,
