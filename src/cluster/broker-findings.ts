@@ -29,6 +29,15 @@ export interface BrokerServerStatus {
    * Whether the server has `sync_interval: always`, or undefined if the setting could not be read.
    */
   readonly syncsAlways?: boolean | undefined;
+  /** Undefined if the server's settings could not be read. */
+  readonly placement?: StreamPlacementRule | undefined;
+}
+
+export interface StreamPlacementRule {
+  /** Whether `unique_tag` is set, which allows one copy of a stream in each zone. */
+  readonly hasZones: boolean;
+  /** The server's tag with that prefix. A server without one gets no copies. */
+  readonly zone?: string | undefined;
 }
 
 export interface BrokerServerInfo {

@@ -3,12 +3,14 @@
  * Ordinary clients cannot request this information; only the system account can.
  */
 import { RealClock } from "../ports/real-clock.ts";
+import type { StreamPlacementRule } from "./broker-findings.ts";
 
 export interface MonitoredServer {
   /** The server's server_name. */
   readonly name: string;
   /** Whether the server has `sync_interval: always`. */
   readonly syncsAlways: boolean;
+  readonly placement: StreamPlacementRule;
   /** The server's local copies of the streams of all accounts. */
   readonly streams: readonly MonitoredStream[];
 }
@@ -26,7 +28,10 @@ interface Jsz {
 
 interface Varz {
   readonly server_name?: unknown;
-  readonly jetstream?: { readonly config?: { readonly sync_always?: unknown } };
+  readonly tags?: unknown;
+  readonly jetstream?: {
+    readonly config?: { readonly sync_always?: unknown; readonly unique_tag?: unknown };
+  };
 }
 
 /**
@@ -46,7 +51,14 @@ export async function fetchNatsMonitorStatus(
   // is then reported as not verified.
   if (typeof name !== "string" || !jetstream?.config) return undefined;
   const streams = jsz?.account_details?.flatMap((account) => account.stream_detail ?? []) ?? [];
-  return { name, syncsAlways: jetstream.config.sync_always === true, streams };
+  const placement = placementRuleOf(jetstream.config.unique_tag, varz?.tags);
+  return { name, placement, syncsAlways: jetstream.config.sync_always === true, streams };
+}
+
+function placementRuleOf(prefix: unknown, tags: unknown): StreamPlacementRule {
+  if (typeof prefix !== "string" || prefix === "") return { hasZones: false };
+  const all = Array.isArray(tags) ? tags.map(String) : [];
+  return { hasZones: true, zone: all.find((tag) => tag.startsWith(prefix)) };
 }
 
 /** Returns the unused part of the server's `max_file_store`, or Infinity if that is unknown. */

@@ -90,7 +90,7 @@ export async function collectBrokerReport(
     const seen = monitored.find((each) => each?.name === server.says?.name);
     const agrees = views?.some((view, at) => haveSameLeader(view, led[at]));
     const isCutOff = agrees === false && led.some((view) => view !== undefined);
-    return { ...server, isCutOff, syncsAlways: seen?.syncsAlways };
+    return { ...server, isCutOff, syncsAlways: seen?.syncsAlways, placement: seen?.placement };
   });
   // Add each stream copy's last sequence number from its server's monitoring port. The NATS server
   // that leads a stream knows only its own number, and may report a stalled copy as current.

@@ -17,10 +17,11 @@ export function startClusterReconcilers(
   { clock, log, config }: Pick<ListenerDependencies, "clock" | "log" | "config">,
 ): Pick<ShardAdminDependencies, "leaders" | "replicas"> {
   const process = must(node.process);
-  const { replaceAfterMs } = must(config.cluster);
+  const { replaceAfterMs, zone } = must(config.cluster);
   void reconcileStreams({
     clock,
     replaceAfterMs,
+    hasZone: zone !== undefined,
     admin: node.streamAdmin,
     report: () => node.report(),
     replicas: () => shards.balancer.plan.replicas,
