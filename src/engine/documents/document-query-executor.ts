@@ -75,11 +75,11 @@ export interface QueryContextWithCounters extends QueryContext {
 export function createQueryContext(
   { clock, random, memory, use, slowValues }: QueryDependencies,
   bucket: Bucket | undefined,
-  request: Pick<BaseBucketRequest, "collation" | "let" | "maxTimeMs">,
+  request: Pick<BaseBucketRequest, "collation" | "let" | "now" | "maxTimeMs">,
 ): QueryContextWithCounters {
   const spec = request.collation ?? bucket?.settings.collation;
   const context = {
-    now: clock.now(),
+    now: request.now ?? clock.now(),
     collation: spec && collationOf(spec),
     random: () => random.next(),
     scriptMs: request.maxTimeMs || Number.POSITIVE_INFINITY,
@@ -91,6 +91,14 @@ export function createQueryContext(
   if (given === undefined) return context;
   const compute = (): QueryContext["variables"] => evaluateLetVariables(given, context);
   return { ...context, variables: slowValues?.getOrCompute("let", compute) ?? compute() };
+}
+
+/** Fixes the value of `$$NOW` for all requests that are derived from this one. */
+export function withStatementTime<Request extends Pick<BaseBucketRequest, "bucket" | "now">>(
+  request: Request,
+  clock: Clock,
+): Request {
+  return { ...request, now: request.now ?? clock.now() };
 }
 
 const collations = new WeakMap<BsonDocument, { readonly collation: Collation | undefined }>();

@@ -96,6 +96,8 @@ export interface BaseBucketRequest {
   readonly collation?: BsonDocument | undefined;
   /** Values of `$$name` in expressions. */
   readonly let?: BsonDocument | undefined;
+  /** The value of `$$NOW`, if the request is one of several that make up a statement. */
+  readonly now?: number | undefined;
   /** The name or the key of the index to use. {$natural: 1} forces a collection scan. */
   readonly hint?: string | BsonDocument | undefined;
   /** The time limit, after which the request fails with MaxTimeMSExpired. */

@@ -76,14 +76,14 @@ function unchangedSince(shard: Shard, context: SessionCallContext): () => boolea
 function selections(
   deps: DocumentReadDependencies,
   request: FindRequest,
-  { bucket, selection, isOfNow }: CompiledFindQuery,
+  { bucket, environment, selection, isOfNow }: CompiledFindQuery,
 ): (view: ReadView) => DocumentQueryExecutor {
   return (view) => {
     if (isOfNow() || bucket === undefined) return selection;
-    const now = deps.buckets.catalog.reload(view, bucket);
-    return now === bucket
-      ? selection
-      : new DocumentQueryExecutor(now, request, createQueryContext(deps, now, request));
+    const current = deps.buckets.catalog.reload(view, bucket);
+    if (current === bucket) return selection;
+    const context = createQueryContext(deps, current, { ...request, now: environment.now });
+    return new DocumentQueryExecutor(current, request, context);
   };
 }
 

@@ -366,7 +366,10 @@ class UpdateOrDeleteExecution {
 
   #compile(bucket: Bucket | undefined): Compiled {
     if (this.#prepared === undefined || this.#prepared.bucket !== bucket) {
-      this.#prepared = { bucket, compiled: compile(this.#deps, bucket, this.#request) };
+      // The statement keeps its time when the bucket's definition changes between two steps.
+      const now = this.#prepared?.compiled.environment.now;
+      const request = now === undefined ? this.#request : { ...this.#request, now };
+      this.#prepared = { bucket, compiled: compile(this.#deps, bucket, request) };
     }
     return this.#prepared.compiled;
   }

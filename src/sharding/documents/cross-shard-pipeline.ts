@@ -36,6 +36,7 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import { withStatementTime } from "../../engine/documents/document-query-executor.ts";
 import { mergeSamples } from "../../mql/divided/merge-samples.ts";
 import { mergeShardResults } from "../../mql/divided/merge-shard-results.ts";
 import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
@@ -151,7 +152,11 @@ class CrossShardPipeline implements ForeignCollectionReader {
     const { transaction, namespaceName } = context;
     this.#reader = transaction ? context : openNamespaceContext(host.routes.host, namespaceName);
     this.#parts = { ...parts, memory: parts.use.memoryOfCursor(request.allowDiskUse) };
-    this.#compiled = compileAggregate(this.#parts, context, request);
+    this.#compiled = compileAggregate(
+      this.#parts,
+      context,
+      withStatementTime(request, parts.clock),
+    );
   }
 
   async run(): Promise<DocumentCursor> {
@@ -206,7 +211,7 @@ class CrossShardPipeline implements ForeignCollectionReader {
     const { asked, bucket } = this.#compiled;
     const collation = asked.collation ?? bucket?.settings.collation ?? simple;
     const { maxTimeMs, allowDiskUse } = asked;
-    return { collation, maxTimeMs, allowDiskUse, let: asked.let };
+    return { collation, maxTimeMs, allowDiskUse, let: asked.let, now: asked.now };
   }
 
   #sourceOf({ database, collection: name }: CollectionName) {

@@ -98,8 +98,8 @@ export class DividedBucketWriter {
   ): Promise<DocumentResultOf<Name>> {
     const routes: BucketCallRouter = this.#routes;
     const request: SingleWriteRequest = call.request;
-    const { bucket, sort, collation, hint, maxTimeMs } = request;
-    const options = { bucket, sort, collation, hint, maxTimeMs, let: request.let, limit: 1 };
+    const { bucket, sort, collation, hint, maxTimeMs, now } = request;
+    const options = { bucket, sort, collation, hint, maxTimeMs, now, let: request.let, limit: 1 };
     const isSorted = sort !== undefined && sort.size > 0;
     const attempt = async (tries: number): Promise<DocumentResultOf<Name>> => {
       const cursor = this.#reads.find(target, { ...options, ...effectiveFilter(request) });

@@ -44,3 +44,17 @@ test("a multi-document write sees the earlier statements of its batch, with any 
   const invalid = await db.ask(updateCommand({ n: 7 }, { $wrong: { n: 1 } }, multi));
   assert.equal(errorCodeOf(invalid), mongoErrorCodes.FailedToParse);
 });
+
+test("$$NOW has one value on all shards of a statement", async (t) => {
+  const db = await BucketShards.start(t, { delayMsMax: 20 });
+  await db.divide("b", "k");
+  await db.run({ insert: "b", documents: keyedDocuments(30) });
+  const stamp = { $set: { at: { $toLong: "$$NOW" } } };
+  await db.run(updateCommand({}, [stamp], multi));
+  const results = [
+    await db.find("b"),
+    await db.find("b", { projection: stamp.$set }),
+    await db.aggregate("b", [stamp]),
+  ];
+  for (const documents of results) assert.equal(new Set(documents.map(({ at }) => at)).size, 1);
+});

@@ -59,9 +59,9 @@ export class MultiDocumentWriteByIds<Name extends "update" | "delete"> {
   run(): Promise<DocumentResultOf<Name>[]> {
     const write = this.#target.context.interruptions.during(async (checkInterrupt) => {
       this.#checkInterrupt = checkInterrupt;
-      const { filter: given, ids, collation, hint, let: variables } = this.#write.call.request;
+      const { filter: given, ids, collation, hint, now, let: variables } = this.#write.call.request;
       const filter = ids === undefined ? given : restrictFilterToIds(given, ids);
-      const lists = await this.#list({ filter, collation, hint, let: variables });
+      const lists = await this.#list({ filter, collation, hint, now, let: variables });
       // If nothing matches, still send one empty list of ids, so that an invalid update fails.
       if (lists.flat().length === 0) must(lists[0]).push([]);
       await this.#writeAll(lists, 1).catch((error: unknown) => {

@@ -4,6 +4,7 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { RoutableDocumentOperations } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { withStatementTime } from "../../engine/documents/document-query-executor.ts";
 import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
@@ -41,7 +42,9 @@ export function createRoutedDocumentCalls(
       if (name === "insert" || ("isUpsert" in request && request.isUpsert === true)) {
         beforeInsert(context, request.bucket);
       }
-      return routes.route(context, { name, request }, (target) => divided(target, request));
+      return routes.route(context, { name, request }, (target) =>
+        divided(target, withStatementTime(request, routes.host.clock)),
+      );
     };
   };
   const calls: RoutableDocumentOperations = {
