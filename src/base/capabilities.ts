@@ -29,6 +29,8 @@ export const announcedCapabilities = [
   "changeChunks",
   /** A bucket with a collation has an implicit index on its ids. */
   "collatedIdIndexes",
+  /** Dead letters are listed in the order of their groups' names. */
+  "deadLettersByName",
   /** Clients send their calls to the shard that has the data. */
   "directCalls",
   /** A transaction sends its events to a shard in groups. */

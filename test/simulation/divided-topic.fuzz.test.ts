@@ -140,9 +140,7 @@ async function run(t: TestContext, seed: number): Promise<void> {
     return JSON.parse(text.replaceAll(topic, "t"));
   };
   for (let step = 0; step < STEPS; step++) {
-    // Some calls bring all partitions to one shard.
-    const isWhole = (): boolean => new Set(world.homesOf("parts")).size === 1;
-    for (let isDue = step % 8 === 0; isDue || isWhole(); isDue = false) {
+    if (step % 8 === 0) {
       const homes = Array.from({ length: PARTITIONS }, () => random.below(3));
       await world.divide("parts", homes);
       assert.deepEqual(world.homesOf("parts"), homes);
@@ -156,6 +154,36 @@ async function run(t: TestContext, seed: number): Promise<void> {
     assert.deepEqual(await answer(call, "parts", random.below(3)), expected, `${step}: ${call}`);
   }
 }
+
+test("dead letters are listed by group name, whichever shard has created the group", async (t) => {
+  const world = await TopicShards.start(t);
+  const { events } = world;
+  const topic = "t";
+  await world.done(events.configureTopic(topic, { partitions: 2, maxAttempts: 1 }));
+  await world.done(
+    events.publishBatch("12345678".split("").map((id) => ({ topic, id, payload: "x" }))),
+  );
+  for (const [group, shard] of [
+    ["billing", 1],
+    ["audit", 2],
+    ["mailer", 0],
+  ] as const) {
+    await world.divide(topic, [shard, shard]);
+    await world.done(work(events, topic, group));
+  }
+  const list = (from = {}) =>
+    world.done(allPages((after) => events.listDeadLetters({ topic, limit: 1, ...from, ...after })));
+  const whole = await list();
+  assert.deepEqual([...new Set(whole.map(({ group }) => group))], ["audit", "billing", "mailer"]);
+  await world.divide(topic, [1, 2]);
+  assert.deepEqual(await list(), whole);
+  const { next } = await world.done(events.listDeadLetters({ topic, limit: 1 }));
+  await world.done(events.deleteGroup("audit", topic));
+  assert.deepEqual(
+    await list({ after: next }),
+    whole.filter(({ group }) => group !== "audit"),
+  );
+});
 
 for (const seed of seeds(2, 30)) {
   test(`a divided topic behaves like an undivided one, seed ${seed}`, (t) =>

@@ -1,10 +1,10 @@
 /** Implements the dead-letter methods of EventsApi. */
 import type { Key } from "../../base/key.ts";
-import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { throwPartlyApplied } from "../../base/outcome.ts";
 import type {
   DeadLetterFilter,
   DeadLetterChange,
+  DeadLetterRange,
   StoredDeadLetter,
 } from "../../models/events/groups/dead-letters.ts";
 import {
@@ -17,14 +17,20 @@ import {
   PageByteBudget,
   estimateEventResponseBytes,
 } from "../../models/events/topics/page-size.ts";
-import { deadLettersPrefix } from "../../models/events/topics/rows.ts";
+import { deadLetterKey, readDeadLetterKey } from "../../models/events/topics/rows.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
+import {
+  decodeDeadLetterPosition,
+  encodeDeadLetterPosition,
+  isListedByName,
+} from "./dead-letter-position.ts";
+import type { DeadLetterPosition } from "./dead-letter-position.ts";
 import type { DeadLetter, DeadLetterQuery, DeadLetterSelector, Page } from "./events-api.ts";
-import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
+import { resolvePageLimit } from "../common/page.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 
 /** The encoded overhead of a dead letter's own fields: numbers, field tags and lengths. */
@@ -50,15 +56,18 @@ export class DeadLetterAdmin {
     const filter = this.#filter(topic, query);
     const limit = resolvePageLimit(query.limit);
     const after =
-      query.after === undefined ? undefined : decodeDeadLetterPageToken(query.after, topic);
-    const { letters, next } = readDeadLetters(this.#shard.current, filter, { after, limit });
+      query.after === undefined ? undefined : decodeDeadLetterPosition(query.after, topic.id);
+    const isByName = isListedByName(after, this.#model.capabilities.supports("deadLettersByName"));
+    const range = isByName ? this.#rangeByName(filter, after) : { after: after?.key };
+    const { letters, next } = readDeadLetters(this.#shard.current, filter, { ...range, limit });
     const names = new Map(this.#groups(topic).map(({ id, name }) => [id, name]));
     const items = letters.map((letter) => toDeadLetter(letter, names.get(letter.groupId) ?? ""));
     const byteBudget = new PageByteBudget();
     const over = items.findIndex((item) => !byteBudget.take(deadLetterResponseBytes(item)));
     const last = over < 0 ? next : letters[over - 1]?.key;
     if (last === undefined) return { items };
-    const token = keyToBytes(last).toString("base64url");
+    const group = isByName ? names.get(readDeadLetterKey(last).groupId) : undefined;
+    const token = encodeDeadLetterPosition({ key: last, group });
     return { items: over < 0 ? items : items.slice(0, over), next: token };
   }
 
@@ -100,6 +109,20 @@ export class DeadLetterAdmin {
     return count;
   }
 
+  #rangeByName(
+    { topic, groupId }: DeadLetterFilter,
+    after: DeadLetterPosition | undefined,
+  ): Omit<DeadLetterRange, "limit"> {
+    const groups = this.#groups(topic)
+      .filter(({ id, name }) => id === (groupId ?? id) && name >= (after?.group ?? ""))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+    const resumed = groups.find(({ name }) => name === after?.group);
+    return {
+      groupIds: groups.map(({ id }) => id),
+      after: after && resumed && deadLetterKey(topic.id, resumed.id, readDeadLetterKey(after.key)),
+    };
+  }
+
   #filter(topic: Topic, selector: Omit<DeadLetterSelector, "topic">): DeadLetterFilter {
     const { group, ids } = selector;
     return {
@@ -132,10 +155,4 @@ export function deadLetterResponseBytes(letter: DeadLetter): number {
   const { group, lastError, stack = "" } = letter;
   const texts = Buffer.byteLength(group) + Buffer.byteLength(lastError) + Buffer.byteLength(stack);
   return estimateEventResponseBytes(letter) + texts + LETTER_BYTES;
-}
-
-export function decodeDeadLetterPageToken(token: string, topic: Topic): Key {
-  const key = keyFromBytes(Buffer.from(token, "base64url"));
-  if (!key.startsWith(deadLettersPrefix(topic.id))) throwInvalidPageToken(token);
-  return key;
 }

@@ -9,6 +9,7 @@
  * topic-lifecycle.ts.
  */
 import { assert } from "../../base/assert.ts";
+import { allCapabilities } from "../../base/capabilities.ts";
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { SIP_KEY_BYTES } from "../../base/sip-hash.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -123,6 +124,7 @@ export interface PublishQuotaUsage {
 }
 
 export class EventsModel implements DerivedState {
+  readonly capabilities: ClusterCapabilities;
   readonly catalog: TopicCatalog;
   readonly groups: GroupRegistry;
   readonly dispatcher: DeliveryDispatcher;
@@ -164,6 +166,7 @@ export class EventsModel implements DerivedState {
   readonly #unflushedBytesMax: number | undefined;
 
   constructor(options: EventsModelOptions) {
+    this.capabilities = options.capabilities ?? allCapabilities;
     const { shard, clock, listener } = options;
     this.#shard = shard;
     this.#clock = clock;

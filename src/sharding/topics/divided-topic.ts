@@ -1,5 +1,5 @@
 /** Runs calls of the events API on the shards of a divided topic, and merges their results. */
-import { keyFromBytes, keyToBytes } from "../../base/key.ts";
+import { keyFromBytes } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { awaitAllWrites, throwPartlyApplied } from "../../base/outcome.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-manager.ts";
@@ -14,6 +14,12 @@ import { deadLetterKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { checkGroupJoinable } from "../../engine/events/bound-groups.ts";
 import { deadLetterResponseBytes } from "../../engine/events/dead-letter-admin.ts";
+import {
+  decodeDeadLetterPosition,
+  encodeDeadLetterPosition,
+  isListedByName,
+  rankOfDeadLetter,
+} from "../../engine/events/dead-letter-position.ts";
 import { encodePendingPageToken } from "../../engine/events/event-lookup-and-change.ts";
 import type {
   ChangedEvents,
@@ -126,13 +132,17 @@ export class DividedTopicFanOut {
     const { id } = this.#topic;
     const pages = await this.#all("listDeadLetters", args);
     const groups = await this.#deps.topicParts.call(shardOfPartition(this.#topic), "groups", id);
+    const after =
+      args[0].after === undefined ? undefined : decodeDeadLetterPosition(args[0].after, id);
+    const isByName = isListedByName(after, this.#deps.links.supports("deadLettersByName"));
     return merged(pages, {
       limit: args[0].limit,
       bytesOf: deadLetterResponseBytes,
       tokenOf: (letter) => {
         const key = deadLetterKey(id, groups.get(letter.group)?.id ?? 0, letter);
-        return keyToBytes(key).toString("base64url");
+        return encodeDeadLetterPosition({ key, group: isByName ? letter.group : undefined });
       },
+      rankOf: (token) => rankOfDeadLetter(decodeDeadLetterPosition(token, id)),
     });
   }
 
@@ -304,11 +314,14 @@ function isText(value: unknown): value is string {
 /** Merges the pages of a listing whose page tokens sort bytewise in the listing's order. */
 function merged<Item>(
   pages: readonly Page<Item>[],
-  how: Parameters<typeof mergePages<Item, never>>[1] & { tokenOf(item: Item): string },
+  how: Parameters<typeof mergePages<Item, never>>[1] & {
+    tokenOf(item: Item): string;
+    rankOf?(token: string): string;
+  },
 ): Page<Item> {
   const positionOf = (token: string) => ({
     token,
-    rank: keyFromBytes(Buffer.from(token, "base64url")),
+    rank: how.rankOf?.(token) ?? keyFromBytes(Buffer.from(token, "base64url")),
   });
   const ranked = pages.map(({ items, next }) => {
     const locations = items.map((item) => positionOf(how.tokenOf(item)));

@@ -53,22 +53,36 @@ export interface DeadLetterBatch {
   readonly next: Key | undefined;
 }
 
+export interface DeadLetterRange {
+  readonly after: Key | undefined;
+  readonly limit: number;
+  /** The groups to read, in this order. `after` then applies only to its own group. */
+  readonly groupIds?: readonly number[];
+}
+
+function* rowsInRange(
+  view: ReadView,
+  { topic, groupId }: DeadLetterFilter,
+  { after = "", groupIds }: DeadLetterRange,
+) {
+  for (const id of groupIds ?? [groupId]) {
+    const prefix = deadLettersPrefix(topic.id, id);
+    const isResumed = groupIds === undefined ? after >= prefix : after.startsWith(prefix);
+    yield* view.range(isResumed ? `${after}\x00` : prefix, prefixUpperBound(prefix));
+  }
+}
+
 /** Reads a batch of dead letters after the key `after`, ordered by group, partition and offset. */
 export function readDeadLetters(
   view: ReadView,
   filter: DeadLetterFilter,
-  page: { readonly after: Key | undefined; readonly limit: number },
+  page: DeadLetterRange,
 ): DeadLetterBatch {
-  const prefix = deadLettersPrefix(filter.topic.id, filter.groupId);
-  const resumeKey = `${page.after ?? ""}\x00`;
   const letters: StoredDeadLetter[] = [];
   let rows = 0;
   let bytes = 0;
   let last: Key | undefined;
-  for (const [key, value] of view.range(
-    resumeKey > prefix ? resumeKey : prefix,
-    prefixUpperBound(prefix),
-  )) {
+  for (const [key, value] of rowsInRange(view, filter, page)) {
     if (letters.length >= page.limit || bytes >= PART_BYTES || rows >= OPERATION_ROWS) {
       return { letters, next: last };
     }
