@@ -16,6 +16,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { balanceTopicsAcrossShards } from "../src/cli/bench/shard-loads.ts";
 import { longLeaseFlags } from "../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
 import type { NodeProcess } from "../test/support/node-process.ts";
@@ -81,7 +82,9 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<Cluste
     single.push(await withServer((server) => measure(server, scale)));
     cluster.push(await measureCluster(program, scale));
     const onShards = async (node: NodeProcess) => {
-      return [await measure(node, scale, SHARDS), await measureLeadershipTransfer(node)] as const;
+      const measured = measure(node, scale, SHARDS);
+      await balanceTopicsAcrossShards({ http: node.ready.http }, SHARDS, measured);
+      return [await measured, await measureLeadershipTransfer(node)] as const;
     };
     sharded.push(await withShardedCluster(program, onShards));
     const load = { clients: clientCount, durationMs: durationMs * scale };

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
 import { defineJob } from "../../src/jobs/define-job.ts";
+import { moveToShard } from "../../test/support/move-to-shard.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
 import type { Measurements } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
@@ -12,7 +13,7 @@ const TOPICS = 12;
 /** The number of jobs kept in flight per topic. */
 const UNFINISHED = 200;
 const CONCURRENCY = 100;
-/** The warm-up time for JIT compilation, assigning topics to shards and client routing. */
+/** The warm-up time for JIT compilation and client routing. */
 const WARMING_MS = 15_000;
 const MEASURED_MS = 15_000;
 
@@ -26,6 +27,8 @@ export async function jobsLoad(
   for (let topic = 0; topic < TOPICS; topic++) {
     const job = defineJob<{ readonly to: string }>(`mail-${topic}`);
     await db.events.configureTopic(job.topic, {});
+    const shard = topic % load.pids.length;
+    if (shard > 0) await moveToShard(server, shard, [{ topic: job.topic }]);
     const add = (): void => {
       db.jobs.add(job, { to: "ann@example.com" }).catch((error) => (state.failure ??= error));
     };

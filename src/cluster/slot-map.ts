@@ -111,6 +111,11 @@ export class SlotMap {
     return this.#withOwners((slot) => (slot >= first && slot <= last ? shard : this.ownerOf(slot)));
   }
 
+  /** Returns a map, with no moves in progress, that assigns single hash slots to other shards. */
+  givingEach(owners: ReadonlyMap<number, number>): SlotMap {
+    return this.#withOwners((slot) => owners.get(slot) ?? this.ownerOf(slot));
+  }
+
   /**
    * Returns the next version of this map, in which hash slots are moving to their owners in
    * `wanted`. Returns this map if none has to move. No move may be in progress.

@@ -18,6 +18,7 @@ import type { PointMover } from "./points/point-mover.ts";
 import type { OrderedMapMover } from "./moves/map-mover.ts";
 import type { KeyMover } from "./moves/key-mover.ts";
 import type { LocalShardServices } from "./links/local-shard.ts";
+import { plannedHomes, withEvenHomes } from "./placement/homes.ts";
 import { readShardPlan } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
 import {
@@ -89,16 +90,19 @@ export class ShardPlanExecutor {
   }
 
   get isMoving(): boolean {
-    const { map } = this.plan;
+    const { plan } = this;
     if (!this.#maps.isFinished) return true;
-    return !this.#own.routes.map.hasReached(map) || !this.#points.hasReached(map);
+    const isReached = this.#own.routes.map.hasReached(plan.map, plannedHomes(plan));
+    return !isReached || !this.#points.hasReached(plan.map);
   }
 
   /** Resolves when the new plan is stored. */
   async change(change: (plan: ShardPlan) => ShardPlan): Promise<void> {
     await this.#own.shard.execute((tx) => {
       const plan = readShardPlan(tx);
-      const next = change(plan);
+      let next = change(plan);
+      if (next.map !== plan.map && next.homes === undefined)
+        next = withEvenHomes(next, plannedHomes(plan), tx);
       tx.useReserve();
       if (next !== plan) tx.put(shardPlanKey, encodeJsonRowValue(next));
     });
@@ -136,7 +140,7 @@ export class ShardPlanExecutor {
 
   async #work(): Promise<void> {
     await this.#own.tasks.retryUntilDone("Moving slots", () => {
-      return this.#move(this.plan.map).catch((error: unknown) => {
+      return this.#move(this.plan).catch((error: unknown) => {
         this.problem = toCronosError(error).message;
         const shouldWarn = ++this.failures % FAILURES_PER_WARNING === 0;
         if (shouldWarn) this.#own.warn(`Slots cannot move now: ${this.problem}`);
@@ -148,14 +152,14 @@ export class ShardPlanExecutor {
     if (!this.#own.links.isClosed) this.onChange();
   }
 
-  async #move(wanted: SlotMap): Promise<void> {
+  async #move(plan: ShardPlan): Promise<void> {
     const { routes, links } = this.#own;
     await this.#finishSlotMoves();
     // Topics and buckets move first, so that they are never on a shard that is missing from the
     // stored slot map.
     await this.#topics?.evacuateTo(this.owners);
     await this.#buckets?.evacuateDrained();
-    const next = routes.map.towards(wanted);
+    const next = routes.map.towards(plan.map, plannedHomes(plan));
     if (next !== routes.map) {
       await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
       this.problem = undefined;
@@ -173,7 +177,7 @@ export class ShardPlanExecutor {
         settle: () => this.#finishSlotMoves(),
       });
     }
-    await this.#points.moveTo(wanted);
+    await this.#points.moveTo(plan.map);
   }
 
   async #finishSlotMoves(): Promise<void> {

@@ -206,7 +206,7 @@ export class ShardingRuntime implements CrossShardServices {
     const checkCurrent = (): void => {
       if (this.outdatedError !== undefined) throw this.outdatedError;
     };
-    const loadBalancer = (this.loadBalancer = new LoadBalancer({ clock, links, owners }));
+    const loadBalancer = (this.loadBalancer = new LoadBalancer({ ...own, owners }));
     const topicDeps = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
     const changeDeps = { host: this.#host, prepared, audit: engine.users.changes };
     const topics = (this.topics = new ShardedTopicService({ ...own, ...topicDeps, ...changeDeps }));
@@ -215,7 +215,14 @@ export class ShardingRuntime implements CrossShardServices {
     const placers = { topics: topics.placer, buckets: this.documents.placer };
     this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, outcomes, ...placers });
     const self = { token: run, address: options.grpcAddress };
-    this.locator = createShardLocator({ ...own, self, topics, documents, checkCurrent });
+    this.locator = createShardLocator({
+      ...own,
+      self,
+      topics,
+      documents,
+      checkCurrent,
+      loadBalancer,
+    });
     const meta = (this.#meta = new MetaRowReplicator(own, engine));
     this.#ends = options.isNode === true ? undefined : new ShardRollbackDetector(own);
     this.changes = new CrossProcessKeyTracking(links, engine.keyspaceEvents.tracking, branches);
@@ -283,6 +290,11 @@ export class ShardingRuntime implements CrossShardServices {
       this.balancer.change((plan) => withShardCount(plan, count)),
     );
     await this.balancer.whenReached();
+  }
+
+  /** Returns the shard that has a namespace's topics and buckets, unless they were moved. */
+  homeOf(namespaceId: number): number {
+    return this.loadBalancer.homeOf(namespaceId);
   }
 
   /** Starts moving a topic. Runs on the meta shard; see TopicPlacer.place(). */

@@ -7,6 +7,7 @@ import { connect } from "../../src/client/connect.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { awaitWithTimeout } from "../../src/ports/sleep.ts";
 import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
+import { moveToShard } from "../support/move-to-shard.ts";
 import { prepareOwnerShardCalls } from "../support/owner-calls.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { TcpRelay } from "../support/tcp-relay.ts";
@@ -22,9 +23,9 @@ test("calls and workers switch to their shard's process without reordering or du
   const proxy = await TcpRelay.to(t, must(server.ready.grpc));
   const db = await connect(proxy.address);
   t.after(() => db.close());
-  // New buckets are assigned to the shards round-robin.
-  for (const name of ["first", "done", "third"]) await db.bucket(name).insert({});
+  await db.bucket("done").insert({});
   await db.events.configureTopic("jobs", { partitions: 1 });
+  await moveToShard(server, 1, [{ bucket: "done" }, { topic: "jobs" }]);
 
   const seen = { subscriptions: 0 };
   proxy.cutWhen((passing) => {

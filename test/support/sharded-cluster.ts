@@ -31,6 +31,7 @@ import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory
 import { memoryStateFile } from "./memory-state-file.ts";
 import { NodeClock } from "./node-clock.ts";
 import { PipeClient } from "./pipe-client.ts";
+import { scatterGlobal } from "./scatter-global.ts";
 import { SimulatedNetwork } from "./simulated-peers.ts";
 import { noFaults, SimulatedStream } from "./simulated-stream.ts";
 import type { SimulatedStreamConnection } from "./simulated-stream.ts";
@@ -210,6 +211,7 @@ export class Replica {
       resp,
       address: undefined,
     });
+    scatterGlobal(served.shards);
     const { shards, routing } = served;
     const leaders =
       this.shard === META_SHARD ? new LeaderReconciler(shards, process, clock) : undefined;

@@ -27,6 +27,7 @@ import { serveShard } from "../../src/server/processes/serve-shard.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { NodeClock } from "./node-clock.ts";
 import { PipeClient } from "./pipe-client.ts";
+import { scatterGlobal } from "./scatter-global.ts";
 import type { CrashKind } from "./simulated-node.ts";
 import type { Disk } from "../../src/ports/disk.ts";
 import type { RespShardRoutingService } from "../../src/protocols/resp/routing/routing.ts";
@@ -42,6 +43,11 @@ export interface SimulatedShardsOptions {
   readonly spread?: number;
   /** The mode of the load balancer. The default is "on". */
   readonly balancer?: BalancerMode;
+  /**
+   * Whether the new topics and buckets of "global" go to the shards in turn instead of its home, so
+   * that a test has data on all shards. The default is true.
+   */
+  readonly scattersGlobal?: boolean;
   readonly seed?: number;
   /** The maximum network delay. If it is 0, replies arrive without advancing the clock. */
   readonly delayMsMax?: number;
@@ -191,6 +197,7 @@ export class SimulatedShards {
     limits.start();
     const { routing, shards, relayLink } = await serveShard(engine, { links, resp, address });
     shards.loadBalancer.mode = () => this.#plan.balancer ?? "on";
+    if (this.#plan.scattersGlobal !== false) scatterGlobal(shards);
     await listenResp({ ...resp, ...address, port: SHARED_PORT, routing, table: commandTable });
     Object.assign(life, { engine, shards, routing, relayLink });
   }

@@ -1,11 +1,12 @@
 /**
  * Assigns keys and ordered maps to shards by hash slot, under one shared version number. Ordered
- * maps have a separate hash slot table, because older data directories keep them all on the meta
- * shard.
+ * maps have a separate hash slot table, which also defines the home shards of namespaces (see
+ * sharding/placement/homes.ts).
  */
 import { crc16, HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import type { SlotRange, StoredSlotMap } from "../../cluster/slot-map.ts";
+import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 
 export interface StoredPlacement extends StoredSlotMap {
   /** The hash slot table of ordered maps. If it is absent, they are all on the meta shard. */
@@ -21,6 +22,11 @@ const idBytes = Buffer.alloc(4);
 export function orderedMapHashSlot(namespaceId: number): number {
   idBytes.writeUInt32BE(namespaceId);
   return crc16(idBytes) % HASH_SLOT_COUNT;
+}
+
+/** Returns the slot whose owner is a namespace's home. Numbered databases share their base's. */
+export function homeSlotOf(namespaceId: number): number {
+  return orderedMapHashSlot(baseNamespaceId(namespaceId));
 }
 
 /** The inherited SlotMap describes keys, but `shards` and `isMoving` also cover ordered maps. */
@@ -40,6 +46,10 @@ export class ShardPlacement extends SlotMap {
     return super.isMoving || this.maps.isMoving;
   }
 
+  homeOf(namespaceId: number): number {
+    return this.maps.ownerOf(homeSlotOf(namespaceId));
+  }
+
   ownerOfMap(namespaceId: number): number {
     return this.maps.ownerOf(orderedMapHashSlot(namespaceId));
   }
@@ -57,15 +67,15 @@ export class ShardPlacement extends SlotMap {
     return [...new Set(own.flatMap(([, , , source]) => source ?? []))];
   }
 
-  override towards(wanted: SlotMap): ShardPlacement {
+  override towards(wanted: SlotMap, homes = wanted): ShardPlacement {
     const { ranges } = super.towards(wanted);
-    const maps = this.maps.towards(wanted).ranges;
+    const maps = this.maps.towards(homes).ranges;
     const next = new ShardPlacement({ version: this.version + 1, ranges, maps });
     return next.isMoving ? next : this;
   }
 
-  override hasReached(wanted: SlotMap): boolean {
-    return super.hasReached(wanted) && this.maps.hasReached(wanted);
+  override hasReached(wanted: SlotMap, homes = wanted): boolean {
+    return super.hasReached(wanted) && this.maps.hasReached(homes);
   }
 
   override settled(): ShardPlacement {

@@ -9,7 +9,7 @@ export const SHARD_LOOKUP_TARGETS_MAX = 1_000;
 /** The owner reported for data that does not exist or spans several shards. */
 export const NO_OWNING_SHARD = -1;
 
-/** Identifies a topic, bucket or ordered map to locate. The name is unused for an ordered map. */
+/** Identifies what to locate. The name is unused for an ordered map and for a namespace's home. */
 export type ShardLookupTarget = readonly [
   kind: (typeof shardLookupTargetKinds)[number],
   namespace: string,
@@ -33,6 +33,8 @@ export interface DividedBucketLayout {
 export interface ShardLocations {
   /** The process of each shard, indexed by shard number. */
   readonly processes: readonly (ShardProcessEndpoint | undefined)[];
+  /** Whether the server accepts the kind "namespace". Release 0.2.0 rejects the whole request. */
+  readonly hasHomes?: boolean;
   readonly slots: readonly SlotRange[];
   /** The owning shard of each requested item, in request order. */
   readonly owners: readonly number[];

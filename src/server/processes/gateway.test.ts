@@ -51,6 +51,7 @@ test("all processes serve HTTP alike, with one set of users, keys and metrics", 
     assert.match(await ask("/api/v1/topics/t/events", { id: 5 }), /^400/);
     assert.match(await ask("/api/v1/topics/t/events", event, asAnn), /^403/);
     assert.match(await ask("/api/v1/topics/mine/events", event, asAnn), /^201/);
+    await ask("/api/v1/shards/move", { shard: 1, topic: "mine" });
     assert.match(await ask(`/api/v1/topics/t/events/e${n}`), /^200/);
     assert.match(await ask("/api/v1/deliveries/none/ack", {}), /^404 .*Delivery is unknown/);
     assert.match(await ask("/api/v1/deliveries/none/akc", {}), /^404/);

@@ -271,6 +271,7 @@ export class ShardProcess {
     const context = { engine, clock, log, clients, config, configNow, tls };
     const resp = { ...respServerOptions(context), tls };
     const served = await this.#serve(engine, resp, node);
+    served.shards.loadBalancer.mode = () => configNow().balancer;
     const { resp: address } = this.#processInfo.ports;
     const openPort = this.#ports.opener("resp");
     const shared = {

@@ -4,7 +4,7 @@ import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buck
 import type { PlainDocument } from "../../../test/support/sharded-buckets.ts";
 import { indexEntryPrefix } from "../../models/documents/rows.ts";
 
-test("new buckets go to the least loaded shard, except capped ones", async (t) => {
+test("new buckets go to the chosen shard, except capped ones", async (t) => {
   const db = await BucketShards.start(t);
   for (const insert of "abcd") await db.run({ insert, documents: keyedDocuments(1) }, 1);
   await db.run({ create: "log", capped: true, size: 4_096 });

@@ -186,21 +186,22 @@ export class ShardedDocumentService implements DocumentRouter {
 
   creating<T>(context: SessionCallContext, name: string, create: () => T): T {
     if (!this.#shouldPlaceNewBucket(context, name)) return create();
-    const placement = this.newLayout();
     const result = create();
     const bucket = currentBucketDefinition(this.#host, context, name);
-    if (placement !== undefined && bucket !== undefined && canBucketChangeShards(bucket)) {
+    if (bucket === undefined || !canBucketChangeShards(bucket)) return result;
+    const placement = this.newLayout(bucket.namespaceId);
+    if (placement !== undefined) {
       context.write((tx) => this.#host.parts.buckets.catalog.save(tx, { ...bucket, placement }));
     }
     return result;
   }
 
   /**
-   * Returns a layout that puts a new bucket on the least loaded shard. Returns undefined if that is
+   * Returns a layout that puts a new bucket on its namespace's home. Returns undefined if that is
    * the meta shard, where buckets are stored by default.
    */
-  newLayout(): BucketShardLayout | undefined {
-    const shard = this.#host.loadBalancer.leastLoadedShard();
+  newLayout(namespaceId: number): BucketShardLayout | undefined {
+    const shard = this.#host.loadBalancer.shardForNew(namespaceId);
     this.#loads.created(shard);
     return shard === META_SHARD ? undefined : { shards: [shard] };
   }
@@ -234,7 +235,7 @@ export class ShardedDocumentService implements DocumentRouter {
   }
 
   /**
-   * Returns whether the bucket is new and should be placed by load. A bucket that a transaction
+   * Returns whether the bucket is new and should be placed now. A bucket that a transaction
    * creates stays on the meta shard, because no other shard knows it before the commit.
    */
   #shouldPlaceNewBucket(context: SessionCallContext, name: string): boolean {

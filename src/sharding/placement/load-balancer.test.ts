@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ShardPlacement } from "../../engine/layout/placement.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { LoadBalancer, BALANCER_ROUND_MS } from "./load-balancer.ts";
 
@@ -8,7 +9,12 @@ function balanced(loads: readonly number[], failing?: number) {
   const clock = new SimulatedClock();
   const linkTo = (shard: number) => (shard === 3 ? undefined : {});
   const links = { isClosed: false, supports: () => true, linkToken: linkTo };
-  const balancer = new LoadBalancer({ clock, links, owners: () => [0, 1, 2, 3] });
+  const balancer = new LoadBalancer({
+    clock,
+    links,
+    routes: { map: new ShardPlacement() },
+    owners: () => [0, 1, 2, 3],
+  });
   const shards = loads.map(() => 0);
   for (const [at, load] of loads.entries()) {
     const move = async (to: number): Promise<void> => {
@@ -45,12 +51,12 @@ test("a unit whose move fails does not keep others from moving", async () => {
   assert.deepEqual(shards, [0, 1]);
 });
 
-test("leastLoadedShard() compares the load, then the number of units", async () => {
+test("leastLoadedOf() compares the load, then the number of units", async () => {
   const { balancer, shards, round } = balanced([5_000, 0, 0, 0, 900, 0]);
   shards.splice(1, 5, 1, 1, 1, 2, 2);
-  assert.equal(balancer.leastLoadedShard(), 0);
+  assert.equal(balancer.leastLoadedOf([0, 1, 2]), 0);
   await round();
-  assert.equal(balancer.leastLoadedShard(), 2);
+  assert.equal(balancer.leastLoadedOf([0, 1, 2]), 2);
   balancer.mode = () => "off";
-  assert.equal(balancer.leastLoadedShard(), 0);
+  assert.equal(balancer.shardForNew(1), 0);
 });

@@ -8,6 +8,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { IMBALANCE_OPS_PER_SECOND_MIN, loadsByShard, chooseNextMove } from "./next-move.ts";
 import type { MovableUnit } from "./next-move.ts";
+import type { SlotRoutingTable } from "./routes.ts";
 
 /**
  * "on" places new topics and buckets and moves busy ones. "new" only places new ones. With "off"
@@ -31,6 +32,7 @@ export interface MovableUnitProvider {
 
 export interface LoadBalancerDependencies {
   readonly clock: Clock;
+  readonly routes: Pick<SlotRoutingTable, "map">;
   readonly links: Pick<ShardLinkManager, "linkToken" | "isClosed" | "supports">;
   /** Returns the shards that own hash slots both now and in the shard plan. */
   readonly owners: () => readonly number[];
@@ -65,9 +67,16 @@ export class LoadBalancer {
     return this.#modeInForce === "off";
   }
 
-  /** Returns the shard on which a new topic or bucket should be created. */
-  leastLoadedShard(): number {
-    return this.isOff ? META_SHARD : this.leastLoadedOf(this.#targets);
+  /** Returns a namespace's home. While the balancer is off, that is the meta shard. */
+  homeOf(namespaceId: number): number {
+    return this.isOff ? META_SHARD : this.#deps.routes.map.homeOf(namespaceId);
+  }
+
+  /** Returns the shard on which a new topic or bucket of the namespace should be created. */
+  shardForNew(namespaceId: number): number {
+    const home = this.homeOf(namespaceId);
+    const isKept = home === META_SHARD || this.#deps.owners().includes(home);
+    return isKept ? home : this.leastLoadedOf(this.#targets);
   }
 
   /**

@@ -16,11 +16,13 @@ import { placementOf } from "../../models/documents/placement.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import { shardOfPartition } from "../topics/topic-location.ts";
 import type { ShardedTopicService } from "../topics/sharded-topics.ts";
+import type { LoadBalancer } from "./load-balancer.ts";
 
 export interface LocatorDependencies
   extends LocalShardServices, Pick<ShardLocator, "checkCurrent"> {
   readonly self: ShardProcessEndpoint;
   readonly documents: DocumentService;
+  readonly loadBalancer: LoadBalancer;
   readonly topics: ShardedTopicService;
 }
 
@@ -42,6 +44,7 @@ export function createShardLocator(deps: LocatorDependencies): ShardLocator {
     checkCurrent,
     locate: (wanted) => ({
       processes: routes.map.shards.map((shard) => processes.get(shard)),
+      hasHomes: true,
       slots: routes.map.ranges,
       owners: wanted.map((each) => (each === undefined ? NO_OWNING_SHARD : ownerOf(deps, each))),
       layouts: wanted.map((each) => each && layoutOf(deps, each)),
@@ -54,6 +57,7 @@ function ownerOf(deps: LocatorDependencies, [kind, namespace, name]: ShardLookup
   const { namespaces, shard, routes, topics } = deps;
   const id = tryOrUndefined(() => namespaces.find(shard.tip, namespace).id);
   if (id === undefined) return NO_OWNING_SHARD;
+  if (kind === "namespace") return deps.loadBalancer.homeOf(id);
   if (kind === "map") return routes.map.ownerOfMap(id);
   if (kind === "bucket") {
     const { catalog } = deps.documents.shardParts.parts.buckets;

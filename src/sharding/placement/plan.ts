@@ -20,6 +20,11 @@ export interface ShardPlan extends ReplicaAssignment {
   /** The intended owner of each hash slot. This map never has slots in transit. */
   readonly map: SlotMap;
   /**
+   * The slots whose namespaces have another home than the slot's owner in `map`. If a plan with a
+   * new map omits them, they are assigned evenly when it is stored. See homes.ts.
+   */
+  readonly homes?: readonly (readonly [slot: number, shard: number])[] | undefined;
+  /**
    * The highest number of shards that the cluster has had. That many keep running, even those that
    * no longer own hash slots, because their logs remain.
    */
@@ -52,7 +57,7 @@ export function requiredShardProcessCount(view: ReadView): number {
  */
 export function withShardCount(plan: ShardPlan, count: number): ShardPlan {
   const isSo = plan.map.shards.length === count && plan.map.owners.length === count;
-  return isSo ? plan : { ...plan, map: plan.map.evenlyOver(shardNumbers(count)) };
+  return isSo ? plan : evenlyOver(plan, shardNumbers(count));
 }
 
 /**
@@ -61,7 +66,7 @@ export function withShardCount(plan: ShardPlan, count: number): ShardPlan {
  */
 export function withoutClusterSettings(plan: ShardPlan): ShardPlan {
   const isAlone = plan.kept === 1 && plan.replicas === undefined;
-  return isAlone ? plan : { map: plan.map, kept: 1, drained: [], pinned: [] };
+  return isAlone ? plan : { map: plan.map, homes: plan.homes, kept: 1, drained: [], pinned: [] };
 }
 
 export function withReplicaCount(plan: ShardPlan, count: ReplicaCount): ShardPlan {
@@ -80,7 +85,7 @@ export function withAddedShards(plan: ShardPlan, count: number): ShardPlan {
     throw refused(`Cannot add ${count} shards to ${owners.length}: the maximum is ${SHARDS_MAX}`);
   }
   const all = [...owners, ...free.slice(0, count)].sort((a, b) => a - b);
-  return { ...plan, map: plan.map.evenlyOver(all) };
+  return evenlyOver(plan, all);
 }
 
 export function withDrainedShard(plan: ShardPlan, shard: number): ShardPlan {
@@ -90,7 +95,7 @@ export function withDrainedShard(plan: ShardPlan, shard: number): ShardPlan {
     throw refused(`Cannot drain shard ${shard}: the shards with slots are ${owners.join(", ")}`);
   }
   if (others.length === 0) throw refused(`Cannot drain shard ${shard}: no other one has slots`);
-  return { ...plan, map: plan.map.evenlyOver(others) };
+  return evenlyOver(plan, others);
 }
 
 /**
@@ -111,11 +116,16 @@ export function withMovedSlots(
   const highest = Math.min(Math.max(plan.map.shards.length, plan.kept), SHARDS_MAX - 1);
   if (shard > highest)
     throw refused(`Shard must be from ${META_SHARD} to ${highest}: got ${shard}`);
-  return { ...plan, map: plan.map.giving(slots, shard) };
+  const homes = (plan.homes ?? []).filter(([slot]) => slot < first || slot > last);
+  return { ...plan, map: plan.map.giving(slots, shard), homes };
 }
 
 export function withRebalancedSlots(plan: ShardPlan): ShardPlan {
-  return { ...plan, map: plan.map.evenlyOver(plan.map.owners), pinned: [] };
+  return { ...evenlyOver(plan, plan.map.owners), pinned: [] };
+}
+
+function evenlyOver(plan: ShardPlan, shards: readonly number[]): ShardPlan {
+  return { ...plan, map: plan.map.evenlyOver(shards), homes: undefined };
 }
 
 function refused(text: string): CronosError {

@@ -4,7 +4,7 @@ import { Inbox, TopicShards } from "../../../test/support/sharded-topics.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { sleep } from "../../ports/sleep.ts";
 
-test("new topics go to the shards with the fewest topics, with their events and consumers", async (t) => {
+test("new topics go to the chosen shards, with their events and consumers", async (t) => {
   const world = await TopicShards.start(t, { balancer: "new" });
   const rest = () => world.all.until(sleep(world.all.time, 1_500));
   const { inbox } = await world.subscribe({ topic: "awaited", group: "g", batchSize: 1 }, 2);
@@ -40,7 +40,7 @@ test("a topic is on its shard at the first reply, whatever has created it", asyn
   const { events } = world;
   const client = world.all.connect(1);
   const moved: string[] = [];
-  world.all.shards(0).loadBalancer.leastLoadedShard = () => 2;
+  world.all.shards(0).loadBalancer.shardForNew = () => 2;
   world.all.shards(0).topics.onMoved = ({ topic }) => moved.push(topic);
   const calls: Record<string, (topic: string) => Promise<unknown>> = {
     publish: (topic) => world.eventsAt(1).publish({ topic, id: "1", payload: "x" }),

@@ -1,5 +1,5 @@
 /**
- * Assigns each new topic to the least loaded shard. Runs on the meta shard.
+ * Assigns each new topic to its namespace's home. Runs on the meta shard.
  *
  * A publish or configureTopic() creates its topic directly on that shard. Any other topic starts on
  * the meta shard, because it may be rolled back with its transaction, or have only consumers so
@@ -76,7 +76,7 @@ export class NewTopicPlacer {
   }
 
   /**
-   * Whether new topics go to the least loaded shard. This is off during a rolling upgrade, because
+   * Whether new topics go to their homes. This is off during a rolling upgrade, because
    * the older release can create topics only on the meta shard.
    */
   get isOn(): boolean {
@@ -141,7 +141,10 @@ export class NewTopicPlacer {
 
   #create(ref: TopicRef, settings: Partial<TopicSettings>): void {
     const { shard, model, mover } = this.#deps;
-    const to = model.catalog.find(ref) === undefined ? this.#chooseShard() : undefined;
+    const to =
+      model.catalog.find(ref) === undefined
+        ? this.#chooseShard(topicRefNamespaceId(ref))
+        : undefined;
     const { id } = shard.run((tx) => {
       const topic = model.catalog.configure(tx, ref, settings);
       model.onStored?.({ view: tx, namespaceId: topic.namespaceId, pending: 0, bytes: 0 });
@@ -152,8 +155,8 @@ export class NewTopicPlacer {
     if (to !== undefined && to !== META_SHARD) mover.createOn(to, id);
   }
 
-  #chooseShard(): number {
-    const shard = this.isOn ? this.#deps.loadBalancer.leastLoadedShard() : META_SHARD;
+  #chooseShard(namespaceId: number): number {
+    const shard = this.isOn ? this.#deps.loadBalancer.shardForNew(namespaceId) : META_SHARD;
     const count = this.#counts.get(shard);
     if (count !== undefined) this.#counts.set(shard, count + 1);
     return shard;
@@ -167,7 +170,8 @@ export class NewTopicPlacer {
     } = this.#deps;
     if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id)?.over;
     if (links.isClosed || catalog.byId(id)?.awaited !== undefined) return undefined;
-    const to = isPlaceable(catalog.byId(id)) ? this.#chooseShard() : META_SHARD;
+    const topic = catalog.byId(id);
+    const to = topic && isPlaceable(topic) ? this.#chooseShard(topic.namespaceId) : META_SHARD;
     if (to === META_SHARD) return void this.forget(id);
     const over = this.#last.then(() => this.#move(id, to));
     const pause = () => sleep(clock, catalog.size * PAUSE_MS_PER_TOPIC);

@@ -59,8 +59,9 @@ function allowed(
   const access = account?.access;
   if (access?.isUnrestricted === false) {
     const use = { key: toBinaryString(name), reads: false, writes: false };
+    const hasName = kind === "topic" || kind === "bucket";
     const mayUse =
-      access.mayUseNamespace(toBinaryString(namespace)) && (kind === "map" || access.mayUse(use));
+      access.mayUseNamespace(toBinaryString(namespace)) && (!hasName || access.mayUse(use));
     if (!mayUse) return undefined;
   }
   return [kind, namespace, name];

@@ -1,0 +1,65 @@
+/**
+ * Plans the *home* of each namespace: the shard of its ordered map, and of its new topics and
+ * buckets. The home is the owner of the namespace's slot in `ShardPlacement.maps`, so every process
+ * knows it, and creating a namespace changes no map.
+ *
+ * A hash spreads a few namespaces unevenly. So the plan assigns the slots of the existing
+ * namespaces, and of those that will be created next, individually.
+ */
+import { must } from "../../base/assert.ts";
+import type { SlotMap } from "../../cluster/slot-map.ts";
+import { homeSlotOf } from "../../engine/layout/placement.ts";
+import { namespacePathsById, nextNamespaceId } from "../../models/namespaces/namespaces.ts";
+import { globalNamespaceId } from "../../models/namespaces/rows.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { ShardPlan } from "./plan.ts";
+
+/** The number of future namespaces that get a home in advance. The hash spreads later ones. */
+const FUTURE_NAMESPACES = 128;
+
+/** Returns the planned owners of the namespaces' slots. */
+export function plannedHomes({ map, homes = [] }: ShardPlan): SlotMap {
+  const { owners } = map;
+  // Release 0.2.0 drains a shard without updating `homes`.
+  const valid = homes.filter(([, shard]) => owners.includes(shard));
+  return valid.length === 0 ? map : map.givingEach(new Map(valid));
+}
+
+/**
+ * Gives the shards of `plan` equal numbers of namespaces, and changes as few of the homes in
+ * `before` as possible. "global" stays with slot 0.
+ */
+export function withEvenHomes(plan: ShardPlan, before: SlotMap, view: ReadView): ShardPlan {
+  const { owners } = plan.map;
+  const existing = slotsOf([...namespacePathsById(view).keys()].sort((a, b) => a - b));
+  const nextId = nextNamespaceId(view);
+  const future = slotsOf(Array.from({ length: FUTURE_NAMESPACES }, (_, at) => nextId + at));
+  const homes = new Map<number, number>();
+  const counts = new Map(owners.map((shard) => [shard, 0]));
+  const assign = (slot: number, shard: number): void => {
+    homes.set(slot, shard);
+    counts.set(shard, must(counts.get(shard)) + 1);
+  };
+  const share = Math.floor(existing.length / owners.length);
+  let remainder = existing.length % owners.length;
+  for (const slot of existing) {
+    const count = counts.get(before.ownerOf(slot)) ?? Infinity;
+    if (count < share || (count === share && remainder-- > 0)) assign(slot, before.ownerOf(slot));
+  }
+  for (const slot of [...existing, ...future]) {
+    if (!homes.has(slot)) assign(slot, emptiestShard(counts, plan.map.ownerOf(slot)));
+  }
+  return { ...plan, homes: [...homes].filter(([slot, shard]) => plan.map.ownerOf(slot) !== shard) };
+}
+
+function slotsOf(namespaceIds: readonly number[]): number[] {
+  const slots = new Set(namespaceIds.map(homeSlotOf));
+  slots.delete(homeSlotOf(globalNamespaceId));
+  return [...slots];
+}
+
+/** Prefers the owner of the slot's keys, which needs no entry in the plan. */
+function emptiestShard(counts: ReadonlyMap<number, number>, preferred: number): number {
+  const fewest = Math.min(...counts.values());
+  return must([preferred, ...counts.keys()].find((shard) => counts.get(shard) === fewest));
+}

@@ -1,0 +1,13 @@
+/** Places the new topics and buckets of "global" on the running shards in turn. */
+import { globalNamespaceId } from "../../src/models/namespaces/rows.ts";
+import type { ShardingRuntime } from "../../src/sharding/sharding-runtime.ts";
+
+export function scatterGlobal({ loadBalancer, balancer, links }: ShardingRuntime): void {
+  const atHome = loadBalancer.shardForNew.bind(loadBalancer);
+  let placed = 0;
+  loadBalancer.shardForNew = (namespaceId) => {
+    if (namespaceId !== globalNamespaceId || loadBalancer.isOff) return atHome(namespaceId);
+    const running = balancer.owners.filter((shard) => links.linkToken(shard) !== undefined);
+    return running[placed++ % running.length] ?? 0;
+  };
+}
