@@ -52,6 +52,7 @@ import { KeyMover } from "./moves/key-mover.ts";
 import type { LocalShardServices, LocalShardDependencies } from "./links/local-shard.ts";
 import { requiredShardProcessCount, withShardCount } from "./placement/plan.ts";
 import { createTransactionsHost } from "./transactions/transactions-host.ts";
+import { CatalogFeed } from "./links/catalog-feed.ts";
 import { ShardVerifier } from "./links/shard-verifier.ts";
 import { createRoutedKeysApi } from "./keys/routed-keys.ts";
 import type { CoordinatorRunner } from "./keys/routed-keys.ts";
@@ -181,7 +182,8 @@ export class ShardingRuntime implements CrossShardServices {
     const locks = new KeyLockTable();
     const held = new RowLockTable(clock);
     const tasks = new RetryingTaskRunner({ ...engine.shardParts, links, onFault: options.onFault });
-    const own: LocalShardServices = { ...engine.shardParts, links, routes, locks, held, tasks };
+    const feed = new CatalogFeed({ links, clock, shard });
+    const own = { ...engine.shardParts, links, feed, routes, locks, held, tasks };
     const { documents } = engine;
     const maps = new OrderedMapMover(own);
     const run = Buffer.from(random.bytes(9)).toString("base64");
@@ -235,6 +237,8 @@ export class ShardingRuntime implements CrossShardServices {
     this.#service = links.offer<Calls>("report", {
       leaving: async (from) => {
         await routes.whileDrained(() => links.awaitNext(from));
+        // Calls under the lease would overtake the calls that now wait for the next leader.
+        if (from === META_SHARD) feed.endLease();
         const writes = [series.models.spread.directWritesDone(), this.writes.done()];
         const calls = [topics.callsDone(), this.documents.writesDone(), this.onLeaving(from)];
         await Promise.all([...writes, ...calls]);

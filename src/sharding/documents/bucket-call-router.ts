@@ -42,6 +42,7 @@ import type { BucketShardCall } from "./bucket-shard-call.ts";
 import {
   currentBucketDefinition,
   BucketShardServer,
+  usableBucketDefinition,
   waitForStreamedWritesVisible,
 } from "./bucket-shard-server.ts";
 import type { RoutedBucketCall, BucketShardDependencies } from "./bucket-shard-server.ts";
@@ -85,6 +86,7 @@ export class BucketCallRouter {
     const { links, traffic, calls } = this.host;
     const name = call.request.bucket;
     return this.retrying(context, name, () => {
+      if (this.#readsMissingBucket(context, call)) return invokeDocumentCall(calls, context, call);
       const target = this.find(context, name);
       if (target === undefined && links.own !== META_SHARD) return this.onMeta(context, call);
       let result: MaybePromise<DocumentResultOf<Name>>;
@@ -103,8 +105,7 @@ export class BucketCallRouter {
    * Throws bucketMovedError() if the call cannot be routed now.
    */
   find(context: SessionCallContext, name: string): RoutedBucketContext | undefined {
-    if (!this.host.catalog.isCurrent) throw bucketMovedError(name);
-    const bucket = currentBucketDefinition(this.host, context, name);
+    const bucket = usableBucketDefinition(this.host, context, name);
     if (bucket !== undefined && isBlockedByMove(bucket)) throw bucketMovedError(name);
     if (context.isAtomic && !isOnlyOnShard(bucket ?? {}, this.host.links.own))
       throw bucketMovedError(name);
@@ -325,6 +326,15 @@ export class BucketCallRouter {
         break;
     }
     throw error;
+  }
+
+  /** Returns whether this shard can answer for the meta shard. See workflow-bucket-list.ts. */
+  #readsMissingBucket(context: SessionCallContext, { name, request }: BucketShardCall): boolean {
+    const { links, catalog, parts } = this.host;
+    if (name !== "find" || links.own === META_SHARD || !context.isAutocommit) return false;
+    const namespace = parts.buckets.namespaceOf(context);
+    if (!namespace || !catalog.workflowBuckets.lacks(namespace.id, request.bucket)) return false;
+    return currentBucketDefinition(this.host, context, request.bucket) === undefined;
   }
 
   #isCurrent({ id, namespaceId, name, placement }: Bucket): boolean {

@@ -223,13 +223,12 @@ export class BucketShardServer {
   }
 
   #run(from: number, context: SessionCallContext, call: RoutedBucketCall): MaybePromise<unknown> {
-    const { catalog, held, documents } = this.#host;
+    const { held, documents } = this.#host;
     if (call.bucketId === undefined) {
       assert(this.#host.links.own === META_SHARD, "Only the meta shard may route a forwarded call");
       return documents[call.name as "find"](context, call.request);
     }
-    if (!catalog.isCurrent) throw bucketMovedError(call.request.bucket);
-    const bucket = currentBucketDefinition(this.#host, context, call.request.bucket);
+    const bucket = usableBucketDefinition(this.#host, context, call.request.bucket);
     const isFenced = bucket?.placement?.move?.phase === "fenced";
     if (bucket?.id !== call.bucketId || isFenced) throw bucketMovedError(call.request.bucket);
     // Wait for prepared transactions that write to the bucket. An insert skips this, and waits
@@ -276,6 +275,18 @@ export class BucketShardServer {
     open?.snapshot?.release();
     this.#cursors[from]?.delete(id);
   }
+}
+
+/** Works like currentBucketDefinition(), but throws if this shard's copy may be out of date. */
+export function usableBucketDefinition(
+  host: BucketShardDependencies,
+  context: SessionCallContext,
+  name: string,
+): Bucket | undefined {
+  const { isCurrent } = host.catalog;
+  const bucket = currentBucketDefinition(host, context, name);
+  if (isCurrent || host.catalog.isLeased(bucket)) return bucket;
+  throw bucketMovedError(name);
 }
 
 /**

@@ -17,6 +17,7 @@ import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documen
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { dropIndexEntries, dropRemovedBucketAndIndexRows } from "../../models/documents/catalog.ts";
 import { readWatchedScopes } from "../../models/documents/change-log.ts";
+import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { isSameBucketDefinition } from "../../models/documents/query-views.ts";
@@ -32,12 +33,9 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
+import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
+import type { WorkflowBucketChanges } from "./workflow-bucket-list.ts";
 
-/**
- * The time that the meta shard waits for a process to confirm an update. All its writes wait
- * meanwhile.
- */
-const COPY_MS_MAX = 10_000;
 const POLL_MS = 5;
 /** The number of buckets that one operation drops, if an update does nothing else. */
 const OPERATION_DROPS_MAX = 256;
@@ -65,6 +63,7 @@ export class CatalogReplicator {
    * definitions are sent to the other shards. Only the meta shard sets this.
    */
   wasSent = false;
+  readonly workflowBuckets: WorkflowBucketList;
   readonly #host: DocumentShardDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
@@ -73,12 +72,14 @@ export class CatalogReplicator {
    */
   readonly #rows: Rows = new Map();
   #scopes: readonly WatchedScope[] = [];
+  /** Whether the whole catalog has arrived over the latest link. */
   #hasAll = false;
   #isStoring = false;
   #hasRemoteBuckets: boolean | undefined;
 
   constructor(host: DocumentShardDependencies) {
     this.#host = host;
+    this.workflowBuckets = new WorkflowBucketList(host);
     const { links, shard } = host;
     this.#service = links.offer<Calls>("buckets", {
       update: (_from, update) => this.#receive(update),
@@ -88,15 +89,17 @@ export class CatalogReplicator {
     // Track only the buckets that are assigned to shards. Nothing is sent until there is one, so
     // older software versions never receive catalog calls.
     if (links.own === META_SHARD) {
+      const workflowKeys: Key[] = [];
       for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
         if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
+        if (isWorkflowBucketKey(key)) workflowKeys.push(key);
       }
+      this.workflowBuckets.lead(workflowKeys);
       this.wasSent = this.#rows.size > 0;
       this.#scopes = readWatchedScopes(shard.tip);
       links.onUp((other) => void (this.#rows.size > 0 && this.#sendAll(other)));
       return;
     }
-    links.onDown((other) => void (other === META_SHARD && (this.#hasAll = false)));
     links.onUp((other) => {
       if (other !== META_SHARD) return;
       this.#hasAll = !this.#isStoring && this.#stored().length === 0;
@@ -106,7 +109,15 @@ export class CatalogReplicator {
 
   /** Whether this shard has stored all definitions that the meta shard has acknowledged. */
   get isCurrent(): boolean {
-    return this.#host.links.own === META_SHARD || (this.#hasAll && !this.#isStoring);
+    const { links } = this.#host;
+    if (links.own === META_SHARD) return true;
+    return this.#hasAll && !this.#isStoring && links.linkToken(META_SHARD) !== undefined;
+  }
+
+  /** Returns whether the bucket may be used although the link to the meta shard is down. */
+  isLeased(bucket: Bucket | undefined): boolean {
+    if (bucket === undefined || !this.#hasAll || this.#isStoring) return false;
+    return this.#host.feed.isOnLease && leaseHolderOf(bucket) !== undefined;
   }
 
   /** Waits until `isCurrent` is true. Rejects with UNAVAILABLE on timeout. */
@@ -136,11 +147,16 @@ export class CatalogReplicator {
    */
   copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
     let rows: Rows | undefined;
+    let workflows: WorkflowBucketChanges | undefined;
     const note = (key: Key): void => {
       if (key === watchedScopesKey) rows ??= new Map();
       if (!key.startsWith(definitions.start)) return;
       const old = this.#host.shard.tip.get(key);
       const row = operation.get(key);
+      if (!old !== !row && isWorkflowBucketKey(key)) {
+        (workflows ??= new Map()).set(key, row !== undefined);
+        rows ??= new Map();
+      }
       const placed = row !== undefined && isPlaced(row) ? Buffer.from(row) : undefined;
       // Skip buckets that were never assigned to shards. Also skip a change that only records which
       // indexed fields contain arrays on this shard, because sending it would make transactions on
@@ -155,7 +171,9 @@ export class CatalogReplicator {
       this.wasSent = true;
     }
     const update = { rows, scopes: readWatchedScopes(operation), isAll: false };
-    return () => this.#send(update);
+    return async () => {
+      await Promise.all([this.#send(update), workflows && this.workflowBuckets.send(workflows)]);
+    };
   }
 
   #sendAll(other: number): void {
@@ -164,7 +182,7 @@ export class CatalogReplicator {
   }
 
   async #send(update: Update): Promise<void> {
-    const { links, clock } = this.#host;
+    const holders = this.#leaseHoldersOf(update);
     const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
     this.#scopes = update.scopes;
     if (update.rows.size === 0 && (hasSameScopes || !this.wasSent)) return;
@@ -172,13 +190,25 @@ export class CatalogReplicator {
       if (row === undefined) this.#rows.delete(key);
       else this.#rows.set(key, row);
     }
-    const calls = links.others.map(async (other) => {
-      const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
-      await this.#service.call(other, "update", update).finally(() => timer.cancel());
-    });
-    // Ignore failed calls: a process that misses the update receives the full catalog when it
-    // reconnects.
-    await Promise.allSettled(calls);
+    await this.#host.feed.publish((other) => this.#service.call(other, "update", update), holders);
+  }
+
+  /** Returns the shards that have a bucket which the update changes or starts to watch. */
+  #leaseHoldersOf({ rows, scopes }: Update): Set<number> {
+    const holders = new Set<number>();
+    const added = scopes.filter((scope) => !this.#scopes.includes(scope));
+    for (const key of (added.length > 0 ? this.#rows : rows).keys()) {
+      const old = decodeRow(key, this.#rows.get(key));
+      const holder = old && leaseHolderOf(old);
+      if (old === undefined || holder === undefined) continue;
+      const next = decodeRow(key, rows.get(key));
+      // A move need not wait, because its source confirms each phase.
+      const isMove = next && next.placement?.move?.phase !== old.placement?.move?.phase;
+      const own = encodeWatchedScope(this.#host.namespaces.pathOf(old.namespaceId) ?? "", old.name);
+      const isWatched = added.some((scope) => containsScope(scope, own));
+      if (isWatched || (rows.has(key) && isMove !== true)) holders.add(holder);
+    }
+    return holders;
   }
 
   #receive({ rows, scopes, isAll }: Update): void {
@@ -258,6 +288,17 @@ export class CatalogReplicator {
 
 export function isRemoteBucket(bucket: Bucket): boolean {
   return !isOnlyOnShard(bucket, META_SHARD) || bucket.placement?.move !== undefined;
+}
+
+/** Leases do not cover divided buckets, whose shards must agree on the definition. */
+function leaseHolderOf(bucket: Bucket): number | undefined {
+  const [shard, other] = placementOf(bucket).shards;
+  return other === undefined && shard !== META_SHARD ? shard : undefined;
+}
+
+function decodeRow(key: Key, row: Uint8Array | undefined): Bucket | undefined {
+  const { namespaceId, name } = parseBucketDefinitionKey(key);
+  return row && decodeBucket(asBuffer(row), namespaceId, name);
 }
 
 function isPlaced(row: Uint8Array | undefined): boolean {

@@ -18,6 +18,7 @@ import type { RowLockTable } from "../transactions/row-locks.ts";
 import type { KeyLockTable } from "../transactions/key-locks.ts";
 import type { SlotRoutingTable } from "../placement/routes.ts";
 import type { RetryingTaskRunner } from "./retrying-task-runner.ts";
+import type { CatalogFeed } from "./catalog-feed.ts";
 
 /** The services that an open engine provides. */
 export interface LocalShardDependencies {
@@ -33,6 +34,7 @@ export interface LocalShardDependencies {
 
 export interface LocalShardServices extends LocalShardDependencies {
   readonly links: ShardLinkManager;
+  readonly feed: CatalogFeed;
   readonly locks: KeyLockTable;
   readonly held: RowLockTable;
   readonly routes: SlotRoutingTable;

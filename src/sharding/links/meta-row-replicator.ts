@@ -47,11 +47,6 @@ import { countAllKeys } from "../../models/keys/keys.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { dropPurgedOrderedMaps } from "../moves/drop-maps.ts";
 
-/**
- * The time that the meta shard waits for a process to confirm a change. All its writes wait
- * meanwhile.
- */
-const COPY_MS_MAX = 10_000;
 const STEP_ROWS = 1_000;
 
 const prefixes: readonly Key[] = [
@@ -159,18 +154,13 @@ export class MetaRowReplicator {
   }
 
   async #send(changes: readonly Change[]): Promise<void> {
-    const { links, clock, routes } = this.#own;
+    const { feed, routes } = this.#own;
     for (const [key, value] of changes) {
       if (value === undefined) this.#rows.delete(key);
       else this.#rows.set(key, value);
       if (key === slotMapKey) routes.adopt(decodePlacement(value));
     }
-    const calls = links.others.map(async (other) => {
-      const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
-      await this.#service.call(other, "changed", changes).finally(() => timer.cancel());
-    });
-    // Ignore failed calls: a process that misses the change receives all rows when it reconnects.
-    await Promise.allSettled(calls);
+    await feed.publish((other) => this.#service.call(other, "changed", changes));
   }
 
   #receiveAll(database: string, rows: readonly Change[], given: StoredUserState | undefined): void {

@@ -5,6 +5,7 @@
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DocumentService } from "../../engine/documents/document-service.ts";
+import { isWorkflowTopic } from "../../engine/operations/run-operations.ts";
 import { NO_OWNING_SHARD } from "../../engine/parts/shard-locations.ts";
 import type {
   DividedBucketLayout,
@@ -61,7 +62,10 @@ function ownerOf(deps: LocatorDependencies, [kind, namespace, name]: ShardLookup
   if (kind === "map") return routes.map.ownerOfMap(id);
   if (kind === "bucket") {
     const { catalog } = deps.documents.shardParts.parts.buckets;
-    const [first = META_SHARD, other] = placementOf(catalog.find(shard.tip, id, name) ?? {}).shards;
+    const bucket = catalog.find(shard.tip, id, name);
+    // Any shard knows that a workflow has no bucket, so use the shard of its runs.
+    if (!bucket && isWorkflowTopic(name)) return shardOfPartition(topics.places.find(id, name));
+    const [first = META_SHARD, other] = placementOf(bucket ?? {}).shards;
     return other === undefined ? first : NO_OWNING_SHARD;
   }
   const topic = topics.places.find(id, name);

@@ -169,9 +169,8 @@ export class CrossShardSubscription implements EncodedEventSubscription {
   async #subscribeOnShards(options: EncodedSubscribeOptions): Promise<void> {
     const topic = this.#topic();
     const { moved } = options;
-    // Fail if the link to the meta shard is down, because this process then cannot know where any
-    // topic is.
-    if (!this.#deps.links.linkToken(META_SHARD)) throw shardDownError(META_SHARD);
+    // Without a link to the meta shard, an unknown topic may well exist.
+    if (!topic && !this.#deps.links.linkToken(META_SHARD)) throw shardDownError(META_SHARD);
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
     }

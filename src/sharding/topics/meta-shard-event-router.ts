@@ -60,14 +60,15 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
   }
 
   async deleteTopic(name: string) {
-    const isElsewhere = this.#find(name)?.isWhole === false;
+    const topic = this.#find(name);
+    const isElsewhere = topic?.isWhole === false;
     // First deliver the queued messages between shards (the outboxes). They may report that jobs of
     // a batch have finished, which would otherwise be counted as deleted.
     if (isElsewhere) await this.#deps.outboxes.catchUp();
     const wasThere = await this.local.deleteTopic(name);
     // Wait until all processes know of the deletion, so that none routes a new topic of this name
     // to the old shards.
-    if (isElsewhere) await this.#deps.links.awaitDelivery();
+    if (isElsewhere) await this.#deps.places.forgotten(topic);
     return wasThere;
   }
 

@@ -334,7 +334,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     const ids = new Set(divided.flatMap((change) => this.#topicOf(change)?.id ?? []));
     const created = this.#newTopics();
     try {
-      await links.whenUp(META_SHARD);
+      if (ids.size > 0 || created.length > 0) await links.whenUp(META_SHARD);
       for (const id of ids) await placement.call(META_SHARD, "gather", id);
       if (created.length > 0) await placement.call(META_SHARD, "settled", created);
     } catch (error) {

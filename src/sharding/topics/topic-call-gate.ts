@@ -43,12 +43,12 @@ export class TopicCallGate {
   readonly creating = new Map<number, Promise<void>>();
   /** The number of open replays, by topic id. */
   readonly readers = new Map<number, number>();
-  readonly #deps: Pick<TopicRoutingDependencies, "links">;
+  readonly #deps: Pick<TopicRoutingDependencies, "links" | "feed">;
   /** The running calls, each with its topic's id if it uses exactly one topic. */
   readonly #running = new Map<Promise<unknown>, number | undefined>();
   #hold: Hold | undefined;
 
-  constructor(deps: Pick<TopicRoutingDependencies, "links">) {
+  constructor(deps: Pick<TopicRoutingDependencies, "links" | "feed">) {
     this.#deps = deps;
   }
 
@@ -147,8 +147,9 @@ export class TopicCallGate {
     if (hold !== undefined && (hold.isForAll || scope.isPublish === true)) {
       if (topics?.some((topic) => topic?.id === hold.topicId) ?? true) return hold.over;
     }
-    const { links } = this.#deps;
-    let starting = links.whenUp(META_SHARD);
+    const { links, feed } = this.#deps;
+    const isLeased = feed?.isOnLease === true && topics?.[0] && !topics.includes(undefined);
+    let starting = isLeased ? undefined : links.whenUp(META_SHARD);
     for (const topic of topics ?? []) {
       if (topic !== undefined) starting ??= this.creating.get(topic.id);
       for (const shard of shardsOfTopic(topic)) starting ??= links.whenUp(shard);

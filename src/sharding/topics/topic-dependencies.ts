@@ -12,6 +12,7 @@ import type { EventsService } from "../../engine/events/events-service.ts";
 import type { MonitorService } from "../../engine/monitor/monitor-service.ts";
 import type { WebhookManager } from "../../engine/webhooks/webhook-manager.ts";
 import type { TopicLocks } from "./topic-locks.ts";
+import type { CatalogFeed } from "../links/catalog-feed.ts";
 
 export interface LocalEventDependencies {
   readonly shard: Shard;
@@ -33,5 +34,7 @@ export interface TopicRoutingDependencies extends LocalEventDependencies {
    * The topics that prepared transactions have locked. Replicas that serve stale reads have none.
    */
   readonly heldTopics?: TopicLocks;
+  /** Replicas that serve stale reads have no feed. */
+  readonly feed?: CatalogFeed;
   readonly warn: (message: string) => void;
 }

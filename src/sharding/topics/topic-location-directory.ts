@@ -4,6 +4,8 @@
  * calls during a move.
  *
  * A process that has missed an update is refused by the shard that it calls: see topicMovedError().
+ * Without a link to the meta shard, it keeps the whole topics of the other shards while its lease
+ * lasts (catalog-feed.ts).
  */
 import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
@@ -62,6 +64,7 @@ export class TopicLocationDirectory {
   /** The locations from before the meta shard went down, kept until it sends new ones. */
   readonly #former = new Map<number, TopicLocation>();
   #hold: Hold;
+  #needsLease = false;
 
   constructor(deps: TopicRoutingDependencies, routes: TopicCallGate) {
     const { links, model, shard } = deps;
@@ -70,6 +73,7 @@ export class TopicLocationDirectory {
     this.#service = links.offer<Calls>("topic places", {
       all: (from, locations, key) => {
         this.#former.clear();
+        this.#needsLease = false;
         this.#replaceAll(locations);
         if (key === undefined) return;
         model.dispatcher.open.key = Buffer.from(key);
@@ -103,7 +107,11 @@ export class TopicLocationDirectory {
     links.onDown((other) => {
       if (other !== META_SHARD) return;
       for (const [id, place] of this.#byId) this.#former.set(id, place);
-      this.#replaceAll([]);
+      const kept = [...this.#byId.values()].filter((each) => {
+        return isRemoteTopic(each) && each.homes === undefined && !routes.held(each.id);
+      });
+      this.#replaceAll(kept);
+      this.#needsLease = true;
       routes.release();
     });
   }
@@ -112,11 +120,13 @@ export class TopicLocationDirectory {
     if (typeof name !== "string") return undefined;
     const { links, model } = this.#deps;
     if (links.own === META_SHARD) return model.catalog.find(topicRef(namespaceId, name));
+    this.#checkLease();
     return this.#byName.get(`${namespaceId} ${name}`);
   }
 
   byId(topicId: number): TopicLocation | undefined {
     const { links, model } = this.#deps;
+    this.#checkLease();
     return links.own === META_SHARD ? model.catalog.byId(topicId) : this.#byId.get(topicId);
   }
 
@@ -179,6 +189,19 @@ export class TopicLocationDirectory {
     const others = links.others.map((other) => this.#service.call(other, "rejoin", shards));
     const own = this.#routes.runAhead();
     await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+  }
+
+  /** Resolves when no process uses a deleted topic any more. Runs on the meta shard. */
+  async forgotten(topic: TopicLocation): Promise<void> {
+    const { links, feed } = this.#deps;
+    await links.awaitDelivery();
+    if (topic.homes === undefined) await feed?.reach(shardsOfTopic(topic));
+  }
+
+  #checkLease(): void {
+    if (!this.#needsLease || this.#deps.feed?.isOnLease === true) return;
+    this.#needsLease = false;
+    this.#replaceAll([]);
   }
 
   #sendAll(other: number): void {

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { BucketShards } from "../../../test/support/sharded-buckets.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { must } from "../../base/assert.ts";
+import { CATALOG_LEASE_MS } from "./catalog-feed.ts";
+
+/** Starts shards with a bucket and a topic on shard 1. */
+async function tenant(t: TestContext) {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  const { all } = db;
+  const topics = new TopicShards(all);
+  await db.run({ create: "b" });
+  await db.move("b", 1);
+  await topics.create("t", 1);
+  const engine = all.engine(1);
+  let count = 0;
+  const insert = () => engine.bucket("b").insert({});
+  const publish = () =>
+    engine.events.publish({ topic: "t", id: `${count++}`, payload: "x", in: 50 });
+  const findRun = () => engine.bucket("workflow.w").findOne({});
+  const partition = async (): Promise<void> => {
+    must(all.processes[1]).host.die();
+    await all.settle();
+  };
+  return { db, all, topics, insert, publish, findRun, partition };
+}
+
+test("a shard serves its buckets and topics while the meta shard restarts", async (t) => {
+  const { db, all, topics, insert, publish, findRun } = await tenant(t);
+  await all.time.advance(2 * CATALOG_LEASE_MS);
+  all.kill(0);
+  await all.settle();
+  const since = all.time.monotonic();
+  await all.until(Promise.all([insert(), publish(), findRun()]));
+  const { inbox, subscription } = await topics.subscribe({ topic: "t", group: "g" }, 2);
+  await all.time.advance(100);
+  await all.until(subscription.ack(must(inbox.deliveries[0]).deliveryId));
+  assert.ok(all.time.monotonic() - since < 1_000);
+  await all.restart(0);
+  assert.equal((await db.find("b")).length, 1);
+  assert.equal(await all.until(topics.events.eventState("t", "0")), "acknowledged");
+});
+
+type Tenant = Awaited<ReturnType<typeof tenant>>;
+
+for (const [name, use, change] of [
+  ["a dropped bucket", "insert", ({ db }: Tenant) => db.send({ drop: "b" })],
+  ["a deleted topic", "publish", ({ topics }: Tenant) => topics.events.deleteTopic("t")],
+  ["a new workflow bucket", "findRun", ({ db }: Tenant) => db.send({ create: "workflow.w" })],
+] as const) {
+  test(`a partitioned shard stops before ${name} is acknowledged`, async (t) => {
+    const world = await tenant(t);
+    await world.partition();
+    await world.all.until<unknown>(world[use]());
+    await world.all.until<unknown>(change(world), 100);
+    await assert.rejects(world.all.until<unknown>(world[use](), 500), { code: "UNAVAILABLE" });
+  });
+}
+
+test("a partitioned shard delays no changes of other buckets, and keeps its data from moving", async (t) => {
+  const { db, all, insert, partition } = await tenant(t);
+  await partition();
+  const since = all.time.monotonic();
+  await db.run({ create: "other" });
+  await db.move("other", 2);
+  await db.run({ drop: "other" });
+  assert.ok(all.time.monotonic() - since < 1_000);
+  const refused = assert.rejects(db.beginMove("b", 2));
+  await all.until(Promise.all([insert(), refused]), 500);
+  await all.restart(1);
+  assert.equal((await db.find("b")).length, 1);
+});
+
+test("every shard finds a workflow bucket as soon as it exists, and after a restart", async (t) => {
+  const { db, all, findRun } = await tenant(t);
+  assert.equal(await all.until(findRun()), undefined);
+  await db.run({ insert: "workflow.w", documents: [{ _id: "a" }] });
+  assert.deepEqual(await all.until(findRun()), { _id: "a" });
+  await all.restart(0);
+  assert.deepEqual(await all.until(findRun()), { _id: "a" });
+});
