@@ -126,7 +126,10 @@ export async function waitUntilConnected(
 ): Promise<void> {
   const { channel } = connection;
   const cause = await channel.ready(deadline);
-  if (cause === undefined) return;
+  if (cause === undefined) {
+    if (multiplexingChannelOf(channel.current).isGreetedByShard) await connection.routes?.start();
+    return;
+  }
   const other = "use the gRPC port, 9000 by default";
   const fault = tls === false ? undefined : explainTlsFailure(await lastFault(connection), tls);
   const reason = fault ?? `no server answers there; ${other}`;
@@ -149,8 +152,7 @@ function lastFault({ channel, clock }: ClientConnection): Promise<string> {
 }
 
 function locatorOver(channel: FailoverChannel, metadata: Metadata) {
-  return async (wanted: readonly ShardLookupTarget[], signal: AbortSignal) => {
-    const { client } = channel;
+  return async (wanted: readonly ShardLookupTarget[], signal: AbortSignal, client: Client) => {
     const method = findRpcMethod("DataService", "Locate");
     const request = { arguments: wanted.map(encodeDataValue) };
     const outcome = await attemptUnaryCall(multiplexingChannelOf(client), {

@@ -4,12 +4,18 @@ import { fakeProcesses } from "../../test/support/fake-processes.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { CallRoutingKey } from "./call-routing-key.ts";
 import { multiplexingChannelOf } from "./multiplexing-channel.ts";
-import { CALLS_BEFORE_DIRECT_ROUTING, DirectShardRouter } from "./direct-shard-router.ts";
+import {
+  CALLS_BEFORE_DIRECT_ROUTING,
+  DirectShardRouter,
+  routeNameOf,
+} from "./direct-shard-router.ts";
 import { CronosError } from "../base/errors.ts";
+import { must } from "../base/assert.ts";
 
 const topic = ["topic", "", "t"] as const;
 
-function routed() {
+/** The processes of a cluster have an `address`. */
+function routed(address?: string) {
   const clock = new SimulatedClock();
   const tokens = ["a", "b", "c"];
   const { open, connected } = fakeProcesses({ server: tokens });
@@ -25,7 +31,7 @@ function routed() {
       if (server.isOld && wanted.some(([kind]) => kind === "namespace")) {
         throw new CronosError("INVALID_ARGUMENT", "Unknown kind");
       }
-      const processes = tokens.map((token) => ({ token }));
+      const processes = tokens.map((token) => ({ token, address }));
       const owners = wanted.map(() => server.owner);
       return {
         processes,
@@ -49,12 +55,21 @@ function routed() {
   return { routes, server, processOf, pass, connected };
 }
 
-test("DirectShardRouter connects only when busy and only to owners, and stops refreshing when idle", async () => {
-  const { server, processOf, pass, connected } = routed();
+test("a quiet client connects to its owners and the meta shard, and keeps them after errors", async () => {
+  const { routes, server, processOf, pass, connected } = routed();
   await pass(10_000);
-  assert.deepEqual([processOf(topic), server.asked], [undefined, 0]);
-  await pass(60_000);
   assert.deepEqual([server.asked, connected()], [1, ["a", "b"]]);
+  routes.failed(must(routes.clientFor(topic)));
+  assert.equal(processOf(topic), "b");
+  assert.equal(multiplexingChannelOf(must(routes.metaClient)).token, "a");
+});
+
+test("in a cluster, a client connects only when busy and only to owners, and stops refreshing when idle", async () => {
+  const { server, processOf, pass, connected } = routed("server");
+  await pass(10_000);
+  assert.deepEqual([processOf(topic), connected()], [undefined, ["a"]]);
+  await pass(60_000);
+  assert.deepEqual([server.asked, connected()], [2, ["a", "b"]]);
   assert.deepEqual(
     [topic, 99, 100].map((each) => processOf(each)),
     ["b", "a", undefined],
@@ -68,12 +83,15 @@ test("a route changes only when the calls in progress have ended", async () => {
   processOf(topic);
   await pass(100);
   server.owner = 2;
-  routes.sent.begin();
+  let end = (): void => {};
+  void routes.order.track(routeNameOf(topic), new Promise<void>((resolve) => (end = resolve)));
+  void routes.order.track("a route to a frozen shard", new Promise(() => {}));
   assert.equal(processOf(topic), "b");
   await pass(500);
   assert.equal(processOf(topic), "b");
-  routes.sent.end();
-  await routes.switching;
+  assert.equal(routes.order.waitOf("another route"), undefined);
+  end();
+  await routes.order.waitOf(routeNameOf(topic));
   assert.equal(processOf(topic), "c");
 });
 

@@ -65,6 +65,10 @@ export class FailoverChannel {
     return must(this.#options.addresses[this.#addressIndex]);
   }
 
+  get isFailingOver(): boolean {
+    return this.#pendingFailover !== undefined;
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }

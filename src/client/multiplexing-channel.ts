@@ -39,6 +39,11 @@ export class MultiplexingChannel implements ChannelInterface {
     return this.getConnectivityState(false) === connectivityState.READY;
   }
 
+  /** Whether a process of a sharded server has accepted the socket. Unlike `token`, it needs no call. */
+  get isGreetedByShard(): boolean {
+    return this.#link.socket?.headers.get(servingProcessTokenHeader)[0] !== undefined;
+  }
+
   /** Whether the channel has calls in progress, or had some very recently. */
   get isInUse(): boolean {
     return this.#exchange?.isIdle === false && this.#options.exchanges.has(this.#exchange);

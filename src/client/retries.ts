@@ -12,6 +12,7 @@ import type { Clock } from "../ports/clock.ts";
 import { operationOfRpc } from "../protocols/grpc/messages/rpc-operations.ts";
 import type { FailoverChannel } from "./failover-channel.ts";
 import { runWriteOperations } from "../engine/operations/run-operations.ts";
+import { sleep } from "../ports/sleep.ts";
 
 /**
  * Returns whether the call only reads. Watches are excluded, because a retry could miss changes.
@@ -53,6 +54,8 @@ export function isNotLeaderError({ code }: CronosError): boolean {
   return code === "UNAVAILABLE" || code === "FENCED";
 }
 
+const RETRY_GAP_MS = 100;
+
 export interface CallRetryOptions {
   readonly channel: FailoverChannel;
   readonly clock: Clock;
@@ -64,6 +67,7 @@ export interface CallRetryOptions {
 export class CallRetryState {
   readonly #options: CallRetryOptions;
   #failedAt: number | undefined;
+  #retriedAt = -Infinity;
 
   constructor(options: CallRetryOptions) {
     this.#options = options;
@@ -81,7 +85,10 @@ export class CallRetryState {
     const isInTime = now - this.#failedAt < retryMs;
     if (!isInTime || !isUnavailableError(error)) return false;
     const alive = clock.keepAlive();
-    await channel.waitForFailover();
+    // A failure on a direct connection starts no failover, and must not be retried in a tight loop.
+    const isRepeated = now - this.#retriedAt < RETRY_GAP_MS && !channel.isFailingOver;
+    await (isRepeated ? sleep(clock, RETRY_GAP_MS) : channel.waitForFailover());
+    this.#retriedAt = clock.monotonic();
     alive.cancel();
     return true;
   }

@@ -29,6 +29,7 @@ import { openClientConnection, waitUntilConnected } from "./client-connection.ts
 import type { ClientConnection, ClientConnectionOptions } from "./client-connection.ts";
 import { addAddressToConnectionError } from "./connection-failure.ts";
 import { multiplexingChannelOf } from "./multiplexing-channel.ts";
+import { routeNameOf } from "./direct-shard-router.ts";
 import type { DirectShardRouter } from "./direct-shard-router.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import {
@@ -40,7 +41,6 @@ import {
 import { runInClientSpan, withTraceContext } from "./traced-calls.ts";
 import type { TracedRpc } from "./traced-calls.ts";
 import { attemptUnaryCall } from "./unary-call.ts";
-import type { CallOutcome, UnaryRequest } from "./unary-call.ts";
 
 /** Maps each stream to the connection that it uses. */
 const clients = new WeakMap<object, Client>();
@@ -100,7 +100,10 @@ export class RpcClient {
   /** Whether the connection to that server is established. */
   get isConnected(): boolean {
     const { channel } = this.#connection;
-    return !channel.isClosed && multiplexingChannelOf(channel.current).isReady;
+    return (
+      !channel.isClosed &&
+      multiplexingChannelOf(this.#routes?.metaClient ?? channel.current).isReady
+    );
   }
 
   get isSharded(): boolean {
@@ -199,7 +202,9 @@ export class RpcClient {
     const { signal, isRepeatable = isReadOnlyCall(name, request) } = options;
     const routes = this.#routes;
     let target = routes && this.#targetOf(name, request, options);
-    if (target !== undefined && routes?.switching !== undefined) await routes.switching;
+    const route = routeNameOf(target);
+    const switching = routes?.order.waitOf(route);
+    if (switching !== undefined) await switching;
     const { channel, clock, retryMs, publishRetryMs } = this.#connection;
     const isPublish = name.startsWith("Publish");
     const retries = new CallRetryState({
@@ -215,12 +220,12 @@ export class RpcClient {
       if (mayHaveRun && channel.isClosed) throw closedWithoutAnswer(name, channel.address);
       const { client: home, address } = channel;
       const owner = target === undefined ? undefined : routes?.clientFor(target, name);
-      const client = owner ?? home;
+      const client = owner ?? routes?.metaClient ?? home;
       const method = methodOf({ service, name }, owner);
       const unaryRequest = { method, request, metadata: withTraceContext(this.#metadata), signal };
-      const outcome = await (target === undefined || options.mayBlock === true
-        ? attemptUnaryCall(multiplexingChannelOf(client), unaryRequest)
-        : this.#callCounted(client, unaryRequest));
+      const attempt = attemptUnaryCall(multiplexingChannelOf(client), unaryRequest);
+      const isOrdered = routes !== undefined && options.mayBlock !== true;
+      const outcome = await (isOrdered ? routes.order.track(route, attempt) : attempt);
       channel.recordStatus(client, "answer" in outcome ? status.OK : outcome.failure.code);
       if ("answer" in outcome) return outcome.answer as Answer;
       const { wasSent } = outcome;
@@ -239,7 +244,7 @@ export class RpcClient {
       // UNIMPLEMENTED on a direct connection means that it has reconnected to an older server
       // version. The call is then retried on the main connection.
       const isUnknown = owner !== undefined && ended.code === status.UNIMPLEMENTED;
-      if (isUnknown || (client !== home && isUnavailableError(error))) {
+      if (isUnknown || this.#mayFallBack(client, home, error)) {
         routes?.failed(client);
         target = undefined;
         if (isSafe || isUnknown) continue;
@@ -263,20 +268,23 @@ export class RpcClient {
     return routingKeyOfCall(rpc, request, { namespace: this.namespace, topic: options.topic });
   }
 
-  async #callCounted(client: Client, unaryRequest: UnaryRequest): Promise<CallOutcome> {
-    const sent = this.#connection.routes?.sent;
-    sent?.begin();
-    try {
-      return await attemptUnaryCall(multiplexingChannelOf(client), unaryRequest);
-    } finally {
-      sent?.end();
-    }
+  /** Returns whether a call that has failed on a direct connection would now take another one. */
+  #mayFallBack(client: Client, home: Client, error: CronosError): boolean {
+    return client !== home && client !== this.#routes?.metaClient && isUnavailableError(error);
+  }
+
+  #hasLostRoute(stream: object): boolean {
+    const client = clients.get(stream);
+    if (!client || !this.#routes || client === this.#connection.channel.current) return false;
+    return !multiplexingChannelOf(client).isReady;
   }
 
   /** Returns the direct connection to a topic's shard, or undefined to use the main connection. */
   ownerOf(topic: string): Client | undefined {
     const owner = this.#routes?.clientFor(["topic", this.namespace, topic]);
-    return owner === this.#connection.channel.current ? undefined : owner;
+    return owner === (this.#routes?.metaClient ?? this.#connection.channel.current)
+      ? undefined
+      : owner;
   }
 
   /**
@@ -346,6 +354,9 @@ export class RpcClient {
     const retries = this.retries();
     const calledAt = this.#connection.clock.monotonic();
     let hasAnswered = false;
+    let hasFallenBack = false;
+    const switching = this.#routes?.order.waitOf(routeNameOf(this.#targetOf(name, request, {})));
+    if (switching !== undefined) await switching;
     for (;;) {
       signal?.throwIfAborted();
       const stream = this.read(service, name, request);
@@ -365,6 +376,10 @@ export class RpcClient {
         const isSafe = isRepeatable || !wasSent;
         if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
         if (!isSafe || hasAnswered) throw error;
+        if (!hasFallenBack && this.#hasLostRoute(stream)) {
+          hasFallenBack = true;
+          continue;
+        }
         if (!(await retries.waitForRetry(error, wasSent ? undefined : calledAt))) throw error;
       } finally {
         signal?.removeEventListener("abort", cancel);
@@ -412,7 +427,7 @@ export class RpcClient {
   ): Stream {
     const { channel, pending, routes } = this.#connection;
     pending.release();
-    const client = owner ?? channel.client;
+    const client = owner ?? this.#routes?.metaClient ?? channel.client;
     const { address } = channel;
     const stream = withoutStackTraces(() => open(client));
     clients.set(stream, client);

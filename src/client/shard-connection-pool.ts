@@ -48,15 +48,18 @@ export class ShardConnectionPool {
     return this.#clients.get(token);
   }
 
-  /** Closes the connections that are broken, or whose processes own no shard any more. */
-  keepOnly(tokens: ReadonlySet<string>): void {
+  /**
+   * Closes the connections that are broken, or whose processes own no shard any more. The calls on
+   * `spared` may run to their end, because streams such as watches cannot change connections.
+   */
+  keepOnly(tokens: ReadonlySet<string>, spared?: Client): void {
     for (const token of this.#missedAt.keys()) if (!tokens.has(token)) this.#missedAt.delete(token);
     for (const [token, client] of this.#clients) {
       const channel = multiplexingChannelOf(client);
       if (tokens.has(token) && channel.isReady && channel.token === token) continue;
       this.#clients.delete(token);
       client.close();
-      this.#deps.clock.after(RETIRE_MS, () => channel.abort());
+      if (client !== spared) this.#deps.clock.after(RETIRE_MS, () => channel.abort());
     }
   }
 
