@@ -55,6 +55,8 @@ export interface Case extends Traits {
   readonly protocol: Protocol;
   readonly data: readonly Dataset[];
   readonly canAbort?: boolean;
+  /** The process to which the client connects. By default the seed decides. */
+  readonly entry?: number;
   /** Connects, and does whatever else precedes the request. This part is not interrupted. */
   prepare(world: World): Promise<Send>;
 }

@@ -56,7 +56,7 @@ export class Scenario {
     const shards = layout === "one shard" ? 1 : 3;
     // Shard 0 would not forward HTTP requests.
     const entry = protocol === "http" && shards > 1 ? 1 + (this.#seed % 2) : this.#seed % shards;
-    this.#shape = { shards, protocol, entry };
+    this.#shape = { shards, protocol, entry: testCase.entry ?? entry };
   }
 
   /** Returns all points of a kind, and checks that the request works if it is left alone. */

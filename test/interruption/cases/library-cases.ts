@@ -8,7 +8,14 @@ import type {
 import type { Database } from "../../../src/engine/library/database-api.ts";
 import { createMethodInvoker } from "../../../src/engine/operations/operation.ts";
 import type { Case, Traits } from "../case.ts";
-import { alone, form, inSyncTransaction, inTransaction, inWorker } from "../clients/library.ts";
+import {
+  alone,
+  atHome,
+  form,
+  inSyncTransaction,
+  inTransaction,
+  inWorker,
+} from "../clients/library.ts";
 import type { Access, Statement } from "../clients/library.ts";
 import {
   documents,
@@ -150,9 +157,42 @@ function jobCases(access: Access): Case[] {
   ];
 }
 
+const homeEvent = { topic, id: "order", at: LATER, payload: padding };
+const increment = [{ _id: 1 }, { $inc: { n: 1 } }] as const;
+const homeOrder: Statement[] = [
+  (tx) => tx.bucket("docs").updateOne(...increment),
+  (tx) => tx.events.publish(homeEvent),
+];
+const homeCases: readonly Case[] = [
+  {
+    name: "order at home",
+    data: [documents, events],
+    canAbort: true,
+    ...atHome(async (db) => inTransaction(db, homeOrder)),
+  },
+  {
+    name: "atomic() at home",
+    data: [documents, events],
+    ...atHome(async (db) =>
+      alone(() =>
+        db.atomic((tx) => [
+          tx.bucket("docs").updateOne(...increment),
+          tx.events.publish(homeEvent),
+        ]),
+      ),
+    ),
+  },
+  {
+    name: "worker that adds a shard at home",
+    data: [documents, events, keys],
+    ...atHome(async (db) => inWorker(db, { topic, group }, handleJob)),
+  },
+];
+
 export const libraryCases: readonly Case[] = [
   ...rowCalls.flatMap(casesOf),
   ...accesses.flatMap(deliveryCases),
   ...accesses.flatMap(jobCases),
+  ...homeCases,
   ...accesses.flatMap((access) => runCases(access, between)),
 ];

@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { mock } from "node:test";
+import { must } from "../../../src/base/assert.ts";
 import { isCronosError } from "../../../src/base/errors.ts";
 import { connect } from "../../../src/client/connect.ts";
 import type { EventDelivery } from "../../../src/engine/events/events-api.ts";
@@ -52,6 +54,30 @@ export function form(
         world.onKill.push(() => resolve({ kind: "unknown", reply: "The program was killed" }));
       });
       return (sending) => Promise.race([request(sending).catch(outcomeOfThrown), killed]);
+    },
+  };
+}
+
+/** Works like form() for a client that has found its namespace's home at the shard of the datasets. */
+export function atHome(
+  prepare: (db: Database) => Promise<Request>,
+): Pick<Case, "protocol" | "prepare" | "layouts" | "entry"> {
+  return {
+    protocol: "grpc",
+    layouts: ["three shards"],
+    entry: 2,
+    async prepare(world) {
+      // The balancer is off, so that the datasets stay where they were put.
+      world.meta.shards.loadBalancer.homeOf = () => 2;
+      const db = await connectGrpc(world);
+      const converse = mock.method(must(world.processes[2]).shards, "spread");
+      while (converse.mock.callCount() === 0) {
+        await db.atomic((tx) => [tx.bucket("docs").findOne({ _id: 0 })]);
+        await world.stepper.sleep(10);
+      }
+      converse.mock.restore();
+      const request = await prepare(db);
+      return (sending) => request(sending).catch(outcomeOfThrown);
     },
   };
 }
