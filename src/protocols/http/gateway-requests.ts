@@ -8,9 +8,8 @@ import { parseSeriesCredentials } from "../../engine/series/access/series-creden
 import type { MetaShardConnector } from "../leader-connector.ts";
 import { proxyRequests } from "./proxy-requests.ts";
 import type { UpstreamServer } from "./proxy-requests.ts";
+import type { Route } from "./route.ts";
 
-const eventPaths = /^\/api\/v1\/(?:topics\/[^/?]+\/events(?:\/batch)?|deliveries\/[^?]+)(?:\?|$)/;
-const subscribePaths = /^\/api\/v1\/topics\/[^/?]+\/subscribe(?:\?|$)/;
 const pointPaths = /^\/(?:api\/v2\/)?write(?:\?|$)/;
 const noParameters = new Map<string, string>();
 
@@ -29,8 +28,9 @@ export interface GatewayMetaShardConnector extends MetaShardConnector {
 export function routeGatewayRequests(
   server: Server,
   route: GatewayMetaShardConnector,
-  web: UpstreamServer["web"],
+  { web, routes }: { readonly web?: UpstreamServer["web"]; readonly routes: readonly Route[] },
 ): void {
+  const served = routes.filter(({ operation }) => operation !== undefined).map(requestPatternOf);
   const to = { route, name: "The process of shard 0", web };
   proxyRequests(server, to, (request, url, { answer, pass }) => {
     const [path] = url.split("?", 1);
@@ -38,11 +38,15 @@ export function routeGatewayRequests(
     // If the meta shard is unresponsive, the local handler reports "not ready".
     if (path === "/health/ready")
       return void route.isAwake().then((is) => (is ? pass() : answer()));
-    const isWrite = eventPaths.test(url) || (pointPaths.test(url) && route.takesPoints());
     const { method } = request;
-    const isFrequent = method === "GET" ? subscribePaths.test(url) : method === "POST" && isWrite;
+    const isPoints = method === "POST" && pointPaths.test(url) && route.takesPoints();
+    const isFrequent = isPoints || served.some((pattern) => pattern.test(`${method} ${path}`));
     return isFrequent && canAuthenticateLocally(request) ? answer() : pass();
   });
+}
+
+function requestPatternOf({ method, path }: Route): RegExp {
+  return new RegExp(`^${method} ${path.replaceAll(/\{\w+\}/g, "[^/]+")}$`);
 }
 
 /**

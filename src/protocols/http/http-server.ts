@@ -175,7 +175,7 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
 async function listenOn(openPort: PortOpener, options: HttpOptions): Promise<HttpListener> {
   const server = createServer(options);
   const { tls, backend, leader, front } = options;
-  if (front !== undefined) routeGatewayRequests(server.server, front, options.web);
+  if (front !== undefined) routeGatewayRequests(server.server, front, options);
   if (leader !== undefined) forwardRequestsToLeader(server.server, leader, options.web);
   const serve = captureConnectionListeners(server.server);
   const secured = tls && new TlsConnectionAcceptor(server.server, { tls, clock: backend.clock });

@@ -7,6 +7,10 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { InterNodeStream } from "../../cluster/inter-node-stream.ts";
 import { routeGatewayRequests } from "./gateway-requests.ts";
+import { publishRoutes } from "./routes/publish-routes.ts";
+import { subscribeRoutes } from "./routes/subscribe-routes.ts";
+
+const routes = [...publishRoutes, ...subscribeRoutes];
 
 /** Starts a server that echoes its name and the request. The path /gone closes the connection. */
 async function named(t: TestContext, name: string) {
@@ -29,7 +33,7 @@ test("a gateway serves high-volume requests locally and proxies the rest", async
     takesPoints: () => takesPoints,
     isAwake: async () => takesPoints,
   };
-  routeGatewayRequests(front.server, route, undefined);
+  routeGatewayRequests(front.server, route, { routes });
   const post = async (path: string, headers = {}): Promise<string> => {
     const url = `http://127.0.0.1:${front.port}${path}`;
     return (await fetch(url, { method: "POST", body: "x", headers })).text();
@@ -74,7 +78,7 @@ test("the last response of a leader that closes the connection arrives whole", a
   };
   let parts: string[] = [];
   const route = { takesPoints: () => true, isAwake: async () => true };
-  routeGatewayRequests(front.server, { ...route, connect: () => connectTo(parts) }, undefined);
+  routeGatewayRequests(front.server, { ...route, connect: () => connectTo(parts) }, { routes });
   for (const bytes of [5, 60_000]) {
     parts = ["a", "b", "c"].map((letter) => letter.repeat(bytes));
     const response = await fetch(`http://127.0.0.1:${front.port}/query`);
@@ -93,7 +97,7 @@ for (const [method, path, runs] of [
     const meta = await named(t, "meta");
     const front = await named(t, "front");
     const route = { connect: async () => connect(meta.port), takesPoints: () => true };
-    routeGatewayRequests(front.server, { ...route, isAwake: async () => true }, undefined);
+    routeGatewayRequests(front.server, { ...route, isAwake: async () => true }, { routes });
     let received = 0;
     meta.server.prependListener("request", (request) => {
       if (request.url === path && ++received === 1) request.url = "/gone";
