@@ -23,7 +23,8 @@ import {
   isOnlyOnShard,
   placementOf,
 } from "../../models/documents/placement.ts";
-import { sleep } from "../../ports/sleep.ts";
+import { bucketDefinitionKey } from "../../models/documents/rows.ts";
+import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
 import {
   abortReasonBucketMoved,
   isOutcomeUnknown,
@@ -125,7 +126,7 @@ export class BucketCallRouter {
     if (unsynced !== undefined) return unsynced.then(() => this.retrying(context, name, attempt));
     const again = (error: unknown): Promise<T> => {
       if (!isBucketMovedError(error)) throw error;
-      return transaction ? this.#conflict(context, name) : this.#repeat(context, attempt);
+      return transaction ? this.#conflict(context, name) : this.#repeat(context, name, attempt);
     };
     try {
       const result = attempt();
@@ -300,10 +301,22 @@ export class BucketCallRouter {
     }
   }
 
-  async #repeat<T>(context: SessionCallContext, attempt: () => MaybePromise<T>): Promise<T> {
+  /** Waits at the gate, or briefly if this process does not know why the call was refused. */
+  #awaitMove(context: SessionCallContext, name: string): Promise<void> {
+    const { clock, parts, traffic } = this.host;
+    const namespace = parts.buckets.namespaceOf(context);
+    const held = namespace && traffic.gate.held(bucketDefinitionKey(namespace.id, name));
+    return held ? awaitWithTimeout(clock, CONFLICT_MS_MAX, held) : sleep(clock, RETRY_MS);
+  }
+
+  async #repeat<T>(
+    context: SessionCallContext,
+    name: string,
+    attempt: () => MaybePromise<T>,
+  ): Promise<T> {
     const { clock } = this.host;
     for (const since = clock.monotonic(); ;) {
-      await sleep(clock, RETRY_MS);
+      await this.#awaitMove(context, name);
       if (context.isAbandoned) throw connectionClosedError();
       try {
         return await attempt();
@@ -317,8 +330,9 @@ export class BucketCallRouter {
     const error = transactionAbortedError(abortReasonBucketMoved);
     const outside = openNamespaceContext(this.host, context.namespaceName);
     context.transaction?.end(error);
-    for (let ms = 0; ms < CONFLICT_MS_MAX; ms += RETRY_MS) {
-      await sleep(this.host.clock, RETRY_MS);
+    const { clock } = this.host;
+    for (const since = clock.monotonic(); clock.monotonic() - since < CONFLICT_MS_MAX;) {
+      await this.#awaitMove(outside, name);
       if (
         this.host.links.isClosed ||
         !isBlockedByMove(currentBucketDefinition(this.host, outside, name) ?? {})

@@ -3,6 +3,7 @@
  * bucket for the load balancer.
  */
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { MoveGate } from "../placement/move-gate.ts";
 
 /** The maximum number of buckets that are tracked between two polls by the balancer. */
 const COUNTED_MAX = 10_000;
@@ -14,20 +15,15 @@ export class BucketTrafficTracker {
    */
   announced: Promise<void> | undefined;
   /**
-   * The bucket name of each write in progress. Namespaces are ignored, so a move may also wait for
-   * a bucket of the same name elsewhere, which is harmless.
+   * Holds are keyed by definition key. Writes are tracked by bucket name alone, so a move may also
+   * wait for a bucket of the same name in another namespace, which is harmless.
    */
-  readonly #writes = new Map<Promise<unknown>, string>();
+  readonly gate = new MoveGate<string>();
   #counts = new Map<number, number>();
   #transacted = new Set<number>();
 
   trackWrite<T>(bucket: string, write: MaybePromise<T>): MaybePromise<T> {
-    if (write instanceof Promise) {
-      const end = (): void => void this.#writes.delete(write);
-      this.#writes.set(write, bucket);
-      write.then(end, end);
-    }
-    return write;
+    return write instanceof Promise ? this.gate.track(write, bucket) : write;
   }
 
   announce(durable: Promise<void>): void {
@@ -35,9 +31,8 @@ export class BucketTrafficTracker {
     const seen = (this.announced = durable.then(end, end));
   }
 
-  async writesDone(bucket?: string): Promise<void> {
-    const writes = [...this.#writes].filter(([, name]) => name === (bucket ?? name));
-    await Promise.allSettled(writes.map(([write]) => write));
+  writesDone(bucket?: string): Promise<void> {
+    return this.gate.drained(bucket);
   }
 
   count(bucketId: number): void {

@@ -19,7 +19,7 @@ import { dropIndexEntries, dropRemovedBucketAndIndexRows } from "../../models/do
 import { readWatchedScopes } from "../../models/documents/change-log.ts";
 import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
-import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
+import { isBlockedByMove, isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { isSameBucketDefinition } from "../../models/documents/query-views.ts";
 import {
   bucketDefinitionKey,
@@ -35,11 +35,13 @@ import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
 import type { WorkflowBucketChanges } from "./workflow-bucket-list.ts";
+import type { BucketTrafficTracker } from "./bucket-traffic.ts";
 
 const POLL_MS = 5;
 /** The number of buckets that one operation drops, if an update does nothing else. */
 const OPERATION_DROPS_MAX = 256;
 
+type Host = DocumentShardDependencies & { readonly traffic: BucketTrafficTracker };
 type Rows = Map<Key, Uint8Array | undefined>;
 
 interface Update {
@@ -64,7 +66,7 @@ export class CatalogReplicator {
    */
   wasSent = false;
   readonly workflowBuckets: WorkflowBucketList;
-  readonly #host: DocumentShardDependencies;
+  readonly #host: Host;
   readonly #service: ShardRpcClient<Calls>;
   /**
    * Bucket definitions by row key. On the meta shard, these are the definitions sent to the other
@@ -77,7 +79,7 @@ export class CatalogReplicator {
   #isStoring = false;
   #hasRemoteBuckets: boolean | undefined;
 
-  constructor(host: DocumentShardDependencies) {
+  constructor(host: Host) {
     this.#host = host;
     this.workflowBuckets = new WorkflowBucketList(host);
     const { links, shard } = host;
@@ -182,6 +184,7 @@ export class CatalogReplicator {
   }
 
   async #send(update: Update): Promise<void> {
+    this.#updateGate(update);
     const holders = this.#leaseHoldersOf(update);
     const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
     this.#scopes = update.scopes;
@@ -211,7 +214,18 @@ export class CatalogReplicator {
     return holders;
   }
 
-  #receive({ rows, scopes, isAll }: Update): void {
+  #updateGate({ rows, isAll }: Update): void {
+    const { gate } = this.#host.traffic;
+    if (isAll) gate.releaseAll();
+    for (const [key, row] of rows) {
+      if (isBlockedByMove(decodeRow(key, row) ?? {})) gate.hold(key);
+      else gate.release(key);
+    }
+  }
+
+  #receive(update: Update): void {
+    const { rows, scopes, isAll } = update;
+    this.#updateGate(update);
     const { shard } = this.#host;
     if (isAll) {
       this.#rows.clear();

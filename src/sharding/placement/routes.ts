@@ -11,6 +11,7 @@ import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
+import { MoveGate } from "./move-gate.ts";
 
 /**
  * The timeouts for commands in flight to finish, and for paused commands to get the new slot map.
@@ -27,19 +28,22 @@ export const outdatedSlotMapMessage =
 
 export class SlotRoutingTable {
   map: ShardPlacement;
-  /**
-   * The promise that new key commands must await while they are paused for a change of the slot
-   * map.
-   */
-  held: Promise<void> | undefined;
+  readonly #gate = new MoveGate<"slots">();
+  #holds = 0;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
+  /** Commands are counted here, because most have no promise that the gate could track. */
   #inFlight = 0;
   readonly #drained: (() => void)[] = [];
 
   constructor(map: ShardPlacement, clock: Clock) {
     this.map = map;
     this.#clock = clock;
+  }
+
+  /** The promise that new key commands must await while they are paused for a change of the map. */
+  get held(): Promise<void> | undefined {
+    return this.#gate.held("slots");
   }
 
   /** Counts a routed command as in flight. The caller must call leave() when it has finished. */
@@ -82,10 +86,9 @@ export class SlotRoutingTable {
   }
 
   #holdUntil(end: Promise<void>): void {
-    const held: Promise<void> = Promise.all([this.held, end]).then(() => {
-      if (this.held === held) this.held = undefined;
-    });
-    this.held = held;
+    this.#holds++;
+    this.#gate.hold("slots");
+    void end.then(() => --this.#holds === 0 && this.#gate.release("slots"));
   }
 
   async #drain(): Promise<void> {

@@ -7,6 +7,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { topicsByShard, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
+import { MoveGate } from "../placement/move-gate.ts";
 
 export type PausedCallKind = "publishes" | "all";
 
@@ -14,8 +15,6 @@ interface Hold {
   readonly topicId: number;
   /** Whether all calls wait. Otherwise only publishes do. */
   isForAll: boolean;
-  readonly over: Promise<void>;
-  readonly end: () => void;
   readonly first: (() => Promise<unknown>)[];
 }
 
@@ -44,8 +43,7 @@ export class TopicCallGate {
   /** The number of open replays, by topic id. */
   readonly readers = new Map<number, number>();
   readonly #deps: Pick<TopicRoutingDependencies, "links" | "feed">;
-  /** The running calls, each with its topic's id if it uses exactly one topic. */
-  readonly #running = new Map<Promise<unknown>, number | undefined>();
+  readonly #gate = new MoveGate<number>();
   #hold: Hold | undefined;
 
   constructor(deps: Pick<TopicRoutingDependencies, "links" | "feed">) {
@@ -71,12 +69,7 @@ export class TopicCallGate {
     }
     const done = work();
     if (scope.isWait === true) return done;
-    this.#running.set(done, topics?.length === 1 ? topics[0]?.id : undefined);
-    try {
-      return await done;
-    } finally {
-      this.#running.delete(done);
-    }
+    return await this.#gate.track(done, topics?.length === 1 ? topics[0]?.id : undefined);
   }
 
   /** Calls run() for a single topic, which may not exist. */
@@ -92,9 +85,8 @@ export class TopicCallGate {
   }
 
   hold(topicId: number, what: PausedCallKind): void {
-    let end = (): void => {};
-    const over = this.#hold?.over ?? new Promise<void>((resolve) => (end = resolve));
-    this.#hold ??= { topicId, isForAll: false, over, end, first: [] };
+    this.#hold ??= { topicId, isForAll: false, first: [] };
+    this.#gate.hold(this.#hold.topicId);
     this.#hold.isForAll = what === "all";
   }
 
@@ -118,7 +110,7 @@ export class TopicCallGate {
 
   release(): void {
     void this.runAhead();
-    this.#hold?.end();
+    this.#gate.releaseAll();
     this.#hold = undefined;
   }
 
@@ -127,16 +119,15 @@ export class TopicCallGate {
    * are not paused.
    */
   held(topicId: number): Promise<void> | undefined {
-    return this.#hold?.topicId === topicId ? this.#hold.over : undefined;
+    return this.#gate.held(topicId);
   }
 
   /**
    * Waits for the running calls that may use the topic, or for all running calls if no topic is
    * given.
    */
-  async drained(topicId?: number): Promise<void> {
-    const calls = [...this.#running].filter(([, id]) => (id ?? topicId) === (topicId ?? id));
-    await Promise.allSettled(calls.map(([call]) => call));
+  drained(topicId?: number): Promise<void> {
+    return this.#gate.drained(topicId);
   }
 
   #wait(
@@ -145,7 +136,8 @@ export class TopicCallGate {
   ): Promise<void> | undefined {
     const hold = this.#hold;
     if (hold !== undefined && (hold.isForAll || scope.isPublish === true)) {
-      if (topics?.some((topic) => topic?.id === hold.topicId) ?? true) return hold.over;
+      if (topics?.some((topic) => topic?.id === hold.topicId) ?? true)
+        return this.held(hold.topicId);
     }
     const { links, feed } = this.#deps;
     const isLeased = feed?.isOnLease === true && topics?.[0] && !topics.includes(undefined);
