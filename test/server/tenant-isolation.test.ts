@@ -15,7 +15,12 @@ import { until } from "../support/until.ts";
 
 const ship = defineJob<string, string>("ship");
 const onboard = defineWorkflow("onboard", async (flow, id: string) => {
-  await flow.step("first", () => 1);
+  await flow.transact("first", async (tx) => {
+    await tx
+      .namespace(flow.namespace)
+      .bucket("orders")
+      .updateOne({ _id: id }, { $set: { isSeen: true } });
+  });
   await flow.waitFor("paid");
   return flow.step("last", () => id);
 });
@@ -37,13 +42,15 @@ async function createTenant(db: RemoteDatabase, address: string) {
 
 async function placeOrder(db: RemoteDatabase, name: string, id: string): Promise<void> {
   const tenant = db.namespace(name);
-  await tenant.bucket("orders").insert({ _id: id });
-  await tenant.jobs.add(ship, id, { id, in: 5 });
+  await db.transact(async (tx) => {
+    await tx.namespace(name).bucket("orders").insert({ _id: id });
+    await tx.namespace(name).jobs.add(ship, id, { id, in: 5 });
+  });
   assert.equal(await tenant.jobs.handle(ship, id).result(), id);
   const run = await tenant.workflows.start(onboard, id, id);
   await tenant.workflows.signal(onboard, id, "paid", {});
   assert.equal(await run.result(), id);
-  assert.equal((await tenant.bucket("orders").find({ _id: id }).toArray()).length, 1);
+  assert.equal((await tenant.bucket("orders").find({ _id: id, isSeen: true }).toArray()).length, 1);
 }
 
 test("a tenant works while another shard is frozen or killed, even shard 0", async (t) => {
