@@ -51,13 +51,15 @@ export interface PortAddress {
 export interface SuspendedConnectionStore {
   /** Whether the socket should be kept for the next listener. A closing listener calls this. */
   keeps(socket: ClientSocket): boolean;
+  /** Makes keep() pass the socket to the process of a shard. Returns false if it cannot. */
+  directTo?(socket: ClientSocket, shard: number): boolean;
   /** Takes over a suspended socket, and resolves when the handover may continue. */
   keep(socket: ClientSocket): Promise<void>;
 }
 
 export interface PortOpener {
   (address: PortAddress, acceptor: ConnectionAcceptor): Promise<ListeningPort>;
-  /** Holds connections during a handover. It is set only on a cluster node. */
+  /** Holds connections during a handover. It is set on a cluster node, and with several processes. */
   readonly handover?: SuspendedConnectionStore | undefined;
 }
 

@@ -53,6 +53,11 @@ export class SuspendableSocket {
     return this.isHandingOver;
   }
 
+  /** Starts a handover to the process of a shard. Returns false if the socket cannot move. */
+  beginMove(shard: number): boolean {
+    return this.#suspendedStore?.directTo?.(this.#socket, shard) === true && this.beginHandover();
+  }
+
   /**
    * Hands the socket over for the next listener, and then reports it as closed to this listener.
    */

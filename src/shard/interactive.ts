@@ -52,6 +52,7 @@ import type {
 } from "./transaction.ts";
 import { KeyRangeSet, RETRY_PRIORITY_WAITS_MAX } from "./retry-priorities.ts";
 import type { ReadWriteSet, RetryPriority } from "./retry-priorities.ts";
+import { UncheckedReads } from "./unchecked-reads.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The default memory limit for the buffered writes and the read set together, in bytes. */
@@ -237,6 +238,19 @@ export class InteractiveTransaction implements Transaction {
   checkReads(): void {
     this.#use();
     this.#reads.check();
+  }
+
+  /** Starts recording the reads that `snapshotReads` exempts from the check at commit. */
+  recordUncheckedReads(): void {
+    this.#reads.unchecked ??= new UncheckedReads();
+  }
+
+  get haveUncheckedReadsChanged(): boolean {
+    return this.#reads.unchecked?.haveChanged(this.#reads.snapshot, this.#host.tip) === true;
+  }
+
+  reportUncheckedReads(sink: WriteSink): void {
+    this.#reads.unchecked?.reportTo(sink);
   }
 
   checkRow(key: Key): void {

@@ -23,6 +23,7 @@ import type { QueryReadSet } from "./query-reads.ts";
 import { ReadSetComparison } from "./read-refresh.ts";
 import type { RowPrecondition, Transaction } from "./transaction.ts";
 import { KeyRangeSet } from "./retry-priorities.ts";
+import type { UncheckedReads } from "./unchecked-reads.ts";
 import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
 import { nextSlice } from "../ports/scheduler.ts";
 
@@ -87,6 +88,8 @@ export class TransactionReadTracker implements ReadSet {
   readonly queries = new QueryReadTracker();
   /** The number of unfinished scans, whose read ranges can still grow. */
   scans = 0;
+  /** The reads that check() ignores, if they are recorded. */
+  unchecked: UncheckedReads | undefined;
   readonly #host: ReadTrackerDependencies;
   readonly #options: ReadTrackerOptions;
   #snapshot: TransactionSnapshot;
@@ -287,6 +290,7 @@ export class TransactionReadTracker implements ReadSet {
     this.ranges.length = 0;
     this.#allRanges.length = 0;
     this.queries.clear();
+    this.unchecked = undefined;
     this.#assumptions.length = 0;
     this.#snapshot.release();
   }

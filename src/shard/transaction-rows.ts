@@ -102,6 +102,7 @@ export class TransactionRowView {
    */
   assume(key: Key, assumption: RowPrecondition): void {
     this.#use();
+    this.#reads.unchecked?.rows.keys.delete(key);
     if (this.#keyAdded === key) this.#reads.keys.delete(key);
     else if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#settings.snapshotReads && assumption.correct === undefined) return;
@@ -116,18 +117,23 @@ export class TransactionRowView {
 
   forQuery(query: TrackedQuery): ReadView {
     this.#use();
-    const { queries } = this.#reads;
-    if (!this.#settings.snapshotReads && !queries.has(query)) this.#size.add(QUERY_OVERHEAD_BYTES);
-    const rows = this.#settings.snapshotReads ? undefined : queries.of(query);
+    const { queries, unchecked } = this.#reads;
+    const isChecked = !this.#settings.snapshotReads;
+    if (isChecked && !queries.has(query)) this.#size.add(QUERY_OVERHEAD_BYTES);
+    const rows = isChecked ? queries.of(query) : unchecked?.rowsOf(query);
     return {
       get: (key) => {
         this.#use();
-        const value = this.read(key, rows !== undefined, rows);
+        const value = this.read(key, isChecked, rows);
         const changes = this.#changes.get(key);
         if (changes !== undefined) this.#recompute(key, changes);
         return changes === undefined ? value : changes.value;
       },
-      range: (start, end, options = {}) => this.range({ start, end }, options, rows),
+      range: (start, end, options = {}) => {
+        // The query's rows are either checked or unchecked, and the setting may have changed since.
+        const isSameMode = isChecked !== this.#settings.snapshotReads;
+        return this.range({ start, end }, options, isSameMode ? rows : undefined);
+      },
     };
   }
 
@@ -149,7 +155,10 @@ export class TransactionRowView {
       this.#reads.add(key, rows);
       if (rows === undefined) this.#keyAdded = key;
     }
-    if (!isChecked) this.#reads.pin();
+    if (!isChecked) {
+      this.#reads.pin();
+      this.#reads.unchecked?.add(key, rows);
+    }
     return this.#reads.snapshot.view.get(key);
   }
 
@@ -366,6 +375,7 @@ export class TransactionRowView {
   #recordRange(range: ScannedKeyRange, rows: QueryReadSet | undefined): ScannedKeyRange {
     if (this.#settings.snapshotReads) {
       this.#reads.pin();
+      this.#reads.unchecked?.addRange(range, rows);
       return range;
     }
     this.#size.add(range.start.length + (range.end?.length ?? 0) + READ_OVERHEAD_BYTES);

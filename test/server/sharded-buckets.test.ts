@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { MongoClient } from "mongodb";
+import { SHARDS_MAX } from "../../src/cluster/slot-map.ts";
 import { open } from "../../src/index.ts";
+import { COMMANDS_BEFORE_MOVE } from "../../src/protocols/mongo/connection-mover.ts";
 import { runCommand } from "../support/server-process.ts";
 import { shardedServers } from "../support/sharded-server.ts";
 import { until } from "../support/until.ts";
@@ -29,6 +31,19 @@ async function killEndless(client: MongoClient): Promise<void> {
   await Promise.all(failed);
 }
 
+/** Runs transactions on one connection, and returns the process that has it afterwards. */
+async function processAfterTransactions(client: MongoClient): Promise<number> {
+  const orders = client.db().collection("orders");
+  for (let n = 0; n < COMMANDS_BEFORE_MOVE; n++) {
+    await client.withSession(async (session) => {
+      session.startTransaction();
+      await orders.updateOne({ n }, { $inc: { saves: 1 } }, { session });
+      await session.commitTransaction();
+    });
+  }
+  return (await client.db().command({ hello: 1 }))["connectionId"] % SHARDS_MAX;
+}
+
 test("a divided bucket is served by all processes, backed up, and consolidated", async (t) => {
   const servers = shardedServers(t);
   const flags = ["--processes", "2", "--mongo-addr", "127.0.0.1:0"];
@@ -41,7 +56,15 @@ test("a divided bucket is served by all processes, backed up, and consolidated",
   t.after(() => client.close());
   const orders = client.db().collection("orders");
   await orders.insertMany(Array.from({ length: 300 }, (_, n) => ({ n, k: n % 30 })));
-  await run("cluster", "move", "--bucket", "orders", "--shard", "0", server.url(""));
+  const single = await MongoClient.connect(`mongodb://${server.ready.mongo}/global?maxPoolSize=1`);
+  t.after(() => single.close());
+  let closed = 0;
+  single.on("connectionClosed", () => closed++);
+  for (const shard of [1, 0]) {
+    await run("cluster", "move", "--bucket", "orders", "--shard", String(shard), server.url(""));
+    assert.deepEqual([await processAfterTransactions(single), closed], [shard, 0]);
+  }
+  await single.close();
   const show = async () => (await fetch(server.url("/api/v1/buckets/orders"))).text();
   assert.match(await show(), /"shards":\[0\]/);
   await run("cluster", "divide", "--bucket", "orders", "--key", "k", server.url(""));

@@ -73,6 +73,20 @@ export interface WriteBatchTask<T> {
   readonly isAcknowledged: boolean;
 }
 
+/** Identifies a transaction on any of its shards. */
+export interface TransactionAddress {
+  readonly process: number;
+  readonly client: number;
+  readonly id: string;
+}
+
+export interface DocumentTransactionControl extends TransactionControl {
+  /** Must follow each statement. Rejects with CONFLICT if the reads do not fit one snapshot. */
+  validateReads?(): Promise<void> | undefined;
+  /** Lets the meta shard change definitions in the transaction. See joinTransaction(). */
+  joinMetaShard?(): Promise<TransactionAddress>;
+}
+
 /** The engine's interface to documents on other shards, implemented in sharding/documents/. */
 export interface DocumentRouter {
   readonly calls: RoutableDocumentOperations;
@@ -84,7 +98,9 @@ export interface DocumentRouter {
     bucket: string,
     work: AtomicCallback<T>,
   ): MaybePromise<T>;
-  transactionsOf(session: Session): TransactionControl;
+  transactionsOf(session: Session, namespace?: string): DocumentTransactionControl;
+  outcomeOf: TransactionControl["outcomeOf"];
+  joinTransaction(context: SessionCallContext, address: TransactionAddress): SessionCallContext;
   creating<T>(context: SessionCallContext, bucket: string, create: () => T): T;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
   /**

@@ -12,6 +12,7 @@
  * Errors carry MongoDB's codes (see mql-error.ts). Failures of individual statements in an insert,
  * update or delete are reported in its result.
  */
+import { must } from "../../base/assert.ts";
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -40,6 +41,8 @@ import type {
   WriteBatchTask,
   RoutableDocumentOperations,
   DocumentRouter,
+  DocumentTransactionControl,
+  TransactionAddress,
 } from "./document-calls.ts";
 import type {
   QueryMemorySettings,
@@ -354,9 +357,20 @@ export class DocumentService extends BucketDefinitionService {
   /**
    * Returns the object that begins and ends the session's transactions: the router's if there are
    * several shards, otherwise the session itself. The session must use no keys on other shards.
+   * With a namespace, a transaction begins only on the shards of that namespace's buckets.
    */
-  transactionsOf(session: Session): TransactionControl {
-    return this.#parts.buckets.router?.transactionsOf(session) ?? session;
+  transactionsOf(session: Session, namespace?: string): DocumentTransactionControl {
+    return this.#parts.buckets.router?.transactionsOf(session, namespace) ?? session;
+  }
+
+  /** Looks up the commit of a transaction that began with a namespace, in any process. */
+  outcomeOf(session: Session, token: string): ReturnType<TransactionControl["outcomeOf"]> {
+    return (this.#parts.buckets.router ?? session).outcomeOf(token);
+  }
+
+  /** Returns a context in this shard's part of a transaction that another process coordinates. */
+  joinTransaction(context: SessionCallContext, address: TransactionAddress): SessionCallContext {
+    return must(this.#parts.buckets.router).joinTransaction(context, address);
   }
 
   stats(context: SessionCallContext, bucket: string): MaybePromise<BucketStats> {
@@ -491,7 +505,10 @@ export class DocumentService extends BucketDefinitionService {
 
   /** Gives the session's new transaction MongoDB's isolation: see document-locks.ts. */
   useSnapshotIsolation({ transaction }: SessionCallContext): void {
-    if (transaction !== undefined) this.#parts.buckets.locks.isolate(transaction);
+    if (transaction === undefined) return;
+    const { locks, router } = this.#parts.buckets;
+    locks.isolate(transaction);
+    if (router !== undefined) transaction.recordUncheckedReads();
   }
 
   /** Deletes the write receipts of these client sessions. See `Once`. */

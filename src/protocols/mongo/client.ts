@@ -3,6 +3,7 @@ import type { AccessDenial } from "../../engine/auth/access-request.ts";
 import { isPasswordless } from "../../engine/auth/user-store.ts";
 import type { Account, UserChange } from "../../engine/auth/user-store.ts";
 import { ConnectionLimitSlot } from "../../engine/limits/connection-limit-slot.ts";
+import type { TransactionAddress } from "../../engine/documents/document-calls.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -30,6 +31,8 @@ export interface ClientConnection {
   destroy(): void;
   /** Closes the connection after the pending requests have been answered. */
   closeSoon(): void;
+  /** Passes the connection to another process after the pending replies, if that is possible. */
+  moveTo?(process: number): void;
 }
 
 export interface RunningCommand {
@@ -76,6 +79,8 @@ export class MongoClient implements Client {
    * Whether this is a proxied session, whose client is connected to another process. See relay.ts.
    */
   isProxied = false;
+  /** The transaction of another process in which the current relayed command runs. */
+  remoteTransaction: TransactionAddress | undefined;
   /** Whether the last command waited for new documents. */
   hasWaited = false;
   /** Whether a read runs again after its reply was dropped. The limits count it only once. */

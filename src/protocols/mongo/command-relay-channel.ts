@@ -7,6 +7,8 @@ import type {
   ShardLinkManager,
   ShardRpcClient,
 } from "../../cluster/shard-link-manager.ts";
+import type { TransactionAddress } from "../../engine/documents/document-calls.ts";
+import type { SessionSelection, SessionTransaction } from "./sessions/session-id.ts";
 import type { ProcessTrafficStatistics } from "./traffic.ts";
 import type { RequestMessage } from "./wire/message.ts";
 
@@ -15,6 +17,8 @@ export interface RelayedCommand {
   readonly user: string;
   readonly ends: Readonly<Record<"remoteAddress" | "localAddress" | "reachedAt", string>>;
   readonly message: RequestMessage;
+  /** The sender's transaction, in which the command changes definitions. */
+  readonly transaction?: TransactionAddress | undefined;
 }
 
 export interface CommandRelayRpcMethods {
@@ -24,6 +28,8 @@ export interface CommandRelayRpcMethods {
   cancel(client: number): void;
   interrupt(client: number): void;
   close(client: number): void;
+  hasTransaction(transaction: SessionTransaction): boolean;
+  endSessions(selection: SessionSelection): void;
   status(): ProcessTrafficStatistics;
   /** Returns the process's operations for currentOp, limited to `user` if it is given. */
   operations(withIdle: boolean, user: string | undefined): Buffer[];
@@ -46,6 +52,8 @@ export class CommandRelayChannel {
       cancel: async (from, client) => (await served).cancel(from, client),
       interrupt: async (from, client) => (await served).interrupt(from, client),
       operations: async (...args) => (await served).operations(...args),
+      hasTransaction: async (...args) => (await served).hasTransaction(...args),
+      endSessions: async (...args) => (await served).endSessions(...args),
       status: async (from) => (await served).status(from),
       close: async (from, client) => (await served).close(from, client),
     });
@@ -76,6 +84,7 @@ export class CommandRelayChannel {
   }
 
   closed(client: number): void {
-    for (const other of this.others) this.service.notify(other, "close", client);
+    // After a search for its transaction, a command may have been relayed to this process itself.
+    for (const each of [this.links.own, ...this.others]) this.service.notify(each, "close", client);
   }
 }

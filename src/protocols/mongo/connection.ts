@@ -192,6 +192,11 @@ export class MongoConnection implements ClientConnection {
     if (!this.#isWorking) this.#closeOrLingerIfDone();
   }
 
+  moveTo(process: number): void {
+    if (this.#isClosing || this.client.login !== undefined) return;
+    if (this.#served.beginMove(process)) this.closeSoon();
+  }
+
   destroy(): void {
     this.#isClosing = true;
     this.#socket.destroy();

@@ -81,18 +81,15 @@ export function dispatchMongoCommand(
       throw resumable(error, args);
     }
     const unboundCall = { client, args, commands };
-    const relayed = commandRelayOfServer(client.server)?.forwardIfRemote(
-      unboundCall,
-      command,
-      message,
-    );
+    const relay = commandRelayOfServer(client.server);
+    const relayed = relay?.forwardIfRemote(unboundCall, command, message);
     if (relayed !== undefined) {
       return relayed.then(
         (document) => ({ document, settled: undefined, instead: failed }),
         (error: unknown) => fail(resumable(error, args)),
       );
     }
-    const done = begin(unboundCall, command);
+    const done = begin(unboundCall, relay?.withRemoteDefinitions(command, message) ?? command);
     const reply = andThen(done, ({ document, context, isCut, isRepeatable }) => {
       return { document, settled: context.settled(), instead: failed, isCut, isRepeatable };
     });
@@ -208,6 +205,12 @@ function start(unboundCall: UnboundCall, command: MongoCommand): MaybePromise<Co
     context,
     transaction: undefined,
   };
+  if (client.remoteTransaction !== undefined) {
+    const { documents, isolation } = client.server;
+    const inside = documents.joinTransaction(context, client.remoteTransaction);
+    if (isolation === "snapshot") documents.useSnapshotIsolation(inside);
+    return perform({ ...call, context: inside }, command);
+  }
   const isSnapshot = args.document("readConcern")?.get("level") === "snapshot";
   if (isSnapshot && args.flag("autocommit") !== false) return readSnapshot(call, command);
   if (!args.has("txnNumber")) return perform(call, command);
@@ -270,7 +273,7 @@ function runInTransaction(
   }
   const { server } = call.client;
   const isFirst = args.flag("startTransaction") === true;
-  const begun = isFirst ? transaction.begin(number, server.documents) : undefined;
+  const begun = isFirst ? transaction.begin(number, server.documents, args.database) : undefined;
   const next = (): MaybePromise<CommandOutcome> =>
     transaction.run(() => {
       transaction.check(number);
@@ -354,7 +357,10 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
     // it waited for.
     if (command.name !== "getMore") begunAt = server.time.startTimeOf(isWrite ? "write" : "read");
     call.client.callContext = context;
-    return command.run(call);
+    const reply = command.run(call);
+    return transaction === undefined || command.endsTransaction
+      ? reply
+      : validated(reply, transaction);
   };
   return andThen(admitted === undefined ? run() : admitted.then(run), (fields) => {
     // As in MongoDB, a statement that fails ends its transaction.
@@ -369,6 +375,16 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
     const isRepeatable = !writes && transaction === undefined && repeatableCommands.has(name);
     return { document: encodeReply(answer, server.time.fields(at)), context, isRepeatable };
   });
+}
+
+/** Withholds a statement's result, or its error, if it stems from snapshots that do not fit. */
+function validated(
+  reply: MaybePromise<CommandReply>,
+  { control }: ClientSession,
+): MaybePromise<CommandReply> {
+  if (control?.validateReads === undefined) return reply;
+  if (reply instanceof Promise) return reply.finally(control.validateReads);
+  return control.validateReads()?.then(() => reply) ?? reply;
 }
 
 /**

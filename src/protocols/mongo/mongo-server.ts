@@ -23,6 +23,7 @@ import type { CommandRelayChannel } from "./command-relay-channel.ts";
 import { ClientSessionRegistry } from "./sessions/client-session-registry.ts";
 import type { MongoIsolation } from "./sessions/isolation.ts";
 import { sessionIdPrefix } from "./sessions/session-id.ts";
+import type { SessionSelection } from "./sessions/session-id.ts";
 import { SnapshotRegistry } from "./sessions/snapshots.ts";
 import { TopologyTracker } from "./topology-tracker.ts";
 import { TrafficCounters } from "./traffic.ts";
@@ -150,13 +151,22 @@ export class MongoServer {
     const connections = this.clients.countOf("mongo");
     const available = this.clientsMax - connections;
     const memoryBytes = this.memoryBytes();
-    const open = { connections, available, cursors: this.cursors.size, memoryBytes };
+    const transactions = this.sessions.openTransactions;
+    const open = { connections, transactions, available, cursors: this.cursors.size, memoryBytes };
     return { operations, network, open };
   }
 
   /** How many nodes have the data. */
   get nodeCount(): number {
     return this.cluster?.().nodes.length ?? 1;
+  }
+
+  endSessions({ ids = [], prefixes = [] }: SessionSelection): void {
+    for (const id of ids) {
+      this.sessions.end(id);
+      this.cursors.endForSession(id);
+    }
+    for (const prefix of prefixes) this.sessions.endAll(prefix);
   }
 
   /** Closes all cursors, sessions and snapshots. */

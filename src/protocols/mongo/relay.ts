@@ -6,33 +6,44 @@
  *   handshakes, logins, reads and writes of existing collections   this process
  *   many updates or deletes in an undivided collection             the process of its shard
  *   getMore, killCursors, killOp                                   the process encoded in the id
- *   transactions, change streams, schema changes, all others       the meta shard's process
+ *   transactions                                                   the process of the first collection
+ *   change streams, schema changes, all others                     the meta shard's process
  */
 import { must } from "../../base/assert.ts";
 import { getOrCreate, memoize } from "../../base/maps.ts";
+import { readDocument } from "../../bson/read.ts";
 import { isDocument } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { andThen } from "../../engine/documents/maybe-promise.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
+import { mqlError } from "../../mql/mql-error.ts";
 import { openNamespaceContext } from "../../sharding/documents/document-shard-dependencies.ts";
 import { isExemptFromLimits } from "./enforce-command-limits.ts";
 import { MongoClient } from "./client.ts";
 import type { CommandCall, MongoCommand } from "./command.ts";
 import { listLocalCurrentOperations } from "./commands/operations.ts";
+import { ConnectionMover } from "./connection-mover.ts";
 import { cursorOwnerProcess } from "./cursors/cursors.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import type { RelayedCommand, CommandRelayChannel } from "./command-relay-channel.ts";
 import type { CommandArguments } from "./request/arguments.ts";
 import { targetCollectionName } from "./request/arguments.ts";
 import { checkDatabaseName } from "./request/names.ts";
+import { readTransactionNumber, sessionIdOf } from "./sessions/session-id.ts";
+import { TransactionLocator } from "./sessions/transaction-locator.ts";
 import type { RequestMessage } from "./wire/message.ts";
 
 const onDocuments: ReadonlySet<string> = new Set(
   "insert find update delete findAndModify count distinct aggregate".split(" "),
 );
 const onlyReads: ReadonlySet<string> = new Set(["find", "count", "distinct", "getMore"]);
+const changesDefinitions: ReadonlySet<string> = new Set(["create", "createIndexes"]);
+const inEveryReply: ReadonlySet<string> = new Set(["ok", "$clusterTime", "operationTime"]);
 const BULK_MIN = 20;
 const DATABASES_MAX = 1_000;
 const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
@@ -51,10 +62,14 @@ export class MongoCommandRelay {
   readonly #link: CommandRelayChannel;
   /** The clients of other processes, by process and id. */
   readonly #proxiedClients = createPerShardArray(() => new Map<number, MongoClient>());
+  readonly #transactions: TransactionLocator;
+  readonly #mover: ConnectionMover;
   readonly #contextIn: (database: string) => SessionCallContext;
 
   constructor(server: MongoServer, link: CommandRelayChannel, dispatch: Dispatch) {
     this.#link = link;
+    this.#transactions = new TransactionLocator(server, link);
+    this.#mover = new ConnectionMover(link);
     relays.set(server, this);
     this.#contextIn = memoize(DATABASES_MAX, (database) => {
       checkDatabaseName(database);
@@ -70,6 +85,8 @@ export class MongoCommandRelay {
           encodeDocument(each),
         );
       },
+      hasTransaction: (_from, transaction) => this.#transactions.isLocal(transaction),
+      endSessions: (_from, selection) => server.endSessions(selection),
       status: () => server.status,
       close: (from, client) => this.#forget(from, client),
     });
@@ -87,25 +104,72 @@ export class MongoCommandRelay {
     message: RequestMessage,
   ): Promise<Buffer> | undefined {
     if (clientCommand.client.isProxied || command.operations === "login") return undefined;
-    const process = this.#processOf(clientCommand, command);
-    if (process === this.#link.links.own) return undefined;
+    const isInTransaction = clientCommand.args.has("autocommit");
+    const found = isInTransaction
+      ? this.#processOfTransaction(clientCommand, command)
+      : this.#processOf(clientCommand, command);
+    if (isInTransaction && typeof found === "number")
+      this.#mover.count(clientCommand.client, found);
+    if (found === this.#link.links.own) return undefined;
     if (!isExemptFromLimits(command) && command.name !== "getMore") admitConnection(clientCommand);
-    return this.#send(process, clientCommand, message);
+    return Promise.resolve(
+      andThen(found, (process) => this.#send(process, clientCommand, { message })),
+    );
+  }
+
+  /** Adapts a command that runs here, but needs the meta shard's part of its transaction. */
+  withRemoteDefinitions(command: MongoCommand, message: RequestMessage): MongoCommand {
+    const { links, service } = this.#link;
+    if (links.own === META_SHARD || !changesDefinitions.has(command.name)) return command;
+    const run = async (call: CommandCall): Promise<BsonDocument> => {
+      const transaction = must(await call.transaction?.control?.joinMetaShard?.());
+      const reply = readDocument(await this.#send(META_SHARD, call, { message, transaction }));
+      if (call.client.isProxied) service.notify(META_SHARD, "close", call.client.id);
+      if (reply.has("code")) throw mqlError(Number(reply.get("code")), String(reply.get("errmsg")));
+      return new Map([...reply].filter(([name]) => !inEveryReply.has(name)));
+    };
+    return { ...command, run };
+  }
+
+  #processOfTransaction(clientCommand: ClientCommand, command: MongoCommand): MaybePromise<number> {
+    const { client, args } = clientCommand;
+    const { links } = this.#link;
+    const session = sessionIdOf(client, args);
+    const isValid = args.value("autocommit") === false && args.has("txnNumber");
+    if (session === undefined || !isValid) return META_SHARD;
+    const transaction = { session, number: readTransactionNumber(args) };
+    const known = this.#transactions.known(transaction);
+    if (known !== undefined || !links.supports("lazyTransactions")) return known ?? META_SHARD;
+    const home = command.endsTransaction ? links.own : this.#homeOf(clientCommand, command);
+    if (args.flag("startTransaction") !== true)
+      return this.#transactions.search(transaction, home).then((found) => found ?? home);
+    this.#transactions.remember(transaction, home);
+    return home;
+  }
+
+  /** Returns the shard of the collection, which is the home of its database unless it was moved. */
+  #homeOf(clientCommand: ClientCommand, { name }: MongoCommand): number {
+    const shards = onDocuments.has(name) ? this.#shardsOf(clientCommand) : undefined;
+    return shards?.length === 1 ? must(shards[0]) : META_SHARD;
+  }
+
+  #shardsOf({ client, args }: ClientCommand): readonly number[] | undefined {
+    const bucket = args.value(args.name);
+    const context = this.#contextIn(args.database);
+    if (typeof bucket !== "string") return undefined;
+    return client.server.documents.findBucket(context, bucket)?.layout.shards;
   }
 
   #processOf({ client, args }: ClientCommand, { name }: MongoCommand): number {
     const { links } = this.#link;
-    if (args.has("autocommit")) return META_SHARD;
     const named = namedProcess(name, args);
     // If the cursor's process has exited, run the command locally, which reports that the cursor
     // was not found.
     if (named !== undefined) return links.linkToken(named) === undefined ? links.own : named;
     if (!onDocuments.has(name) || needsMeta(args)) return META_SHARD;
-    const bucket = args.value(args.name);
-    const context = this.#contextIn(args.database);
-    const found = typeof bucket === "string" && client.server.documents.findBucket(context, bucket);
-    if (!found) return META_SHARD;
-    const [shard = META_SHARD, other] = found.layout.shards;
+    const shards = this.#shardsOf({ client, args });
+    if (shards === undefined) return META_SHARD;
+    const [shard = META_SHARD, other] = shards;
     // Relay a large batch to its shard, because running it here would cost a round trip per
     // statement.
     const count = name === "update" || name === "delete" ? args.documents(`${name}s`).length : 1;
@@ -115,7 +179,7 @@ export class MongoCommandRelay {
   async #send(
     process: number,
     { client, args }: ClientCommand,
-    message: RequestMessage,
+    request: Pick<RelayedCommand, "message" | "transaction">,
   ): Promise<Buffer> {
     const { links, service } = this.#link;
     const { id, account, server } = client;
@@ -127,7 +191,7 @@ export class MongoCommandRelay {
     const ends = { remoteAddress, localAddress, reachedAt };
     client.hasWaited = args.name === "getMore";
     if (client.hasWaited) client.cancelWait = () => service.notify(process, "cancel", id);
-    const answer = this.#link.run(process, { client: id, user: account.name, ends, message });
+    const answer = this.#link.run(process, { client: id, user: account.name, ends, ...request });
     const { name, database } = args;
     const collection = targetCollectionName(args);
     const since = server.clock.monotonic();
@@ -145,6 +209,7 @@ export class MongoCommandRelay {
     });
     const account = server.engine.users.find(command.user);
     proxiedClient.isProxied = true;
+    proxiedClient.remoteTransaction = command.transaction;
     proxiedClient.isLoggedIn = account !== undefined;
     if (account !== undefined) proxiedClient.account = account;
     return proxiedClient;

@@ -18,7 +18,9 @@ export class TrafficCounters {
 
 /** The statistics of one process, which serverStatus sums over all processes. */
 export type ProcessTrafficStatistics = Pick<TrafficCounters, "operations" | "network"> & {
-  readonly open: Readonly<Record<"connections" | "available" | "cursors" | "memoryBytes", number>>;
+  readonly open: Readonly<
+    Record<"connections" | "available" | "cursors" | "transactions" | "memoryBytes", number>
+  >;
 };
 
 export function countersToBsonDocument(counts: Readonly<Record<string, number>>): BsonDocument {

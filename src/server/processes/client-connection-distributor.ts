@@ -35,6 +35,7 @@ export class ClientConnectionDistributor {
    * evenly.
    */
   readonly #roundRobin = { grpc: 0, http: 0, resp: 0, mongo: 0 };
+  readonly #preferred = new WeakMap<Client, AcceptingProcess | undefined>();
   #isClosed = false;
 
   /** `takers` returns the processes that currently accept clients on a port. */
@@ -79,7 +80,10 @@ export class ClientConnectionDistributor {
         this.#waiting.push(client);
         continue;
       }
-      const taker = takers[this.#roundRobin[port]++ % takers.length] as AcceptingProcess;
+      const preferred = takers.find((each) => each === this.#preferred.get(client));
+      this.#preferred.delete(client);
+      const taker =
+        preferred ?? (takers[this.#roundRobin[port]++ % takers.length] as AcceptingProcess);
       const clients = this.#assigned.get(taker) ?? [];
       this.#assigned.set(taker, clients);
       if (clients.push(client) === 1) taker.order(...client);
@@ -96,11 +100,17 @@ export class ClientConnectionDistributor {
     else if (client !== undefined) this.#enqueue(client);
   }
 
-  /** Reassigns a client that a process has suspended while it hands over its shard. */
-  takeBack(client: SuspendedClientMessage, socket: Socket | undefined): void {
+  /** Reassigns a client that a process has suspended, if possible to `preferred`. */
+  takeBack(
+    client: SuspendedClientMessage,
+    socket: Socket | undefined,
+    preferred?: AcceptingProcess,
+  ): void {
     if (socket === undefined) return;
     pauseSocketForHandover(socket.on("error", () => {}));
-    this.#enqueue([client, socket]);
+    const waiting: Client = [client, socket];
+    this.#preferred.set(waiting, preferred);
+    this.#enqueue(waiting);
   }
 
   ended(taker: AcceptingProcess): void {

@@ -74,6 +74,8 @@ export interface ProcessPlanMessage {
 /** A client's session, which is sent with its socket through the supervisor to another process. */
 export interface SuspendedClientMessage extends SuspendedClient {
   readonly kind: "suspended";
+  /** The shard whose process should get the client, if it accepts clients. */
+  readonly shard?: number | undefined;
   readonly port: SharedPortName;
 }
 

@@ -21,7 +21,7 @@ import type { ConnectionAcceptor, ClientSocket, PortOpener } from "../../protoco
 import { restoreSuspendedClient } from "../../protocols/suspendable-socket.ts";
 import { isSharedPort, sendToSupervisor } from "./messages.ts";
 import type { ShardProcessInfo, SharedPortName } from "./messages.ts";
-import { pauseSocketForHandover } from "./pause-socket-for-handover.ts";
+import { canPassSocket, pauseSocketForHandover } from "./pause-socket-for-handover.ts";
 
 const RETRY_MS = 50;
 const AWAKE_MS_MAX = 2_000;
@@ -40,6 +40,8 @@ export class SharedPortAcceptor {
   readonly #processInfo: Pick<ShardProcessInfo, "linksDir" | "ports">;
   readonly #clock: Clock;
   readonly #acceptors = new Map<SharedPortName, ConnectionAcceptor>();
+  /** The shard to whose process each moving socket goes. */
+  readonly #destinations = new WeakMap<ClientSocket, number>();
   readonly #proxied = { grpc: 0, http: 0, resp: 0, mongo: 0 };
 
   constructor(processInfo: Pick<ShardProcessInfo, "linksDir" | "ports">, clock: Clock) {
@@ -62,7 +64,12 @@ export class SharedPortAcceptor {
       return { ...(this.#processInfo.ports[name] ?? address), close };
     };
     const keep = (socket: ClientSocket): Promise<void> => this.#handOver(name, socket);
-    return Object.assign(open, { handover: { keeps: () => this.keepsClients(), keep } });
+    const keeps = (socket: ClientSocket) => this.#destinations.has(socket) || this.keepsClients();
+    const directTo = (socket: ClientSocket, shard: number): boolean => {
+      if (canPassSocket(socket)) this.#destinations.set(socket, shard);
+      return this.#destinations.has(socket);
+    };
+    return Object.assign(open, { handover: { keeps, keep, directTo } });
   };
 
   /**
@@ -120,11 +127,12 @@ export class SharedPortAcceptor {
     if (!pauseSocketForHandover(socket))
       return void this.#proxy(port, socket).catch(() => socket.destroy());
     const state = must((socket as ClientSocket).clientState);
+    const shard = this.#destinations.get(socket);
     const unread = (socket.read() as Buffer | null) ?? Buffer.alloc(0);
     // Flush the last replies to the kernel before another process starts writing to the socket.
     await new Promise((resolve) => socket.write("", resolve));
     if (!socket.destroyed)
-      await sendToSupervisor({ kind: "suspended", port, state, unread }, socket);
+      await sendToSupervisor({ kind: "suspended", port, state, unread, shard }, socket);
     return void socket.destroy();
   }
 

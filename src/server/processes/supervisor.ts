@@ -235,7 +235,8 @@ export class Supervisor {
     };
     const child: ShardChildProcess = new ShardChildProcess(start, (message, socket) => {
       if (message.kind === "offered") this.#ports.offered(child, message.isTaken);
-      else if (message.kind === "suspended") this.#ports.takeBack(message, socket);
+      else if (message.kind === "suspended")
+        this.#ports.takeBack(message, socket, this.#children.get(message.shard ?? -1));
       else this.#onMessage(shard, message);
     });
     this.#children.set(shard, child);

@@ -32,6 +32,7 @@ import {
   bucketMovedError,
   isBucketMovedError,
   placementOf,
+  isOnlyOnShard,
   shardKeyOf,
   shardOfSlot,
 } from "../../models/documents/placement.ts";
@@ -60,7 +61,7 @@ import { shardOfNewDocument } from "./divided-insert.ts";
 import type { DividedBucketReader } from "./divided-bucket-reader.ts";
 import { openNamespaceContext } from "./document-shard-dependencies.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
-import { currentBucketDefinition } from "./bucket-shard-server.ts";
+import { currentBucketDefinition, waitForStreamedWritesVisible } from "./bucket-shard-server.ts";
 import type { BucketShardCall } from "./bucket-shard-call.ts";
 import { ShardPipelineInputs } from "./shard-inputs.ts";
 import { readShardsAtSnapshot, readShardsIndependently } from "./snapshot-reads.ts";
@@ -101,8 +102,13 @@ export function routePipeline(
     if (target !== undefined && named.length === 0 && !viewDefinitionOf(target.bucket.settings)) {
       const [shard, other] = placementOf(target.bucket).shards;
       if (other === undefined) return routes.runOn(target, must(shard), call);
-    } else if (links.own !== META_SHARD) return routes.onMeta(context, call);
-    else if (!catalog.hasRemoteBuckets || !pipelineUsesOtherShards(routes.host, context, request)) {
+    } else if (links.own !== META_SHARD) {
+      const isLocal = target !== undefined && readsOnlyLocalBuckets(routes, target, named);
+      return isLocal ? routes.runOn(target, links.own, call) : routes.onMeta(context, call);
+    } else if (
+      !catalog.hasRemoteBuckets ||
+      !pipelineUsesOtherShards(routes.host, context, request)
+    ) {
       const written = named.find(({ isWritten }) => isWritten);
       const result = calls.aggregate(context, request);
       return written === undefined ? result : traffic.trackWrite(written.bucket, result);
@@ -110,6 +116,25 @@ export function routePipeline(
     if (context.isAtomic) throw bucketMovedError(request.bucket);
     return new CrossShardPipeline(host, context, request).run();
   });
+}
+
+/** Returns whether a pipeline that names other buckets can run on this shard alone. */
+function readsOnlyLocalBuckets(
+  routes: BucketCallRouter,
+  { context, bucket }: RoutedBucketContext,
+  named: ReturnType<typeof bucketsInPipeline>,
+): boolean {
+  const { links, held } = routes.host;
+  // Outside of a transaction, the read of each bucket has to wait for prepared writes.
+  if (context.transaction === undefined && !held.isEmpty) return false;
+  return (
+    isOnlyOnShard(bucket, links.own) &&
+    named.every(({ namespace, bucket: name, isWritten }) => {
+      if (isWritten || namespace !== undefined) return false;
+      if (waitForStreamedWritesVisible(routes.host, context, name) !== undefined) return false;
+      return isOnlyOnShard(routes.find(context, name)?.bucket ?? {}, links.own);
+    })
+  );
 }
 
 export function pipelineUsesOtherShards(

@@ -3,7 +3,6 @@
  * coordinator of their own.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
@@ -14,6 +13,7 @@ import {
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import type { SnapshotScope } from "../transactions/coordinator.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
 /**
@@ -30,26 +30,30 @@ const RETRY_MS_MAX = 5_000;
 const awaitingRetry = new WeakMap<Session, { coordinator: CrossShardCoordinator; timer: Timer }>();
 
 /**
- * Returns the begin, commit and rollback calls for one cross-shard transaction of a session on the
- * meta shard.
+ * Returns the begin, commit and rollback calls for one cross-shard transaction of a session. By
+ * default, it begins with one snapshot of all shards.
  */
 export function createCoordinatedTransaction(
   host: DocumentShardDependencies,
   session: Session,
-): TransactionControl {
+  scopeOf: (coordinator: CrossShardCoordinator) => SnapshotScope = () => "all",
+): TransactionControl & { readonly coordinator: CrossShardCoordinator } {
   const kept = awaitingRetry.get(session);
   kept?.timer.cancel();
   awaitingRetry.delete(session);
   const coordinator = kept?.coordinator ?? new CrossShardCoordinator(host, session);
   return {
+    coordinator,
     async begin(isExclusive) {
       try {
-        await coordinator.begin(isExclusive, "all");
-        // Abort if there is no consistent snapshot of all shards, because the transaction could
+        await host.documents.whenDefined();
+        const scope = scopeOf(coordinator);
+        await coordinator.begin(isExclusive, scope);
+        // Abort if there is no consistent snapshot of these shards, because the transaction could
         // read half of another transaction unnoticed.
-        if (isExclusive !== true && !coordinator.isAligned)
+        if (isExclusive !== true && scope !== "none" && !coordinator.isAligned)
           throw transactionAbortedError(abortReasonProcessDown);
-        coordinator.use(META_SHARD, false);
+        coordinator.use(host.links.own, false);
       } catch (error) {
         coordinator.close();
         throw error;

@@ -12,11 +12,14 @@ import type {
   WriteBatchTask,
   RoutableDocumentOperations,
   DocumentRouter,
+  DocumentTransactionControl,
+  TransactionAddress,
 } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { expectSync } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
-import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
+import type { Session } from "../../engine/sessions/session.ts";
+import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
@@ -38,6 +41,7 @@ import { createCoordinatedTransaction, transactWithRetries } from "./document-tr
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { ChangeHistoryStarter } from "./change-history-starter.ts";
 import { DuplicateIdLookupService } from "./id-lookups.ts";
+import { NamespaceTransactions } from "./namespace-transactions.ts";
 import { RemoteIndexBuilder } from "./remote-index-builder.ts";
 import { currentBucketDefinition } from "./bucket-shard-server.ts";
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
@@ -69,6 +73,7 @@ export class ShardedDocumentService implements DocumentRouter {
    */
   readonly placer: BucketPlacer | undefined;
   readonly #host: BucketShardDependencies & BucketPlacerDependencies;
+  readonly #transactions: NamespaceTransactions;
   readonly #routes: BucketCallRouter;
   readonly #outbox: ChangeStreamOutbox;
   readonly #lookups: DuplicateIdLookupService;
@@ -94,6 +99,7 @@ export class ShardedDocumentService implements DocumentRouter {
     const uniqueIds = new UniqueIdEnforcer(host, this.#lookups);
     this.#routes = new BucketCallRouter({ ...host, partSnapshots, uniqueIds });
     this.#firstWatch = new ChangeHistoryStarter(host, this.#outbox);
+    this.#transactions = new NamespaceTransactions(host);
     this.#builds = new RemoteIndexBuilder(host);
     this.#loads = new BucketLoadReporter(host, () => must(this.placer));
     this.calls = createRoutedDocumentCalls(this.#routes, (context, name) => {
@@ -180,8 +186,18 @@ export class ShardedDocumentService implements DocumentRouter {
     return this.#host.batches.run(context, work);
   }
 
-  transactionsOf(session: Session): TransactionControl {
-    return this.hasRemoteBuckets ? createCoordinatedTransaction(this.#host, session) : session;
+  transactionsOf(session: Session, namespace?: string): DocumentTransactionControl {
+    if (this.#host.links.own === META_SHARD && !this.hasRemoteBuckets) return session;
+    if (namespace !== undefined) return this.#transactions.create(session, namespace);
+    return createCoordinatedTransaction(this.#host, session);
+  }
+
+  outcomeOf(token: Key): Promise<CommitOutcome> {
+    return this.#transactions.outcomeOf(token);
+  }
+
+  joinTransaction(context: SessionCallContext, address: TransactionAddress): SessionCallContext {
+    return context.inTransaction(this.#host.branches.transactionAt(address));
   }
 
   creating<T>(context: SessionCallContext, name: string, create: () => T): T {

@@ -209,9 +209,14 @@ export class TransactionBranch {
     const { prepared } = this.#host;
     if (this.#open === undefined || transaction === undefined) throw ended();
     this.session.checkReads(transaction);
+    if (transaction.haveUncheckedReadsChanged)
+      throw transactionAbortedError(
+        "it uses several shards, and data that it has read has changed",
+      );
     if (prepared.ids.length === 0) return;
     const rows = new DocumentReadWriteSet();
     finishSteps(requiredKeyLocksInSteps(transaction, rows));
+    transaction.reportUncheckedReads(rows.reading);
     if (new InDoubtReadDetector(this.#host, prepared).affect(transaction, rows))
       throw transactionAbortedError("it has read data that another transaction is changing");
   }

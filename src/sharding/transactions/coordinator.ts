@@ -93,12 +93,13 @@ export interface LockOptions extends Pick<BranchBeginRequest, "purpose"> {
 }
 
 /**
- * The shards of which an interactive transaction needs one snapshot from the start: all, none, or
+ * The shards of which an interactive transaction needs one snapshot from the start: all, none, some, or
  * those with the documents of a namespace, and the `router` that reads their definitions.
  */
 export type SnapshotScope =
   | "all"
   | "none"
+  | { readonly shards: readonly number[] }
   | { readonly namespace: string; readonly router: number };
 
 export class CrossShardCoordinator implements TransactionControl {
@@ -198,6 +199,10 @@ export class CrossShardCoordinator implements TransactionControl {
     return this.#open?.isAligned === true;
   }
 
+  get usedShards(): Iterable<number> {
+    return this.#open?.used ?? [];
+  }
+
   /** The error that has aborted the open transaction, if any. */
   get failure(): unknown {
     return this.#open && (this.#open.failure ?? this.branch.session.transaction?.endedBy);
@@ -259,10 +264,10 @@ export class CrossShardCoordinator implements TransactionControl {
    * Returns a promise if the reads so far might not fit together, because they are from separate
    * snapshots. It rejects with CONFLICT unless they are all still current.
    */
-  validateReads(): Promise<void> | undefined {
+  validateReads(isLast = false): Promise<void> | undefined {
     const open = this.#open;
     if (open === undefined || this.failure !== undefined) return undefined;
-    return open.validateReads()?.catch((error: unknown) => {
+    return open.validateReads(isLast)?.catch((error: unknown) => {
       const abort = convertUnknownOutcomeToAbort(error);
       return this.#open === open ? this.fail(abort) : Promise.reject(abort);
     });
@@ -359,6 +364,7 @@ export class CrossShardCoordinator implements TransactionControl {
   /** Returns no shards if one suffices. */
   #shardsIn(scope: SnapshotScope | undefined): readonly number[] {
     if (typeof scope === "string") return scope === "all" ? this.#host.routes.map.shards : [];
+    if (scope !== undefined && "shards" in scope) return scope.shards;
     const { namespace = this.branch.session.namespaceName, router = META_SHARD } = scope ?? {};
     const id = this.namespaceIdOf(namespace);
     const shards = id === undefined ? [] : [...this.#host.documentShardsOf(id)];

@@ -148,11 +148,16 @@ export class CrossShardTransaction {
 
   /**
    * Every snapshot is from before this call. So if each shard finds its reads unchanged, they were
-   * all current at the moment of the call.
+   * all current at the moment of the call. `isLast` only makes up for skipped validations.
    */
-  validateReads(): Promise<void> | undefined {
+  validateReads(isLast = false): Promise<void> | undefined {
     if (!this.isLazy || this.used.size < 2 || this.isAligned) return undefined;
-    if (++this.#calls < this.#validatedCalls * VALIDATION_GROWTH) return undefined;
+    if (isLast && this.#calls === this.#validatedCalls) {
+      // All reads were current at one moment, so a read-only commit need not check them again.
+      if (this.#calls > 0) this.aligned = [...this.used];
+      return undefined;
+    }
+    if (!isLast && ++this.#calls < this.#validatedCalls * VALIDATION_GROWTH) return undefined;
     this.#validatedCalls = this.#calls;
     const checks = Array.from(this.used, async (shard) => {
       if (!this.isIntact(shard)) throw transactionAbortedError(`shard ${shard} was not running`);

@@ -44,7 +44,7 @@ function buildInfo(): BsonDocument {
 
 async function serverStatus({ client }: CommandCall): Promise<BsonDocument> {
   const { server } = client;
-  const { clock, sessions, startedAt, relayLink } = server;
+  const { clock, startedAt, relayLink } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
   const requests = relayLink?.others.map((other) => {
     return awaitWithTimeout(
@@ -79,7 +79,7 @@ async function serverStatus({ client }: CommandCall): Promise<BsonDocument> {
     opcounters: countersToBsonDocument(operations),
     repl: bsonDocumentFromFields({ setName, isWritablePrimary: isLeading, ismaster: isLeading }),
     storageEngine: bsonDocumentFromFields({ name: "cronosdb", persistent: true }),
-    transactions: bsonDocumentFromFields({ currentOpen: BigInt(sessions.openTransactions) }),
+    transactions: bsonDocumentFromFields({ currentOpen: BigInt(open.transactions) }),
   });
 }
 

@@ -4,13 +4,19 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { receiptSessionKey } from "../../../models/documents/retryable-write-receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { declareAdminOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
+import type { MongoServer } from "../mongo-server.ts";
 import { FieldReader } from "../request/fields.ts";
 import { addIsolationHintToError } from "../sessions/isolation.ts";
 import { parseSessionId, sessionIdPrefix, readTransactionNumber } from "../sessions/session-id.ts";
+import type { SessionSelection } from "../sessions/session-id.ts";
 import type { ClientSession } from "../sessions/client-session.ts";
 import { SESSION_TIMEOUT_MINUTES } from "./hello.ts";
+
+/** How long a command waits for another process to end its sessions. */
+const REPLY_MS_MAX = 1_000;
 
 const done: BsonDocument = new Map();
 
@@ -27,15 +33,22 @@ function startSession({ client }: CommandCall): BsonDocument {
 
 /** Rolls back the open transactions of the given sessions, and closes their cursors. */
 async function endSessions({ args, client }: CommandCall): Promise<BsonDocument> {
-  const { sessions, cursors, documents } = client.server;
+  const { documents } = client.server;
   const all = args.array(args.name) ?? args.missing(args.name);
   const ids = all.map((each) => parseSessionId(client, each));
-  for (const id of ids) {
-    sessions.end(id);
-    cursors.endForSession(id);
-  }
+  await endEverywhere(client.server, { ids });
   await documents.dropReceipts(ids.map(receiptSessionKey));
   return done;
+}
+
+async function endEverywhere(server: MongoServer, selection: SessionSelection): Promise<void> {
+  const { relayLink, clock } = server;
+  server.endSessions(selection);
+  if (relayLink?.links.supports("lazyTransactions") !== true) return;
+  const calls = relayLink.others.map((other) =>
+    relayLink.service.call(other, "endSessions", selection),
+  );
+  await awaitWithTimeout(clock, REPLY_MS_MAX, Promise.allSettled(calls));
 }
 
 /** Returns the session and number of the transaction to commit or abort. */
@@ -58,23 +71,21 @@ export const sessionCommands: CommandDefinitions = {
   killSessions: {
     takes: [],
     operations: "user",
-    run(call) {
+    async run(call) {
       const { args, client } = call;
       if (args.array(args.name)?.length !== 0) return endSessions(call);
-      client.server.sessions.endAll(sessionIdPrefix(client));
+      await endEverywhere(client.server, { prefixes: [sessionIdPrefix(client)] });
       return done;
     },
   },
   killAllSessions: {
     takes: [],
     operations: declareAdminOperation("client|kill"),
-    run({ args, client }) {
+    async run({ args, client }) {
       const users = args.value(args.name);
-      const { sessions } = client.server;
-      if (!isArray(users) || users.length === 0) sessions.endAll("");
-      else
-        for (const name of users.map(userNameIn))
-          sessions.endAll(sessionIdPrefix({ account: { name } }));
+      const names = isArray(users) ? users.map(userNameIn) : [];
+      const prefixes = names.map((name) => sessionIdPrefix({ account: { name } }));
+      await endEverywhere(client.server, { prefixes: names.length === 0 ? [""] : prefixes });
       return done;
     },
   },
@@ -84,7 +95,7 @@ export const sessionCommands: CommandDefinitions = {
     endsTransaction: true,
     async run(call) {
       const [session, number] = transactionOf(call);
-      await session.commit(number).catch((error: unknown) => {
+      await session.commit(number, call.client.server.engine.documents).catch((error: unknown) => {
         throw addIsolationHintToError(error, call.client.server.isolation);
       });
       return done;

@@ -14,8 +14,9 @@ import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
 import type { UserChange } from "../../../engine/auth/user-store.ts";
+import type { DocumentTransactionControl } from "../../../engine/documents/document-calls.ts";
 import type { DocumentService } from "../../../engine/documents/document-service.ts";
-import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
+import type { Session } from "../../../engine/sessions/session.ts";
 import { receiptSessionKey } from "../../../models/documents/retryable-write-receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isMemoryExhaustedError } from "../../../shard/transaction-size.ts";
@@ -23,6 +24,7 @@ import { abortIfPermissionsLost } from "../../clients.ts";
 
 const NO_NUMBER = -1n;
 
+type OutcomeLookup = Pick<DocumentService, "outcomeOf">;
 type State = "none" | "open" | "committed" | "aborted";
 
 export class ClientSession {
@@ -43,7 +45,8 @@ export class ClientSession {
   /** Whether the last transaction lacked memory. Drivers retry such a one almost at once. */
   #lackedMemory = false;
   #session: Session | undefined;
-  #transactions: TransactionControl | undefined;
+  #transactions: DocumentTransactionControl | undefined;
+  #begunNumber = NO_NUMBER;
   /** Resolves when the transaction's running command, if any, has finished. */
   #running: Promise<void> | undefined;
 
@@ -61,6 +64,15 @@ export class ClientSession {
 
   get isOpen(): boolean {
     return this.#state === "open";
+  }
+
+  get control(): DocumentTransactionControl | undefined {
+    return this.#transactions;
+  }
+
+  /** Returns whether this is the last transaction that the session has begun in this process. */
+  hasBegun(number: bigint): boolean {
+    return number === this.#begunNumber;
   }
 
   /** Begins a retryable write. Returns whether an earlier attempt may have applied it. */
@@ -87,6 +99,7 @@ export class ClientSession {
   begin(
     number: bigint,
     documents?: Pick<DocumentService, "transactionsOf">,
+    database?: string,
   ): Promise<void> | undefined {
     this.#checkNumber(number);
     if (number === this.#number) {
@@ -95,21 +108,23 @@ export class ClientSession {
     }
     this.#next(number);
     this.#state = "open";
+    this.#begunNumber = number;
     // Queue the start, because applications send further commands without waiting for the first,
     // and a command of the previous transaction may still be running.
-    return this.run(() => this.#begin(number, documents)) as Promise<void> | undefined;
+    return this.run(() => this.#begin(number, documents, database)) as Promise<void> | undefined;
   }
 
   #begin(
     number: bigint,
     documents?: Pick<DocumentService, "transactionsOf">,
+    database?: string,
   ): Promise<void> | undefined {
     if (!this.#isOpenAs(number)) return undefined;
     if (this.#lackedMemory) {
       this.#lackedMemory = false;
-      return this.session.memoryRetryTurn().then(() => this.#begin(number, documents));
+      return this.session.memoryRetryTurn().then(() => this.#begin(number, documents, database));
     }
-    this.#transactions = documents?.transactionsOf(this.session) ?? this.session;
+    this.#transactions = documents?.transactionsOf(this.session, database) ?? this.session;
     return this.#transactions.begin()?.then(
       () => {
         if (!this.#isOpenAs(number)) this.#rollback();
@@ -161,14 +176,14 @@ export class ClientSession {
    * a running statement, which would otherwise be committed in part, and for an earlier attempt of
    * the same commit.
    */
-  async commit(number: bigint): Promise<void> {
-    await this.run(() => this.#commit(number));
+  async commit(number: bigint, documents?: OutcomeLookup): Promise<void> {
+    await this.run(() => this.#commit(number, documents));
   }
 
-  async #commit(number: bigint): Promise<void> {
+  async #commit(number: bigint, documents?: OutcomeLookup): Promise<void> {
     if (number === this.#number && this.#state === "committed") return;
     if (number > this.#number || (number === this.#number && this.#state === "none")) {
-      await this.#checkOutcome(number);
+      await this.#checkOutcome(number, documents);
       return;
     }
     this.check(number);
@@ -240,8 +255,10 @@ export class ClientSession {
    * Throws unless a transaction that this process does not know was committed, for example by
    * another process.
    */
-  async #checkOutcome(number: bigint): Promise<void> {
-    const { stamp } = await this.session.outcomeOf(this.#token(number));
+  async #checkOutcome(number: bigint, documents?: OutcomeLookup): Promise<void> {
+    const { session } = this;
+    const token = this.#token(number);
+    const { stamp } = await (documents?.outcomeOf(session, token) ?? session.outcomeOf(token));
     if (stamp === undefined) {
       throw mqlError("NoSuchTransaction", `Transaction ${number} was not committed`);
     }

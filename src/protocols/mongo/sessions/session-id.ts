@@ -8,6 +8,17 @@ import type { FieldReader } from "../request/fields.ts";
 const UUID_BYTES = 16;
 const UUID_SUBTYPE = 4;
 
+export interface SessionTransaction {
+  readonly session: string;
+  readonly number: bigint;
+}
+
+/** Selects sessions by their ids, or by prefixes of their ids. */
+export interface SessionSelection {
+  readonly ids?: readonly string[];
+  readonly prefixes?: readonly string[];
+}
+
 interface SessionOwner {
   readonly account: { readonly name: string };
 }
