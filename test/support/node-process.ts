@@ -21,6 +21,8 @@ export interface NodeOptions {
   /** The addresses of the NATS servers. */
   readonly servers: readonly string[];
   readonly flags?: readonly string[];
+  /** The program to run until upgrade(). The default is the current build. */
+  readonly program?: string | undefined;
   readonly hasMongo?: boolean;
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -40,7 +42,7 @@ export class NodeProcess {
   readonly ports: Ports;
   /** The role changes that the current process has logged. */
   roles: RoleChange[] = [];
-  readonly #options: NodeOptions;
+  #options: NodeOptions;
   /** The node's log output, accumulated across restarts. */
   #log = "";
   #process: { readonly child: Child; readonly end: Promise<ProcessExit> } | undefined;
@@ -100,11 +102,11 @@ export class NodeProcess {
 
   /** Starts the process and waits until it is ready. Rejects with its log if it exits first. */
   async start(): Promise<void> {
-    const { name, directory, servers, flags = [], environment = {} } = this.#options;
+    const { name, directory, servers, program, flags = [], environment = {} } = this.#options;
     const ports = Object.entries(this.ports).map(([port, at]) => `--${port}-addr=127.0.0.1:${at}`);
     const place = [`--data-dir=${directory}`, `--cluster=${servers.join(",")}`];
     const args = ["serve", ...place, `--node-id=${name}`, ...ports, ...flags];
-    const child = startCommand(args, { environment });
+    const child = startCommand(args, { environment, ...(program !== undefined && { program }) });
     const end = waitForExit(child);
     this.#process = { child, end };
     void end.then(() => this.#ended(child));
@@ -122,6 +124,13 @@ export class NodeProcess {
     if (ended !== undefined && !this.#stopped.has(child)) {
       throw new Error(`Node ${name} did not start: ${ended.stderr}`);
     }
+  }
+
+  /** Restarts the node with the current build. */
+  async upgrade(): Promise<void> {
+    await this.stop();
+    this.#options = { ...this.#options, program: undefined };
+    await this.start();
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -87,6 +87,7 @@ export const longParts: ByPath<readonly string[]> = {
   "test/torture/": [...cluster, "test/torture/"],
   "test/torture/resp-fuzz.test.ts": ["src/protocols/resp/"],
   "test/torture/transactions-in-handovers.test.ts": [...shardedCluster, "test/torture/"],
+  "test/upgrade/rolling-upgrade.test.ts": [...shardedCluster, "src/base/capabilities.ts"],
 };
 
 export const tierByPath: ByPath<Tier> = {
@@ -159,6 +160,7 @@ export const ownProcessByPath: ByPath<boolean> = {
       "test/runtimes/",
       "test/server/",
       "test/torture/",
+      "test/upgrade/rolling-upgrade.test.ts",
     ],
     true,
   ),
