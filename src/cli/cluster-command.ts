@@ -43,13 +43,13 @@ function drainCommand(): Command {
 }
 
 function moveCommand(): Command {
-  return changeCommand("move", "Move slots, a topic or a bucket to a shard, or a shard to a node")
+  return changeCommand("move", "Move data to a shard, or a shard to a node")
     .requiredOption("--shard <number>", "Target shard (may be new with --slots)", wholeNumber)
     .option("--slots <first-last>", "Slots to move to the shard")
     .option("--topic <name>", "Topic to move to the shard")
     .option("--partitions <first-last>", "Move only these partitions of the topic")
     .option("--bucket <name>", "Bucket to move to the shard, with all its documents")
-    .option("--namespace <name>", "Namespace of the topic or bucket; default: global")
+    .option("--namespace <name>", "Namespace to move, or that of the topic or bucket")
     .option("--node <node>", "Make this node the shard's leader until the next rebalance");
 }
 
@@ -85,11 +85,12 @@ function changeCommand(action: ShardAction, description: string): Command {
           again: change,
         };
         const isTopicOrBucket = "topic" in wanted || "bucket" in wanted;
+        const canFail = isTopicOrBucket || "namespace" in wanted;
         const moved = isTopicOrBucket ? remote.waitForTopicMove : remote.waitForShardMoves;
         const begun = await change();
         const status = wait ? await moved(waiting) : begun;
         process.stdout.write(`${remote.formatShardsStatus(status)}\n`);
-        const isFailed = isTopicOrBucket && !status.isMoving && status.problem !== undefined;
+        const isFailed = canFail && !status.isMoving && status.problem !== undefined;
         if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
       }),
     );

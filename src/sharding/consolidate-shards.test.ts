@@ -60,7 +60,7 @@ async function fill(path: string): Promise<void> {
     shards.moveTopic({ namespace: "global", topic: "moved", shard: 1 });
     shards.moveTopic({ namespace: "global", topic: "divided", shard: 1, partitions: [2, 3, 4] });
     shards.moveTopic({ namespace: "global", topic: "divided", shard: 2, partitions: [5, 6, 7] });
-    await until(() => !must(shards.topics.placer).isMoving);
+    await until(() => !shards.placer.isMoving);
     assert.deepEqual(
       (await shards.report()).map((each) => each.topics),
       [1, 2, 1],

@@ -17,6 +17,8 @@ import type { ShardPlan } from "./placement/plan.ts";
 import type { ReplicaReconciler } from "./replica-reconciler.ts";
 import type { ShardingRuntime, TopicMove } from "./sharding-runtime.ts";
 
+const LISTED_HOMES_MAX = 1_000;
+
 export type ShardPlanChange =
   | { readonly kind: "add shards"; readonly count: number }
   | { readonly kind: "drain shard"; readonly shard: number }
@@ -28,6 +30,18 @@ export type ShardPlanChange =
 
 export type TopicMoveRequest = TopicMove & { readonly kind: "move topic" };
 
+export interface NamespaceMoveRequest {
+  readonly kind: "move namespace";
+  readonly namespace: string;
+  readonly shard: number;
+}
+
+export type ShardChange =
+  | ShardPlanChange
+  | NamespaceMoveRequest
+  | TopicMoveRequest
+  | BucketMoveRequest;
+
 export interface ShardStatus {
   readonly shard: number;
   readonly isUp: boolean;
@@ -35,6 +49,10 @@ export interface ShardStatus {
   /** The number of hash slots that the shard will have when all planned moves are complete. */
   readonly plannedSlots: number;
   readonly topics: number;
+  /** The number of namespaces whose home is the shard. Release 0.2.0 does not report it. */
+  readonly namespaces?: number;
+  /** The first of these namespaces. */
+  readonly homeOf?: readonly string[];
   /** The number of keys. It is absent while the shard is down. */
   readonly keys?: number | undefined;
   readonly diskBytes?: number | undefined;
@@ -82,12 +100,6 @@ export interface ShardAdminDependencies {
 
 export class ShardAdminService {
   readonly #deps: ShardAdminDependencies;
-  /**
-   * Whether the operator's last change was a bucket move. If so, status() reports the error of the
-   * last bucket move instead of the last topic move, because the caller reads it as the result of
-   * that change.
-   */
-  #wasBucketMove = false;
 
   constructor(deps: ShardAdminDependencies) {
     this.#deps = deps;
@@ -95,14 +107,9 @@ export class ShardAdminService {
 
   async status(): Promise<ShardingStatus> {
     const { shards: all, leaders, replicas: reconciler } = this.#deps;
-    const {
-      balancer,
-      topics: { placer },
-    } = all;
-    const buckets = all.documents.placer;
-    const isMoving = [balancer, leaders, reconciler, placer, buckets].some(
-      (each) => each?.isMoving,
-    );
+    const { balancer, placer } = all;
+    const isMoving = [balancer, leaders, reconciler, placer].some((each) => each?.isMoving);
+    const homes = all.namespacesByHome();
     const reports = await all.report();
     const { plan } = balancer;
     const replicas = leaders?.replicas ?? [];
@@ -119,6 +126,8 @@ export class ShardAdminService {
         slots,
         plannedSlots: map.slotCountOf(shard),
         topics,
+        namespaces: homes.get(shard)?.length ?? 0,
+        homeOf: homes.get(shard)?.slice(0, LISTED_HOMES_MAX) ?? [],
         keys: figures?.keys,
         diskBytes: figures?.diskBytes,
         notWritable: figures?.notWritable,
@@ -134,19 +143,27 @@ export class ShardAdminService {
       .flatMap(({ shard, node, zone }) => (shard === META_SHARD && zone ? [{ node, zone }] : []))
       .sort((a, b) => (a.node < b.node ? -1 : 1));
     const obstacle = balancer.problem ?? leaders?.problem ?? reconciler?.problem;
-    const problem = isMoving ? obstacle : (this.#wasBucketMove ? buckets : placer)?.problem;
+    const problem = isMoving ? obstacle : placer.problem;
     return { isMoving, problem, drainedNodes: drained, replicas: plan.replicas, zones, shards };
   }
 
   /**
-   * Resolves when the new plan is stored. The data moves afterwards, in the background. Throws
+   * Resolves when the change is stored. The data moves afterwards, in the background. Throws
    * INVALID_ARGUMENT.
    */
-  async change(wanted: ShardPlanChange | TopicMoveRequest | BucketMoveRequest): Promise<void> {
+  async change(wanted: ShardChange): Promise<void> {
     const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#deps;
-    this.#wasBucketMove = wanted.kind === "move bucket";
-    if (wanted.kind === "move bucket") return shards.documents.move(wanted);
-    if (wanted.kind === "move topic") return shards.moveTopic(wanted);
+    shards.placer.problem = undefined;
+    if (wanted.kind === "move namespace")
+      return shards.balancer.moveNamespace(wanted.namespace, wanted.shard);
+    if (wanted.kind === "move bucket") {
+      shards.documents.move(wanted);
+      return shards.placer.whenStored("bucket");
+    }
+    if (wanted.kind === "move topic") {
+      shards.moveTopic(wanted);
+      return shards.placer.whenStored("topic");
+    }
     return change((plan) => {
       const next = this.#changed(plan, wanted);
       return leaders === undefined ? next : withPeakShardCount(next, plan);

@@ -1,24 +1,26 @@
 /**
  * The balancer runs on the meta shard and moves data to the shards that the plan assigns: first
- * topics and buckets, then keys and ordered maps, then points. It stores only the plan and the slot
- * maps, and resumes from them after a restart. Keys move in these steps:
+ * the topics and buckets of drained shards, then keys and ordered maps, then points. Topics and
+ * buckets follow their homes in the placer's queue. It stores only the plan and the slot maps, and
+ * resumes from them after a restart. Keys move in these steps:
  *
  *   pause commands ─▶ store a map with old and new owners ─▶ move the keys ─▶ store the final map
  */
-import { toCronosError } from "../base/errors.ts";
+import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ShardRpcClient } from "../cluster/shard-link-manager.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
-import type { BucketPlacer } from "./documents/bucket-placer.ts";
+import type { Transaction } from "../shard/transaction.ts";
 import { runDataMove } from "./moves/run-move.ts";
-import type { TopicPlacer } from "./topics/topic-placer.ts";
+import type { Placer } from "./placement/placer.ts";
+import type { TransactionPauser } from "./placement/transaction-pauser.ts";
 import type { CommitOutcomeService } from "./transactions/commit-outcomes.ts";
 import type { PointMover } from "./points/point-mover.ts";
 import type { OrderedMapMover } from "./moves/map-mover.ts";
 import type { KeyMover } from "./moves/key-mover.ts";
 import type { LocalShardServices } from "./links/local-shard.ts";
-import { plannedHomes, withEvenHomes } from "./placement/homes.ts";
+import { plannedHomes, withEvenHomes, withHome } from "./placement/homes.ts";
 import { readShardPlan } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
 import {
@@ -41,8 +43,8 @@ interface Movers {
   readonly maps: OrderedMapMover;
   readonly points: PointMover;
   readonly outcomes: CommitOutcomeService;
-  readonly topics: TopicPlacer | undefined;
-  readonly buckets: BucketPlacer | undefined;
+  readonly placer: Placer;
+  readonly pauser: TransactionPauser;
 }
 
 export class ShardPlanExecutor {
@@ -57,19 +59,19 @@ export class ShardPlanExecutor {
   readonly #maps: OrderedMapMover;
   readonly #points: PointMover;
   readonly #outcomes: CommitOutcomeService;
-  readonly #topics: Movers["topics"];
-  readonly #buckets: Movers["buckets"];
+  readonly #placer: Placer;
+  readonly #pauser: TransactionPauser;
   readonly #service: ShardRpcClient<Calls>;
   #working: Promise<void> | undefined;
 
-  constructor(own: LocalShardServices, { keys, maps, points, outcomes, topics, buckets }: Movers) {
+  constructor(own: LocalShardServices, { keys, maps, points, outcomes, placer, pauser }: Movers) {
     this.#own = own;
     this.#keys = keys;
     this.#maps = maps;
     this.#points = points;
     this.#outcomes = outcomes;
-    this.#topics = topics;
-    this.#buckets = buckets;
+    this.#placer = placer;
+    this.#pauser = pauser;
     this.#service = own.links.offer<Calls>("balancer", {
       // Reply only when this shard's writes are durable. The row with its database id and shard
       // number must be on disk before the slot map lists the shard, or after a crash its directory
@@ -97,16 +99,37 @@ export class ShardPlanExecutor {
   }
 
   /** Resolves when the new plan is stored. */
-  async change(change: (plan: ShardPlan) => ShardPlan): Promise<void> {
+  async change(change: (plan: ShardPlan, tx: Transaction) => ShardPlan): Promise<void> {
     await this.#own.shard.execute((tx) => {
       const plan = readShardPlan(tx);
-      let next = change(plan);
+      let next = change(plan, tx);
       if (next.map !== plan.map && next.homes === undefined)
         next = withEvenHomes(next, plannedHomes(plan), tx);
       tx.useReserve();
       if (next !== plan) tx.put(shardPlanKey, encodeJsonRowValue(next));
     });
     this.resume();
+  }
+
+  /** Starts moving a namespace with all its undivided topics and buckets, wherever they are. */
+  async moveNamespace(path: string, shard: number): Promise<void> {
+    const { links, namespaces } = this.#own;
+    links.requireSupport("homeShards", `move namespace ${path}`);
+    await this.change((plan, tx) => {
+      const { id } = namespaces.find(tx, path);
+      const next = withHome(plan, id, shard);
+      this.#placer.gather(tx, id, shard);
+      return next;
+    });
+  }
+
+  /** Changes a home for the load balancer, unless long transactions would be aborted. */
+  async moveHome(namespaceId: number, shard: number): Promise<void> {
+    const endPause = await this.#pauser.pause(undefined);
+    if (endPause === undefined) throw new CronosError("UNAVAILABLE", "Transactions stay open");
+    endPause();
+    await this.change((plan) => withHome(plan, namespaceId, shard));
+    await this.whenReached();
   }
 
   /** Calls `onChange` and starts working towards the plan, unless the shard has been closed. */
@@ -157,16 +180,18 @@ export class ShardPlanExecutor {
     await this.#finishSlotMoves();
     // Topics and buckets move first, so that they are never on a shard that is missing from the
     // stored slot map.
-    await this.#topics?.evacuateTo(this.owners);
-    await this.#buckets?.evacuateDrained();
+    await this.#placer.evacuate();
     const next = routes.map.towards(plan.map, plannedHomes(plan));
     if (next !== routes.map) {
       await Promise.all(next.shards.map((shard) => this.#service.call(shard, "ready")));
       this.problem = undefined;
+      let endPause: (() => void) | undefined;
       await runDataMove(this.#own, {
         begin: () => this.#maps.begin(next),
         copy: (round) => this.#maps.copyAhead(next, round),
         hold: async () => {
+          // A new version aborts open transactions. If no keys move, they can wait for the whole change.
+          if (next.sources.length === 0) endPause = await this.#pauser.pause(undefined);
           const all = [links.own, ...links.others];
           await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
           return next;
@@ -174,7 +199,7 @@ export class ShardPlanExecutor {
         switchTo: async (map) => {
           if (routes.map.version < map.version) await this.#store(map);
         },
-        settle: () => this.#finishSlotMoves(),
+        settle: () => this.#finishSlotMoves().finally(endPause),
       });
     }
     await this.#points.moveTo(plan.map);
@@ -188,17 +213,18 @@ export class ShardPlanExecutor {
     const settled = map.settled();
     for (const leaving of map.shards.slice(settled.shards.length))
       await this.#outcomes.takeOver(leaving);
-    await this.#store(settled);
+    await this.#store(settled, (tx) => this.#placer.followHomes(tx, map));
   }
 
   /**
    * Stores the slot map. All processes adopt it when the record commits (see
    * meta-row-replicator.ts).
    */
-  #store(map: SlotMap): Promise<void> {
+  #store(map: SlotMap, also?: (tx: Transaction) => void): Promise<void> {
     return this.#own.shard.execute((tx) => {
       tx.useReserve();
       tx.put(slotMapKey, encodeJsonRowValue(map));
+      also?.(tx);
     });
   }
 }

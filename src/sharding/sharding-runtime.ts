@@ -4,6 +4,7 @@
  * See docs/design/shards.md.
  */
 import type { CronosError } from "../base/errors.ts";
+import { pushToMapList } from "../base/maps.ts";
 import { ShardLinkManager } from "../cluster/shard-link-manager.ts";
 import type {
   ShardLinkManagerDependencies,
@@ -12,6 +13,7 @@ import type {
 import { shardNumbers, META_SHARD } from "../cluster/slot-map.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
+import { namespacePathsById } from "../models/namespaces/namespaces.ts";
 import type { Random } from "../ports/random.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { allKeysReadWriteSet } from "../shard/retry-priorities.ts";
@@ -58,7 +60,9 @@ import { createRoutedKeysApi } from "./keys/routed-keys.ts";
 import type { CoordinatorRunner } from "./keys/routed-keys.ts";
 import { createRoutedZMap } from "./keys/routed-zmap.ts";
 import { CrossShardBlockingCommands } from "./keys/cross-shard-waits.ts";
-import { LoadBalancer } from "./placement/load-balancer.ts";
+import type { LoadBalancer } from "./placement/load-balancer.ts";
+import { createPlacementServices } from "./placement/placement-services.ts";
+import type { Placer } from "./placement/placer.ts";
 import { createShardLocator } from "./placement/locator.ts";
 import { isOutdatedSlotMapError, SlotRoutingTable } from "./placement/routes.ts";
 import { slotMapKey, decodePlacement } from "../engine/layout/rows.ts";
@@ -158,6 +162,7 @@ export class ShardingRuntime implements CrossShardServices {
   /** Moves data to the shards that the shard plan assigns. It is active only on the meta shard. */
   readonly balancer: ShardPlanExecutor;
   readonly loadBalancer: LoadBalancer;
+  readonly placer: Placer;
   readonly locator: ShardLocator;
   readonly verifier: ShardVerifier;
   /**
@@ -204,17 +209,20 @@ export class ShardingRuntime implements CrossShardServices {
     this.routes = routes;
     this.branches = branches;
     this.writes = connectSeriesServices({ ...own, ...series });
-    const owners = (): readonly number[] => this.balancer.owners;
+    const placing = createPlacementServices(own, () => this.balancer);
     const checkCurrent = (): void => {
       if (this.outdatedError !== undefined) throw this.outdatedError;
     };
-    const loadBalancer = (this.loadBalancer = new LoadBalancer({ ...own, owners }));
-    const topicDeps = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
+    const loadBalancer = (this.loadBalancer = placing.loadBalancer);
+    const topicDeps = { ...engine.shardParts.topics, ...placing, random, checkCurrent };
     const changeDeps = { host: this.#host, prepared, audit: engine.users.changes };
     const topics = (this.topics = new ShardedTopicService({ ...own, ...topicDeps, ...changeDeps }));
     const points = new PointMover(shard, series.models);
-    this.documents = new ShardedDocumentService({ ...this.#host, documents, owners, loadBalancer });
-    const placers = { topics: topics.placer, buckets: this.documents.placer };
+    this.documents = new ShardedDocumentService({ ...this.#host, ...placing, documents });
+    const placers = {
+      placer: (this.placer = placing.itemPlacer),
+      pauser: this.#host.transactionPauser,
+    };
     this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, outcomes, ...placers });
     const self = { token: run, address: options.grpcAddress };
     this.locator = createShardLocator({
@@ -301,7 +309,15 @@ export class ShardingRuntime implements CrossShardServices {
     return this.loadBalancer.homeOf(namespaceId);
   }
 
-  /** Starts moving a topic. Runs on the meta shard; see TopicPlacer.place(). */
+  /** Returns the paths of the namespaces, by their home shards. */
+  namespacesByHome(): Map<number, string[]> {
+    const homes = new Map<number, string[]>();
+    for (const [id, path] of namespacePathsById(this.#own.shard.tip))
+      pushToMapList(homes, this.homeOf(id), path);
+    return homes;
+  }
+
+  /** Starts moving a topic. Runs on the meta shard; see MovableTopics.place(). */
   moveTopic(wanted: TopicMove): void {
     const { id } = this.#own.namespaces.find(this.#own.shard.tip, wanted.namespace);
     this.topics.place(topicRef(id, wanted.topic), wanted.shard, wanted.partitions);

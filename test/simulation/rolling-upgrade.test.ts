@@ -11,9 +11,9 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   const all = await ShardedCluster.start(t, { nodes: 2, shards: 2 });
   const control = await all.control();
   const client = all.connect(META_SHARD);
-  const { documents, topics, loadBalancer } = must(all.leaderOf(META_SHARD)?.serving).engine
+  const { documents, topics, placer } = must(all.leaderOf(META_SHARD)?.serving).engine
     .shards as ShardingRuntime;
-  loadBalancer.shardForNew = () => 1;
+  placer.shardForNew = () => 1;
   const create = async (name: string): Promise<void> => {
     await all.until(client.call(`BUCKET.INSERT ${name} DOCS {}`));
     await all.until(client.call(`EVENT.PUBLISH ${name} e1 IN 0 x`));

@@ -2,10 +2,10 @@
 import { globalNamespaceId } from "../../src/models/namespaces/rows.ts";
 import type { ShardingRuntime } from "../../src/sharding/sharding-runtime.ts";
 
-export function scatterGlobal({ loadBalancer, balancer, links }: ShardingRuntime): void {
-  const atHome = loadBalancer.shardForNew.bind(loadBalancer);
+export function scatterGlobal({ placer, loadBalancer, balancer, links }: ShardingRuntime): void {
+  const atHome = placer.shardForNew.bind(placer);
   let placed = 0;
-  loadBalancer.shardForNew = (namespaceId) => {
+  placer.shardForNew = (namespaceId) => {
     if (namespaceId !== globalNamespaceId || loadBalancer.isOff) return atHome(namespaceId);
     const running = balancer.owners.filter((shard) => links.linkToken(shard) !== undefined);
     return running[placed++ % running.length] ?? 0;

@@ -1,7 +1,6 @@
 /** Helpers for testing topics on simulated shards through the events API of the meta shard. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { must } from "../../src/base/assert.ts";
 import type {
   EncodedDelivery,
   EncodedSubscribeOptions,
@@ -117,7 +116,7 @@ export class TopicShards {
 
   /** Waits for the current move to finish, and returns its error message if it failed. */
   async waitForMove(): Promise<string | undefined> {
-    const placer = must(this.all.shards(0).topics.placer);
+    const { placer } = this.all.shards(0);
     for (let ms = 0; placer.isMoving; ms++) {
       assert.ok(ms < 60_000, "The move hangs");
       await this.pass(1);

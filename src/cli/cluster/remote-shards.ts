@@ -17,6 +17,8 @@ const SILENT_MS_MAX = 60_000;
  */
 const PROBLEM_MS = 10_000;
 
+const SHOWN_HOMES_MAX = 8;
+
 export type ShardAction = "add" | "drain" | "move" | "divide" | "rebalance" | "replicas";
 
 export async function fetchShardsStatus(url: string): Promise<ShardingStatus> {
@@ -67,7 +69,7 @@ export async function waitForShardMoves({
 }
 
 /**
- * Waits for a topic or bucket to move. The server does not persist the request, so it is repeated
+ * Waits for a topic or bucket to move. Release 0.2.0 does not store the request, so it is repeated
  * in case the server has restarted.
  */
 export async function waitForTopicMove(
@@ -89,6 +91,7 @@ export function formatShardsStatus(status: ShardingStatus): string {
   const rows = [titles, ...shards.map(rowOf)].map((row) => (hasNodes ? row : row.slice(0, -2)));
   const zoneLabels = zones.map(({ node, zone }) => `${node} ${zone}`);
   const notes = [
+    ...shards.flatMap(homeNote),
     ...(replicas === undefined ? [] : replicaNotes(shards, replicas)),
     ...(zones.length > 0 ? [`Zones: ${zoneLabels.join(", ")}`] : []),
     ...(drainedNodes.length > 0 ? [`Drained: ${drainedNodes.join(", ")}`] : []),
@@ -98,6 +101,12 @@ export function formatShardsStatus(status: ShardingStatus): string {
     }),
   ];
   return [formatTable(rows), ...notes].join("\n");
+}
+
+function homeNote({ shard, namespaces = 0, homeOf = [] }: ShardStatus): string[] {
+  const shown = homeOf.slice(0, SHOWN_HOMES_MAX);
+  const more = namespaces > shown.length ? ` and ${namespaces - shown.length} more` : "";
+  return namespaces === 0 ? [] : [`Shard ${shard} is the home of ${shown.join(", ")}${more}`];
 }
 
 function replicaNotes(shards: readonly ShardStatus[], replicas: number): string[] {

@@ -173,6 +173,7 @@ export class BucketManager {
     const uuid = newUuid(this.#deps.random);
     const bucket = this.catalog.create(tx, { namespaceId: namespace.id, name, uuid }, settings);
     this.recordDefinitionChange(tx, { namespace, bucket }, { kind: "create", is: {} });
+    tx.onApplied(() => this.router?.created(bucket));
     return bucket;
   }
 

@@ -102,6 +102,8 @@ export interface DocumentRouter {
   outcomeOf: TransactionControl["outcomeOf"];
   joinTransaction(context: SessionCallContext, address: TransactionAddress): SessionCallContext;
   creating<T>(context: SessionCallContext, bucket: string, create: () => T): T;
+  /** Called when the creation of a bucket has been applied. */
+  created(bucket: Bucket): void;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
   /**
    * Starts watching a scope, including the recent changes of all shards. Resolves with the number

@@ -19,6 +19,7 @@
  *                nothing                    JSON of RollbackDetectionState
  *   13 reached   nothing                    JSON: the last map version whose moves are complete
  *   14 compact   nothing                    see shard/compaction-requests.ts
+ *   15 move      kind of item, number u32   JSON of MoveRequest (move-queue.ts)
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
@@ -43,6 +44,7 @@ export const pendingShardPlacementKey: Key = `X${encodeKeyU8(9)}`;
 export const zmapMigrationReceiptPrefix: Key = `X${encodeKeyU8(10)}`;
 export const shardLogEndKeyPrefix: Key = `X${encodeKeyU8(12)}`;
 export const completedSlotMapVersionKey: Key = `X${encodeKeyU8(13)}`;
+export const queuedMovePrefix: Key = `X${encodeKeyU8(15)}`;
 
 export const noBytes = new Uint8Array(0);
 

@@ -208,11 +208,11 @@ function deleteAll(tx: Transaction, head: Key): void {
   if (some !== undefined) tx.deleteRange(start, end);
 }
 
-/** Allocates an id for a bucket or an index. */
-export function allocateCatalogId(tx: Transaction): number {
+/** Allocates an id for a bucket or an index, or `count` consecutive ones. Returns the first. */
+export function allocateCatalogId(tx: Transaction, count = 1): number {
   const bytes = tx.get(nextCatalogIdKey);
   const id = bytes === undefined ? FIRST_ID : asBuffer(bytes).readUInt32LE(0);
-  tx.reserve(nextCatalogIdKey, 4).writeUInt32LE(id + 1, 0);
+  tx.reserve(nextCatalogIdKey, 4).writeUInt32LE(id + count, 0);
   return id;
 }
 

@@ -4,7 +4,7 @@ import type { NodeRole } from "../../cluster/cluster-view.ts";
 import type { LeaderServices } from "../../cluster/node-options.ts";
 import { shardCountOf } from "../../cluster/roster.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { BufferedMetrics } from "../../sharding/topics/topic-load-collector.ts";
+import { BufferedMetrics } from "../../sharding/links/metrics-collector.ts";
 import { noMetrics } from "../../engine/common/metrics.ts";
 import { openNode } from "../../engine/open/open-node.ts";
 import type { RunningClusterNode } from "../../engine/open/open-node.ts";

@@ -10,7 +10,7 @@ import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { BufferedMetrics } from "../../sharding/topics/topic-load-collector.ts";
+import { BufferedMetrics } from "../../sharding/links/metrics-collector.ts";
 import type { RunningClusterNode } from "../../engine/open/open-node.ts";
 import { open } from "../../engine/open/open.ts";
 import type { ShardOpenOptions } from "../../engine/open/open.ts";

@@ -54,6 +54,11 @@ test("shards are added and drained while the server runs, and it remembers them"
   assert.match(await cluster("add"), /^2 +up +5462 +(?:9|10|11)\d /m);
   assert.doesNotMatch(await cluster("drain --shard 2"), /^2 /m);
   assert.match(await cluster("move --shard 2 --slots 0-99"), /^2 +up +100 /m);
+  assert.match(
+    await cluster("move --shard 1 --namespace global"),
+    /^Shard 1 is the home of global$/m,
+  );
+  assert.match(await cluster("move --shard 1 --namespace none"), /^cronosdb: .*none/);
   assert.match(await cluster("move --shard 1 --slots a-b"), /first-last: got "a-b"/);
   assert.match(await cluster("drain"), /Exactly one of shard and node/);
   assert.equal((await server.stop()).code, 0);

@@ -110,7 +110,7 @@ export class BucketCallRouter {
     if (bucket !== undefined && isBlockedByMove(bucket)) throw bucketMovedError(name);
     if (context.isAtomic && !isOnlyOnShard(bucket ?? {}, this.host.links.own))
       throw bucketMovedError(name);
-    if (bucket && context.transaction !== undefined) this.host.traffic.transacted(bucket.id);
+    if (bucket && !context.isAutocommit) this.host.traffic.transacted(bucket.id);
     return bucket && { context, namespace: context.namespaceName, bucket };
   }
 

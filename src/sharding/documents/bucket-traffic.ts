@@ -3,10 +3,8 @@
  * bucket for the load balancer.
  */
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import type { LoadCollector } from "../placement/load-collector.ts";
 import { MoveGate } from "../placement/move-gate.ts";
-
-/** The maximum number of buckets that are tracked between two polls by the balancer. */
-const COUNTED_MAX = 10_000;
 
 export class BucketTrafficTracker {
   /**
@@ -19,8 +17,13 @@ export class BucketTrafficTracker {
    * wait for a bucket of the same name in another namespace, which is harmless.
    */
   readonly gate = new MoveGate<string>();
-  #counts = new Map<number, number>();
-  #transacted = new Set<number>();
+  #isOneCommand = false;
+  readonly #loads: LoadCollector | undefined;
+
+  /** A replica that serves stale reads has no `loads`. */
+  constructor(loads?: LoadCollector) {
+    this.#loads = loads;
+  }
 
   trackWrite<T>(bucket: string, write: MaybePromise<T>): MaybePromise<T> {
     return write instanceof Promise ? this.gate.track(write, bucket) : write;
@@ -36,25 +39,21 @@ export class BucketTrafficTracker {
   }
 
   count(bucketId: number): void {
-    if (this.#counts.size >= COUNTED_MAX) this.#counts.clear();
-    this.#counts.set(bucketId, (this.#counts.get(bucketId) ?? 0) + 1);
+    if (this.#loads !== undefined) this.#loads.of("bucket", bucketId).operations++;
+  }
+
+  /** Runs the atomic steps of one command on one bucket, which do not count as a transaction. */
+  asOneCommand<T>(steps: () => T): T {
+    this.#isOneCommand = true;
+    try {
+      return steps();
+    } finally {
+      this.#isOneCommand = false;
+    }
   }
 
   transacted(bucketId: number): void {
-    if (this.#transacted.size < COUNTED_MAX) this.#transacted.add(bucketId);
-  }
-
-  /** Returns and resets the ids of the buckets that transactions have used. */
-  takeTransacted(): Set<number> {
-    const ids = this.#transacted;
-    this.#transacted = new Set();
-    return ids;
-  }
-
-  /** Returns and resets the call counts, by bucket id. */
-  takeCounts(): Map<number, number> {
-    const counts = this.#counts;
-    this.#counts = new Map();
-    return counts;
+    if (this.#isOneCommand) return;
+    if (this.#loads !== undefined) this.#loads.of("bucket", bucketId).isTransacted = true;
   }
 }

@@ -36,7 +36,7 @@ const awaitingRetry = new WeakMap<Session, { coordinator: CrossShardCoordinator;
 export function createCoordinatedTransaction(
   host: DocumentShardDependencies,
   session: Session,
-  scopeOf: (coordinator: CrossShardCoordinator) => SnapshotScope = () => "all",
+  within?: { namespace: string; scopeOf(coordinator: CrossShardCoordinator): SnapshotScope },
 ): TransactionControl & { readonly coordinator: CrossShardCoordinator } {
   const kept = awaitingRetry.get(session);
   kept?.timer.cancel();
@@ -44,21 +44,22 @@ export function createCoordinatedTransaction(
   const coordinator = kept?.coordinator ?? new CrossShardCoordinator(host, session);
   return {
     coordinator,
-    async begin(isExclusive) {
-      try {
-        await host.documents.whenDefined();
-        const scope = scopeOf(coordinator);
-        await coordinator.begin(isExclusive, scope);
-        // Abort if there is no consistent snapshot of these shards, because the transaction could
-        // read half of another transaction unnoticed.
-        if (isExclusive !== true && scope !== "none" && !coordinator.isAligned)
-          throw transactionAbortedError(abortReasonProcessDown);
-        coordinator.use(host.links.own, false);
-      } catch (error) {
-        coordinator.close();
-        throw error;
-      }
-    },
+    begin: (isExclusive = false) =>
+      host.transactionPauser.admit(coordinator, within?.namespace, async () => {
+        try {
+          await host.documents.whenDefined();
+          const scope = within?.scopeOf(coordinator) ?? "all";
+          await coordinator.beginAdmitted(isExclusive, scope);
+          // Abort if there is no consistent snapshot of these shards, because the transaction could
+          // read half of another transaction unnoticed.
+          if (!isExclusive && scope !== "none" && !coordinator.isAligned)
+            throw transactionAbortedError(abortReasonProcessDown);
+          coordinator.use(host.links.own, false);
+        } catch (error) {
+          coordinator.close();
+          throw error;
+        }
+      }),
     async commit(own, token) {
       try {
         const position = await coordinator.commit(own, token);

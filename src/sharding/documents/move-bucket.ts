@@ -6,6 +6,9 @@
  *   copying ⇄ held ─▶ fenced ─▶ the copy replaces the bucket, and each shard drops its old rows
  *
  * While the bucket is held, new calls wait. Once it is fenced, all writes to it are rejected.
+ *
+ * Each change of the definition aborts the open transactions that have used the bucket. A move can
+ * avoid that by pausing transactions, except while it copies a large bucket.
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -14,10 +17,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import {
-  dropRemovedBucketAndIndexRows,
-  allocateCatalogId,
-} from "../../models/documents/catalog.ts";
+import { dropRemovedBucketAndIndexRows } from "../../models/documents/catalog.ts";
 import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type {
@@ -32,8 +32,10 @@ import { executeWithoutQuotas } from "../links/local-shard.ts";
 import type { CopyProgress } from "../moves/row-sender.ts";
 import { runDataMove } from "../moves/run-move.ts";
 import type { DataMoveSteps } from "../moves/run-move.ts";
+import type { MoveOptions } from "../placement/placed-model.ts";
 import { moveInterruptedError } from "./bucket-copier.ts";
 import type { BucketCopyCalls, BucketMoveId } from "./bucket-copier.ts";
+import type { CopyIds } from "./copy-ids.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
@@ -51,16 +53,19 @@ const DRAINS_MAX = 30;
 const THROTTLE_MS_MAX = 100;
 
 export interface BucketMoveDependencies extends BucketShardDependencies {
+  readonly copyIds: CopyIds;
   readonly copies: ShardRpcClient<BucketCopyCalls>;
 }
+
+type BucketMoveOptions = MoveOptions & { readonly layout: BucketShardLayout };
 
 export async function moveBucket(
   host: BucketMoveDependencies,
   bucket: Bucket,
-  layout: BucketShardLayout,
+  options: BucketMoveOptions,
 ): Promise<void> {
   assert(host.links.own === META_SHARD, "Only the meta shard may move a bucket");
-  const steps = new BucketMoveSteps(host, bucket, layout);
+  const steps = new BucketMoveSteps(host, bucket, options);
   await runDataMove(host, steps);
   if (!steps.isDone) throw moveInterruptedError();
 }
@@ -92,8 +97,14 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
   #phase: BucketMovePhase = "copying";
   #enteredAt = 0;
   #drains = 0;
+  readonly #isNeeded: boolean;
+  #pausesTransactions: boolean;
+  #endPause: (() => void) | undefined;
 
-  constructor(host: BucketMoveDependencies, bucket: Bucket, layout: BucketShardLayout) {
+  constructor(host: BucketMoveDependencies, bucket: Bucket, options: BucketMoveOptions) {
+    const { layout } = options;
+    this.#isNeeded = options.isNeeded;
+    this.#pausesTransactions = options.pausesTransactions;
     this.#host = host;
     this.#bucket = bucket;
     this.#layout = layout;
@@ -104,17 +115,19 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
   }
 
   async begin(): Promise<void> {
-    const { shard, links, copies } = this.#host;
+    const { shard, links, copies, copyIds } = this.#host;
+    await copyIds.reserving;
     for (const each of this.#shards) await links.whenUp(each);
+    checkNoIndexBuild(this.#bucket);
+    if (!(await this.#pauseTransactions())) {
+      throw new CronosError("UNAVAILABLE", "Transactions of its namespace stay open");
+    }
     await executeWithoutQuotas(shard, (tx) => {
       const bucket = this.#find(tx);
       if (bucket?.id !== this.#bucket.id) throw moveInterruptedError();
-      if (bucket.indexes.some(({ state }) => state === "building")) {
-        throw new CronosError("UNAVAILABLE", `An index of '${bucket.name}' is being built`);
-      }
-      const id = allocateCatalogId(tx);
+      checkNoIndexBuild(bucket);
       const indexIds = bucket.indexes.map((index) => index.id);
-      for (const _ of indexIds) allocateCatalogId(tx);
+      const id = copyIds.take(tx, 1 + indexIds.length);
       this.#name = { ...this.#name, id };
       const move = { ...this.#layout, id, indexIds, phase: this.#phase };
       replace(this.#host, tx, withMove(bucket, move));
@@ -126,21 +139,21 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
   }
 
   async copy(): Promise<boolean> {
-    const { clock, links } = this.#host;
+    const { clock } = this.#host;
     const all = await this.#pull(false);
     if (!all.every(({ isLast }) => isLast)) {
       const mayHold =
         this.#phase !== "held" || clock.monotonic() - this.#enteredAt < THROTTLE_MS_MAX;
-      await this.#enter(mayHold && all.some(({ isOutrun }) => isOutrun) ? "held" : "copying");
+      const throttles = mayHold && all.some(({ isOutrun }) => isOutrun);
+      if (throttles && (await this.#pauseTransactions())) await this.#enter("held");
+      else await this.#letCallsContinue();
       return false;
     }
-    await this.#enter("held");
-    const drained = this.#reached([META_SHARD, ...links.others]);
-    if ((await awaitWithTimeout(clock, DRAIN_MS_MAX, drained)) !== undefined) return true;
+    if (await this.#drain()) return true;
     if (++this.#drains === DRAINS_MAX) {
       throw new CronosError("TIMEOUT", `Long writes to '${this.#name.name}' did not end`);
     }
-    await this.#enter("copying");
+    await this.#letCallsContinue();
     await sleep(clock, DRAIN_PAUSE_MS);
     return false;
   }
@@ -168,7 +181,33 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
 
   settle(): Promise<void> {
     for (const shard of this.#shards) this.#host.copies.notify(shard, "end");
-    return cancelBucketMoves(this.#host);
+    return cancelBucketMoves(this.#host).finally(this.#endPause);
+  }
+
+  /** Holds new calls, and returns whether the running ones have ended in time. */
+  async #drain(): Promise<boolean> {
+    const { clock, links } = this.#host;
+    if (!(await this.#pauseTransactions())) return false;
+    await this.#enter("held");
+    const drained = this.#reached([META_SHARD, ...links.others]);
+    return (await awaitWithTimeout(clock, DRAIN_MS_MAX, drained)) !== undefined;
+  }
+
+  /** Returns whether the definition may change now. A required move stops asking after a failure. */
+  async #pauseTransactions(): Promise<boolean> {
+    const { transactionPauser, namespaces } = this.#host;
+    const namespace = namespaces.pathOf(this.#bucket.namespaceId);
+    if (!this.#pausesTransactions || namespace === undefined) return true;
+    this.#endPause ??= await transactionPauser.pause(namespace);
+    if (this.#endPause !== undefined) return true;
+    this.#pausesTransactions = !this.#isNeeded;
+    return this.#isNeeded;
+  }
+
+  async #letCallsContinue(): Promise<void> {
+    await this.#enter("copying");
+    this.#endPause?.();
+    this.#endPause = undefined;
   }
 
   get #shards(): readonly number[] {
@@ -205,6 +244,12 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
 
   #find(view: ReadView): Bucket | undefined {
     return this.#host.parts.buckets.catalog.find(view, this.#name.namespaceId, this.#name.name);
+  }
+}
+
+function checkNoIndexBuild({ name, indexes }: Bucket): void {
+  if (indexes.some(({ state }) => state === "building")) {
+    throw new CronosError("UNAVAILABLE", `An index of '${name}' is being built`);
   }
 }
 

@@ -39,9 +39,10 @@ export class NamespaceTransactions {
   /** The commit token must be a hash that no other transaction uses. */
   create(session: Session, namespace: string): DocumentTransactionControl {
     const { links, branches } = this.#host;
-    const control = createCoordinatedTransaction(this.#host, session, (own) =>
-      this.#scopeOf(own, namespace),
-    );
+    const control = createCoordinatedTransaction(this.#host, session, {
+      namespace,
+      scopeOf: (own) => this.#scopeOf(own, namespace),
+    });
     const { coordinator } = control;
     return {
       begin: control.begin,

@@ -29,13 +29,13 @@ import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import { BucketCopier } from "./bucket-copier.ts";
-import { BucketLoadReporter } from "./bucket-load-reporter.ts";
-import { BucketPlacer } from "./bucket-placer.ts";
-import type { BucketPlacerDependencies } from "./bucket-placer.ts";
+import type { PlacementServices } from "../placement/placement-services.ts";
+import { MovableBuckets, reportLargeBuckets } from "./movable-buckets.ts";
 import { BucketCallRouter } from "./bucket-call-router.ts";
 import { BucketTrafficTracker } from "./bucket-traffic.ts";
 import { CatalogReplicator } from "./catalog-replicator.ts";
 import { ChangeStreamOutbox } from "./change-outbox.ts";
+import { CopyIds } from "./copy-ids.ts";
 import { sumOf } from "./divided-bucket-reader.ts";
 import { createCoordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
@@ -71,21 +71,22 @@ export class ShardedDocumentService implements DocumentRouter {
   /**
    * Decides which shards store each bucket, and moves buckets. Undefined except on the meta shard.
    */
-  readonly placer: BucketPlacer | undefined;
-  readonly #host: BucketShardDependencies & BucketPlacerDependencies;
+  readonly placer: MovableBuckets | undefined;
+  readonly #host: BucketShardDependencies & PlacementServices;
   readonly #transactions: NamespaceTransactions;
   readonly #routes: BucketCallRouter;
   readonly #outbox: ChangeStreamOutbox;
   readonly #lookups: DuplicateIdLookupService;
   readonly #firstWatch: ChangeHistoryStarter;
   readonly #builds: RemoteIndexBuilder;
-  readonly #loads: BucketLoadReporter;
   readonly #service: ShardRpcClient<Calls>;
 
-  constructor(
-    given: Omit<DocumentShardDependencies, "parts" | "calls"> & BucketPlacerDependencies,
-  ) {
-    const own = { ...given, ...given.documents.shardParts, traffic: new BucketTrafficTracker() };
+  constructor(given: Omit<DocumentShardDependencies, "parts" | "calls"> & PlacementServices) {
+    const own = {
+      ...given,
+      ...given.documents.shardParts,
+      traffic: new BucketTrafficTracker(given.loads),
+    };
     const host = {
       ...own,
       catalog: new CatalogReplicator(own),
@@ -101,7 +102,7 @@ export class ShardedDocumentService implements DocumentRouter {
     this.#firstWatch = new ChangeHistoryStarter(host, this.#outbox);
     this.#transactions = new NamespaceTransactions(host);
     this.#builds = new RemoteIndexBuilder(host);
-    this.#loads = new BucketLoadReporter(host, () => must(this.placer));
+    host.loads.beforeReport.push(() => reportLargeBuckets(host));
     this.calls = createRoutedDocumentCalls(this.#routes, (context, name) => {
       if (this.#shouldPlaceNewBucket(context, name)) documents.createBucket(context, name);
     });
@@ -111,9 +112,8 @@ export class ShardedDocumentService implements DocumentRouter {
     const copies = new BucketCopier(host, this.#outbox).service;
     documents.routeThrough(this);
     if (links.own !== META_SHARD) return;
-    this.placer = new BucketPlacer({ ...host, copies });
+    this.placer = new MovableBuckets({ ...host, copies, copyIds: new CopyIds() });
     parts.changes.isSharded = (scope) => this.#hasPlacedBucket(scope);
-    host.loadBalancer.register(this.#loads);
   }
 
   /** Whether commands on documents may need other shards than the meta shard. */
@@ -131,7 +131,7 @@ export class ShardedDocumentService implements DocumentRouter {
   }
 
   /**
-   * Starts a move in the background. A failure is reported in `placer.problem`. Runs on the meta
+   * Starts a move in the background. A failure is reported in `Placer.problem`. Runs on the meta
    * shard.
    */
   move(wanted: BucketMoveRequest): void {
@@ -163,11 +163,12 @@ export class ShardedDocumentService implements DocumentRouter {
   ): MaybePromise<T> {
     return this.#routes.retrying(context, name, () => {
       const { bucket = {} } = this.#routes.find(context, name) ?? {};
-      const { links, held } = this.#host;
+      const { links, held, traffic } = this.#host;
       const isFree =
         links.own === META_SHARD || (context.transaction === undefined && held.isEmpty);
       const isHere = isFree && isOnlyOnShard(bucket, links.own);
-      if (isHere) return context.atomically(() => expectSync(work(context)));
+      if (isHere)
+        return traffic.asOneCommand(() => context.atomically(() => expectSync(work(context))));
       if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
       return this.#routes.abortIfPartial(context, () => work(context));
     });
@@ -187,7 +188,7 @@ export class ShardedDocumentService implements DocumentRouter {
   }
 
   transactionsOf(session: Session, namespace?: string): DocumentTransactionControl {
-    if (this.#host.links.own === META_SHARD && !this.hasRemoteBuckets) return session;
+    if (this.#admitsLocally(session, namespace)) return session;
     if (namespace !== undefined) return this.#transactions.create(session, namespace);
     return createCoordinatedTransaction(this.#host, session);
   }
@@ -217,9 +218,13 @@ export class ShardedDocumentService implements DocumentRouter {
    * the meta shard, where buckets are stored by default.
    */
   newLayout(namespaceId: number): BucketShardLayout | undefined {
-    const shard = this.#host.loadBalancer.shardForNew(namespaceId);
-    this.#loads.created(shard);
+    const shard = this.#host.itemPlacer.shardForNew(namespaceId);
     return shard === META_SHARD ? undefined : { shards: [shard] };
+  }
+
+  created(bucket: Bucket): void {
+    // Wait for creating(), which may still assign the bucket to its home.
+    void Promise.resolve().then(() => this.placer?.created(bucket));
   }
 
   divide(bucket: Bucket, key: BsonDocument): Promise<void> {
@@ -252,7 +257,7 @@ export class ShardedDocumentService implements DocumentRouter {
 
   /**
    * Returns whether the bucket is new and should be placed now. A bucket that a transaction
-   * creates stays on the meta shard, because no other shard knows it before the commit.
+   * creates starts on the meta shard, because no other shard knows it before the commit.
    */
   #shouldPlaceNewBucket(context: SessionCallContext, name: string): boolean {
     if (!this.placer || !context.isAutocommit) return false;
@@ -260,6 +265,19 @@ export class ShardedDocumentService implements DocumentRouter {
       currentBucketDefinition(this.#host, context, name) === undefined &&
       !this.#host.loadBalancer.isOff
     );
+  }
+
+  /** Returns whether a transaction needs no coordinator. If so, pauses wait for it from now on. */
+  #admitsLocally(session: Session, namespace: string | undefined): boolean {
+    const { links, transactionPauser: pauser } = this.#host;
+    if (links.own !== META_SHARD || this.hasRemoteBuckets || pauser.isPaused(namespace))
+      return false;
+    pauser.track(
+      session,
+      namespace,
+      () => session.transaction !== undefined && session.transaction.endedBy === undefined,
+    );
+    return true;
   }
 
   #hasPlacedBucket(scope: WatchedScope): boolean {

@@ -7,6 +7,7 @@
  * namespaces, and of those that will be created next, individually.
  */
 import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import { homeSlotOf } from "../../engine/layout/placement.ts";
 import { namespacePathsById, nextNamespaceId } from "../../models/namespaces/namespaces.ts";
@@ -25,9 +26,25 @@ export function plannedHomes({ map, homes = [] }: ShardPlan): SlotMap {
   return valid.length === 0 ? map : map.givingEach(new Map(valid));
 }
 
+export function plannedHomeOf({ map, homes = [] }: ShardPlan, namespaceId: number): number {
+  const slot = homeSlotOf(namespaceId);
+  const entry = homes.find(([each, shard]) => each === slot && map.owners.includes(shard));
+  return entry?.[1] ?? map.ownerOf(slot);
+}
+
+/** Returns a plan with another home for a namespace, and for any others that share its slot. */
+export function withHome(plan: ShardPlan, namespaceId: number, shard: number): ShardPlan {
+  const { owners } = plan.map;
+  if (!owners.includes(shard)) {
+    const text = `Shard must have slots: one of ${owners.join(", ")}, got ${shard}`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+  return { ...plan, homes: [...new Map(plan.homes).set(homeSlotOf(namespaceId), shard)] };
+}
+
 /**
  * Gives the shards of `plan` equal numbers of namespaces, and changes as few of the homes in
- * `before` as possible. "global" stays with slot 0.
+ * `before` as possible. "global" is not counted, and leaves only a drained shard.
  */
 export function withEvenHomes(plan: ShardPlan, before: SlotMap, view: ReadView): ShardPlan {
   const { owners } = plan.map;
@@ -40,6 +57,8 @@ export function withEvenHomes(plan: ShardPlan, before: SlotMap, view: ReadView):
     homes.set(slot, shard);
     counts.set(shard, must(counts.get(shard)) + 1);
   };
+  const globalSlot = homeSlotOf(globalNamespaceId);
+  if (counts.has(before.ownerOf(globalSlot))) homes.set(globalSlot, before.ownerOf(globalSlot));
   const share = Math.floor(existing.length / owners.length);
   let remainder = existing.length % owners.length;
   for (const slot of existing) {

@@ -23,7 +23,6 @@ function balanced(loads: readonly number[], failing?: number) {
     };
     balancer.register({
       measure: () => [{ id: `${at}`, shard: shards[at] ?? 0, load, mayMove: () => true, move }],
-      countOn: (shard) => Number(shards[at] === shard),
     });
   }
   return { balancer, shards, round: () => clock.advance(BALANCER_ROUND_MS) };
@@ -51,12 +50,10 @@ test("a unit whose move fails does not keep others from moving", async () => {
   assert.deepEqual(shards, [0, 1]);
 });
 
-test("leastLoadedOf() compares the load, then the number of units", async () => {
+test("leastLoadedOf() compares the load", async () => {
   const { balancer, shards, round } = balanced([5_000, 0, 0, 0, 900, 0]);
   shards.splice(1, 5, 1, 1, 1, 2, 2);
   assert.equal(balancer.leastLoadedOf([0, 1, 2]), 0);
   await round();
-  assert.equal(balancer.leastLoadedOf([0, 1, 2]), 2);
-  balancer.mode = () => "off";
-  assert.equal(balancer.shardForNew(1), 0);
+  assert.equal(balancer.leastLoadedOf([0, 1, 2]), 1);
 });

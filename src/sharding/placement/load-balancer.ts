@@ -1,12 +1,11 @@
 /**
- * Chooses the shard for each new topic or bucket (a *unit*), and moves busy units by the rule in
- * next-move.ts. It runs on the meta shard and stores nothing: each `MovableUnitProvider` knows
- * where its units are, and moves them.
+ * Moves busy namespaces, topics and buckets (*units*) by the rule in next-move.ts. It runs on the
+ * meta shard and stores nothing: a `MovableUnitProvider` knows where its units are, and moves them.
  */
 import type { ShardLinkManager } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { IMBALANCE_OPS_PER_SECOND_MIN, loadsByShard, chooseNextMove } from "./next-move.ts";
+import { loadsByShard, chooseNextMove } from "./next-move.ts";
 import type { MovableUnit } from "./next-move.ts";
 import type { SlotRoutingTable } from "./routes.ts";
 
@@ -19,15 +18,12 @@ export type BalancerMode = (typeof balancerModes)[number];
 
 export const BALANCER_ROUND_MS = 10_000;
 
-/** A kind of data that the balancer places: topics or buckets. */
 export interface MovableUnitProvider {
   /**
    * Returns the load of the topics or buckets that were used since the last call, which was
    * `seconds` ago.
    */
   measure(seconds: number): Promise<readonly MovableUnit[]> | readonly MovableUnit[];
-  /** Returns the number of topics or buckets on a shard, whether or not they are in use. */
-  countOn(shard: number): number;
 }
 
 export interface LoadBalancerDependencies {
@@ -72,25 +68,10 @@ export class LoadBalancer {
     return this.isOff ? META_SHARD : this.#deps.routes.map.homeOf(namespaceId);
   }
 
-  /** Returns the shard on which a new topic or bucket of the namespace should be created. */
-  shardForNew(namespaceId: number): number {
-    const home = this.homeOf(namespaceId);
-    const isKept = home === META_SHARD || this.#deps.owners().includes(home);
-    return isKept ? home : this.leastLoadedOf(this.#targets);
-  }
-
-  /**
-   * Returns the shard with the fewest topics and buckets among the shards whose load is close to
-   * the lowest.
-   */
+  /** Returns the shard with the lowest load, as last measured. */
   leastLoadedOf(shards: readonly number[]): number {
-    const loadOf = (shard: number): number => this.#loads.get(shard) ?? 0;
-    const lowest = Math.min(...shards.map(loadOf));
-    const idle = shards.filter((shard) => loadOf(shard) - lowest < IMBALANCE_OPS_PER_SECOND_MIN);
-    const counts = idle.map((shard) => {
-      return this.#kinds.reduce((sum, kind) => sum + kind.countOn(shard), 0);
-    });
-    return idle[counts.indexOf(Math.min(...counts))] ?? META_SHARD;
+    const loads = shards.map((shard) => this.#loads.get(shard) ?? 0);
+    return shards[loads.indexOf(Math.min(...loads))] ?? META_SHARD;
   }
 
   close(): void {

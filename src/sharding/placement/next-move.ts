@@ -1,11 +1,12 @@
 /**
  * The rule by which the load balancer chooses a move; docs/operations/shards.md states it for
  * operators. A shard's *gap* is its load minus the load of the least loaded shard. If the gap is
- * large, the shard's busiest topic or bucket that fits the gap moves to the least loaded shard.
+ * large, the shard's busiest unit that fits the gap moves to the least loaded shard. A unit is split
+ * only if no whole one fits.
  */
 
 /** Shards whose loads differ by fewer operations per second than this count as equally loaded. */
-export const IMBALANCE_OPS_PER_SECOND_MIN = 1_000;
+const IMBALANCE_OPS_PER_SECOND_MIN = 1_000;
 /**
  * The smallest load difference between two shards that causes a move, as a fraction of the busier
  * shard's load.
@@ -17,13 +18,15 @@ const GAP_SHARE_MIN = 1 / 4;
  */
 const FIT = { min: 1 / 50, max: 2 / 3 } as const;
 
-/** The part of a topic or bucket that is on one shard. */
+/** A namespace, or the part of a topic or bucket that is on one shard. */
 export interface MovableUnit {
   /** An id that is unique among topics and buckets, such as "topic 7". */
   readonly id: string;
   readonly shard: number;
   /** Operations per second: events published, documents read or written. */
   readonly load: number;
+  /** The topics and buckets of a namespace. */
+  readonly members?: readonly MovableUnit[];
   mayMove(): boolean;
   /** Moves this shard's part of the topic or bucket to shard `to`. Rejects if the move fails. */
   move(to: number): Promise<void>;
@@ -53,15 +56,19 @@ export function chooseNextMove(
   const loadOf = (shard: number): number => loads.get(shard) ?? 0;
   const [to] = targets.toSorted((a, b) => loadOf(a) - loadOf(b));
   if (to === undefined) return undefined;
-  const busiestFirst = units.filter(({ id }) => !skipped.has(id)).sort((a, b) => b.load - a.load);
+  const busiestFirst = (some: readonly MovableUnit[]): MovableUnit[] => {
+    return some.filter(({ id }) => !skipped.has(id)).sort((a, b) => b.load - a.load);
+  };
   for (const [from, load] of [...loads].sort((a, b) => b[1] - a[1])) {
     const gap = load - loadOf(to);
     if (gap < Math.max(IMBALANCE_OPS_PER_SECOND_MIN, load * GAP_SHARE_MIN)) break;
     const fits = (unit: MovableUnit): boolean => {
       return unit.load >= gap * FIT.min && unit.load <= gap * FIT.max && unit.mayMove();
     };
-    const own = busiestFirst.filter(({ shard }) => shard === from);
-    const unit = own.find(fits) ?? own.flatMap((each) => each.part?.(gap / 2) ?? []).find(fits);
+    const own = units.filter(({ shard }) => shard === from);
+    const singles = busiestFirst(own.flatMap((each) => each.members ?? each));
+    const parts = singles.flatMap((each) => each.part?.(gap / 2) ?? []);
+    const unit = [...busiestFirst(own), ...singles, ...parts].find(fits);
     if (unit !== undefined) return { unit, to };
   }
   return undefined;

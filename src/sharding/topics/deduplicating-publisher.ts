@@ -29,7 +29,7 @@ import type { TopicCallDispatcher } from "./topic-calls.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfPartition, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { TopicPlacer } from "./topic-placer.ts";
+import type { MovableTopics } from "./movable-topics.ts";
 import type { TopicCallGate } from "./topic-call-gate.ts";
 
 export interface DeduplicatingPublisherDependencies extends Pick<
@@ -40,7 +40,7 @@ export interface DeduplicatingPublisherDependencies extends Pick<
   readonly places: TopicLocationDirectory;
   readonly calls: TopicCallDispatcher;
   readonly topicParts: ShardRpcClient<DividedTopicShardCalls>;
-  readonly placer: Pick<TopicPlacer, "gather">;
+  readonly placer: Pick<MovableTopics, "gather">;
 }
 
 /** The queue of one topic's publish requests. */

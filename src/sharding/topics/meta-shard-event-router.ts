@@ -29,14 +29,14 @@ import {
   shardOfPartition,
   shardsOfTopic,
 } from "./topic-location.ts";
-import type { TopicPlacer } from "./topic-placer.ts";
+import type { MovableTopics } from "./movable-topics.ts";
 import type { RunsApi } from "../../engine/events/runs-api.ts";
 import { requestWithCallerTrace } from "../../engine/events/run-trace.ts";
 import { runOperations } from "../../engine/operations/run-operations.ts";
 
 export interface EventRouterDependencies
   extends DirectEventCallDependencies, Pick<DividedTopicDependencies, "topicParts"> {
-  readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopicPlacer, "create" | "settled">;
+  readonly placer: Pick<MovableTopics, "gather"> & Pick<NewTopicPlacer, "create" | "settled">;
   readonly outboxes: Pick<OutboxSender, "catchUp">;
 }
 

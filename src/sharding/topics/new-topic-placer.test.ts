@@ -40,7 +40,7 @@ test("a topic is on its shard at the first reply, whatever has created it", asyn
   const { events } = world;
   const client = world.all.connect(1);
   const moved: string[] = [];
-  world.all.shards(0).loadBalancer.shardForNew = () => 2;
+  world.all.shards(0).placer.shardForNew = () => 2;
   world.all.shards(0).topics.onMoved = ({ topic }) => moved.push(topic);
   const calls: Record<string, (topic: string) => Promise<unknown>> = {
     publish: (topic) => world.eventsAt(1).publish({ topic, id: "1", payload: "x" }),

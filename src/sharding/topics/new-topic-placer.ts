@@ -6,16 +6,15 @@
  * far. It moves as soon as it has events or settings, and the call that added them waits for the
  * move.
  */
-import { isCronosError } from "../../base/errors.ts";
-import { getOrCreate } from "../../base/maps.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { topicRefNamespaceId } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
-import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
-import type { LoadBalancer } from "../placement/load-balancer.ts";
+import type { PlacedItem } from "../placement/placed-model.ts";
+import type { PlacementServices } from "../placement/placement-services.ts";
 import type { TopicLocationDirectory } from "./topic-location-directory.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
@@ -26,51 +25,28 @@ import type { TopicCallGate } from "./topic-call-gate.ts";
  * How long a call waits for its topic's move, which may be queued behind the move of a large topic.
  */
 const WAIT_MS_MAX = 2_000;
-/**
- * The maximum number of attempts to move a new topic. Each pauses the topic, so further moves are
- * left to the balancer.
- */
-const TRIES_MAX = 5;
-/**
- * Above this many topics, the number of topics on each shard is recounted once a second instead of
- * for each new topic.
- */
-const COUNTED_TOPICS_MAX = 500;
-/**
- * Above this many queued moves, each is followed by a pause that lets other work run. A move takes
- * time proportional to the number of topics in the database.
- */
-const UNPAUSED_MOVES_MAX = 8;
-const PAUSE_MS_PER_TOPIC = 0.02;
 
-export interface NewTopicPlacerDependencies extends Pick<
-  TopicRoutingDependencies,
-  "model" | "clock" | "links" | "shard"
-> {
+export interface NewTopicPlacerDependencies
+  extends PlacementServices, Pick<TopicRoutingDependencies, "model" | "clock" | "links" | "shard"> {
   readonly host: Pick<LocalShardServices, "namespaces">;
   readonly routes: TopicCallGate;
   readonly places: TopicLocationDirectory;
   readonly mover: TopicMover;
-  readonly loadBalancer: LoadBalancer;
-  /** Throws INVALID_ARGUMENT if the topic must not move to shard `to`. */
-  readonly check: (topicId: number, to: number) => void;
-  readonly countOn: (shard: number) => number;
+  readonly itemOf: (topic: Topic) => PlacedItem;
 }
 
 export class NewTopicPlacer {
   readonly #deps: NewTopicPlacerDependencies;
-  /** The number of failed moves of each new topic that is still on the meta shard, by topic id. */
-  readonly #waiting = new Map<number, number>();
-  /** The queued moves of new topics, by topic id. Their promises never reject. */
-  readonly #moves = new Map<number, { readonly to: number; readonly over: Promise<void> }>();
-  readonly #counts = new Map<number, number>();
-  #last: Promise<unknown> = Promise.resolve();
+  /** The ids of the new topics for which no shard has been chosen yet. */
+  readonly #waiting = new Set<number>();
+  /** The first attempts to move new topics, by topic id. They never reject. */
+  readonly #moves = new Map<number, Promise<void>>();
 
   constructor(deps: NewTopicPlacerDependencies) {
     const { model, clock } = (this.#deps = deps);
-    for (const { id, awaited } of model.catalog.topics()) if (awaited) this.#waiting.set(id, 0);
+    for (const { id, awaited } of model.catalog.topics()) if (awaited) this.#waiting.add(id);
     model.onTopicCreated.add(({ id }) => {
-      this.#waiting.set(id, 0);
+      this.#waiting.add(id);
       clock.soon(() => void this.#place(id));
     });
   }
@@ -81,20 +57,6 @@ export class NewTopicPlacer {
    */
   get isOn(): boolean {
     return this.#deps.loadBalancer.mode() !== "off" && this.#deps.links.supports("topicRouting");
-  }
-
-  /** Returns the number of topics on a shard, counting new topics at their destinations. */
-  countOn(shard: number): number {
-    const {
-      model: { catalog },
-      countOn,
-    } = this.#deps;
-    if (catalog.size <= COUNTED_TOPICS_MAX) this.#counts.clear();
-    return getOrCreate(this.#counts, shard, () => {
-      const leaving = [...this.#waiting.keys()].filter((id) => isPlaceable(catalog.byId(id)));
-      const coming = leaving.filter((id) => this.#moves.get(id)?.to === shard);
-      return countOn(shard) + coming.length - (shard === META_SHARD ? leaving.length : 0);
-    });
   }
 
   /**
@@ -133,10 +95,9 @@ export class NewTopicPlacer {
     if (this.#waiting.delete(topicId)) this.#deps.places.changed(topicId);
   }
 
-  /** Retries the moves that have failed. It must be called periodically. */
-  retryMoves(): void {
-    this.#counts.clear();
-    for (const id of this.#waiting.keys()) void this.#place(id);
+  /** Places the topics that have got events or settings since. It must be called periodically. */
+  placeWaiting(): void {
+    for (const id of this.#waiting) void this.#place(id);
   }
 
   #create(ref: TopicRef, settings: Partial<TopicSettings>): void {
@@ -156,49 +117,21 @@ export class NewTopicPlacer {
   }
 
   #chooseShard(namespaceId: number): number {
-    const shard = this.isOn ? this.#deps.loadBalancer.shardForNew(namespaceId) : META_SHARD;
-    const count = this.#counts.get(shard);
-    if (count !== undefined) this.#counts.set(shard, count + 1);
-    return shard;
+    return this.isOn ? this.#deps.itemPlacer.shardForNew(namespaceId) : META_SHARD;
   }
 
   #place(id: number): Promise<void> | undefined {
-    const {
-      model: { catalog },
-      clock,
-      links,
-    } = this.#deps;
-    if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id)?.over;
-    if (links.isClosed || catalog.byId(id)?.awaited !== undefined) return undefined;
-    const topic = catalog.byId(id);
-    const to = topic && isPlaceable(topic) ? this.#chooseShard(topic.namespaceId) : META_SHARD;
-    if (to === META_SHARD) return void this.forget(id);
-    const over = this.#last.then(() => this.#move(id, to));
-    const pause = () => sleep(clock, catalog.size * PAUSE_MS_PER_TOPIC);
-    this.#last = this.#moves.size < UNPAUSED_MOVES_MAX ? over : over.then(pause);
-    this.#moves.set(id, { to, over });
-    return over;
+    const { model, links, itemPlacer, itemOf } = this.#deps;
+    if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id);
+    const topic = model.catalog.byId(id);
+    if (links.isClosed || topic?.awaited !== undefined) return undefined;
+    const to = topic?.isWhole === true ? this.#chooseShard(topic.namespaceId) : META_SHARD;
+    if (topic === undefined || to === META_SHARD) return void this.forget(id);
+    const moved = itemPlacer.moveNew(itemOf(topic), to).then(() => {
+      this.#moves.delete(id);
+      if (!links.isClosed) this.forget(id);
+    });
+    this.#moves.set(id, moved);
+    return moved;
   }
-
-  async #move(topicId: number, to: number): Promise<void> {
-    const { mover, links } = this.#deps;
-    const check = (): void => {
-      if (!this.#waiting.has(topicId)) throw new Error("The topic was placed manually");
-      this.#deps.check(topicId, to);
-    };
-    try {
-      if (!links.isClosed) await mover.move({ topicId, to, isNeeded: false, check });
-      this.#waiting.delete(topicId);
-    } catch (error) {
-      const failures = (this.#waiting.get(topicId) ?? TRIES_MAX) + 1;
-      if (failures >= TRIES_MAX || isCronosError(error, "INVALID_ARGUMENT")) this.forget(topicId);
-      else this.#waiting.set(topicId, failures);
-    } finally {
-      this.#moves.delete(topicId);
-    }
-  }
-}
-
-function isPlaceable(topic: Topic | undefined): boolean {
-  return topic?.isWhole === true && topic.awaited === undefined;
 }

@@ -37,6 +37,7 @@ import {
   transactionAbortedError,
   abortReasonAlreadyEnded,
 } from "../links/local-shard.ts";
+import type { LoadCollector } from "../placement/load-collector.ts";
 import type { CommitResult } from "../transactions/branch-messages.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { ChangesDeferredToCommit } from "../transactions/cross-shard-transaction.ts";
@@ -49,7 +50,7 @@ import type { PendingTopicChange, ShardTopicChange, TopicChange } from "./topic-
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { isUnassignedTopic, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
-import type { TopicPlacerCalls } from "./topic-placer.ts";
+import type { TopicPlacerCalls } from "./movable-topics.ts";
 import type { TopicCallGate } from "./topic-call-gate.ts";
 import type { ReservedBatch } from "../../models/events/results/batches.ts";
 
@@ -61,6 +62,7 @@ export interface TopicChangeRouterDependencies extends TopicRoutingDependencies 
   readonly routes: TopicCallGate;
   readonly places: TopicLocationDirectory;
   readonly preparedEvents: EventTransactionParticipant;
+  readonly loads: LoadCollector;
   readonly placement: ShardRpcClient<TopicPlacerCalls>;
 }
 
@@ -321,6 +323,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
 
   #partsOf(change: TopicChange) {
     const topic = this.#topicOf(change);
+    if (topic !== undefined) this.#deps.loads.of("topic", topic.id).isTransacted = true;
     // During a rolling upgrade, require the topic to move to the meta shard first. The older
     // software version cannot apply prepared event changes.
     if (this.#needsMetaShard && topic !== undefined && isRemoteTopic(topic)) return undefined;

@@ -9,6 +9,8 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
 import type { RuntimeDiscoveredLocks } from "../keys/discovered-locks.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
+import { MetricsCollector } from "../links/metrics-collector.ts";
+import type { PlacementServices } from "../placement/placement-services.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import { DeduplicatingPublisher } from "./deduplicating-publisher.ts";
 import type { DirectEventCallDependencies } from "./direct-events.ts";
@@ -31,19 +33,19 @@ import { serveTopicMonitorReads, ShardedTopicMonitorReader } from "./sharded-top
 import { TopicCallDispatcher } from "./topic-calls.ts";
 import { TopicCopier } from "./topic-copier.ts";
 import { EventStatisticsAggregator } from "./event-statistics-aggregator.ts";
-import { TopicLoadCollector } from "./topic-load-collector.ts";
+import { countTopicLoads } from "./topic-units.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { isUnassignedTopic, copyTopicLocation, shardOfPartition } from "./topic-location.ts";
-import { TopicPlacer } from "./topic-placer.ts";
-import type { TopicPlacerCalls, TopicPlacerDependencies } from "./topic-placer.ts";
+import { MovableTopics } from "./movable-topics.ts";
+import type { TopicPlacerCalls } from "./movable-topics.ts";
 import { TopicCallGate } from "./topic-call-gate.ts";
 import { routeChildReservations } from "./routed-reservations.ts";
 import type { ChildReservationCalls } from "../../engine/library/reserved-batch.ts";
 
 type ShardedTopicsDependencies = EventParticipantDependencies &
   Pick<LocalShardServices, "held" | "tasks"> &
-  Pick<TopicPlacerDependencies, "owners" | "loadBalancer"> &
+  PlacementServices &
   Pick<DirectEventCallDependencies, "checkCurrent">;
 
 export class ShardedTopicService {
@@ -55,12 +57,13 @@ export class ShardedTopicService {
   /**
    * Decides which shards store each topic, and starts moves. Undefined except on the meta shard.
    */
-  readonly placer: TopicPlacer | undefined;
+  readonly placer: MovableTopics | undefined;
   readonly places: TopicLocationDirectory;
   readonly reservations: ChildReservationCalls;
   readonly counts: EventStatisticsAggregator["read"];
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #deps: TopicRoutingDependencies;
+  readonly #metrics: MetricsCollector;
   readonly #routes: TopicCallGate;
   readonly #changing: TopicChangeRouterDependencies;
 
@@ -70,7 +73,9 @@ export class ShardedTopicService {
     const calls = new TopicCallDispatcher(parts);
     const copies = new TopicCopier(parts);
     const streams = new TopicStreamService(parts);
-    const loads = new TopicLoadCollector(parts);
+    const { fireLag } = parts.events.scope.parts.options;
+    this.#metrics = new MetricsCollector({ ...parts, onFireLag: (ms, n) => fireLag.add(ms, n) });
+    countTopicLoads(parts, parts.loads);
     const reads = serveTopicMonitorReads(parts);
     this.#deps = parts;
     this.#routes = routes;
@@ -125,7 +130,7 @@ export class ShardedTopicService {
     }
     const mover = new TopicMover({ ...shared, copies });
     mover.onMoved = (moved) => this.onMoved(moved);
-    this.placer = new TopicPlacer({ ...shared, mover, loads });
+    this.placer = new MovableTopics({ ...shared, mover });
     this.events = streams.routed = calls.routed = createMetaShardEventsApi(routing, parts.events);
     parts.webhooks.store = createRoutedWebhookStore(routing, webhookCalls);
     parts.monitors.useShardedReads(new ShardedTopicMonitorReader({ ...routing, reads }));
@@ -181,7 +186,12 @@ export class ShardedTopicService {
     return shardOfPartition(this.places.byId(topicId), partition);
   }
 
-  /** Starts moving a topic (see TopicPlacer.place()). Throws NOT_FOUND if it does not exist. */
+  /** Keeps the balancer from separating a topic that a transaction uses from its namespace. */
+  noteTransacted(topicId: number | undefined): void {
+    if (topicId !== undefined) this.#changing.loads.of("topic", topicId).isTransacted = true;
+  }
+
+  /** Starts moving a topic (see MovableTopics.place()). Throws NOT_FOUND if it does not exist. */
   place(ref: TopicRef, shard: number, partitions?: readonly number[]): void {
     this.placer?.place(this.#deps.model.catalog.get(ref), shard, partitions);
   }
@@ -198,5 +208,6 @@ export class ShardedTopicService {
 
   close(): void {
     this.placer?.close();
+    this.#metrics.close();
   }
 }

@@ -4,6 +4,9 @@
  */
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { MovableUnit } from "../placement/next-move.ts";
+import type { LoadCollector } from "../placement/load-collector.ts";
+import { topicIndivisibleReason } from "./topic-copier.ts";
+import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfEachPartition, partitionsOnShard, shardsOfTopic } from "./topic-location.ts";
 
 export interface MovableTopicLoad {
@@ -12,6 +15,21 @@ export interface MovableTopicLoad {
   readonly isDivisible: boolean;
   readonly mayMove: () => boolean;
   readonly move: (to: number, partitions: readonly number[]) => Promise<void>;
+}
+
+/** Counts the events that are published on this shard. */
+export function countTopicLoads(deps: TopicRoutingDependencies, loads: LoadCollector): void {
+  const { model } = deps;
+  model.onPublished = (topicId, events) => void (loads.of("topic", topicId).operations += events);
+  loads.beforeReport.push(() => {
+    for (const [topicId, usage] of loads.counted("topic")) {
+      const topic = usage.operations > 0 ? model.catalog.byId(topicId) : undefined;
+      if (topic === undefined) continue;
+      // With partition keys, checking for duplicate ids would cost the meta shard as much as
+      // dividing saves.
+      usage.isIndivisible = !topic.isKeyless || topicIndivisibleReason(deps, topic) !== undefined;
+    }
+  });
 }
 
 export function movableUnitsOfTopic(

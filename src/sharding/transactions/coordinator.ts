@@ -48,6 +48,7 @@ import {
 } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
+import type { TransactionPauser } from "../placement/transaction-pauser.ts";
 import { DryRunExecutor } from "./prepared-writes.ts";
 
 const trials = new DryRunExecutor();
@@ -55,6 +56,7 @@ const trials = new DryRunExecutor();
 export interface CoordinatorDependencies extends LocalShardServices {
   readonly branches: TransactionBranchServer;
   readonly snapshots: CrossShardSnapshotService;
+  readonly transactionPauser: TransactionPauser;
   readonly outcomes: CommitOutcomeService;
   /** Returns the shards that have documents of the namespace, as far as this process knows. */
   documentShardsOf(namespaceId: number): ReadonlySet<number>;
@@ -333,6 +335,14 @@ export class CrossShardCoordinator implements TransactionControl {
    * while others write.
    */
   begin(wantsExclusive = false, scope?: SnapshotScope): Promise<void> {
+    const isNamed = typeof scope === "object" && "namespace" in scope;
+    const path = isNamed ? scope.namespace : this.branch.session.namespaceName;
+    const begin = () => this.beginAdmitted(wantsExclusive, scope);
+    return this.#host.transactionPauser.admit(this, path, begin);
+  }
+
+  /** Works like begin(), for a caller that is inside of TransactionPauser.admit(). */
+  beginAdmitted(wantsExclusive: boolean, scope: SnapshotScope | undefined): Promise<void> {
     const { links, routes, snapshots } = this.#host;
     return routes.runRouted(async () => {
       this.rollback();

@@ -1,5 +1,6 @@
 /** Connects the parts that one process needs for transactions over several shards. */
 import type { LocalShardServices } from "../links/local-shard.ts";
+import { TransactionPauser } from "../placement/transaction-pauser.ts";
 import type { TransactionBranch, TransactionBranchDependencies } from "./branch.ts";
 import { TransactionBranchServer } from "./branches.ts";
 import { CommitOutcomeService } from "./commit-outcomes.ts";
@@ -40,6 +41,7 @@ export function createTransactionsHost(
     branches,
     outcomes: new CommitOutcomeService(own, branches.service),
     snapshots: new CrossShardSnapshotService({ ...own, open, prepared }),
+    transactionPauser: new TransactionPauser(own),
     newId: () => run + (++lastId).toString(36),
     newClient: () => ++lastClient,
   };

@@ -6,8 +6,7 @@ import { adminAccessRequest } from "../../../engine/auth/admin-request.ts";
 import { serverStatisticsAccessRequest } from "../../../engine/auth/statistics-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
-import type { BucketMoveRequest } from "../../../sharding/documents/sharded-documents.ts";
-import type { ShardPlanChange, TopicMoveRequest } from "../../../sharding/shard-admin-service.ts";
+import type { ShardChange } from "../../../sharding/shard-admin-service.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, RouteResult } from "../route.ts";
 import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
@@ -50,6 +49,10 @@ const Shards = objectSchema(
         slots: integerSchema(),
         plannedSlots: integerSchema({ description: "After all moves have finished" }),
         topics: integerSchema(),
+        namespaces: optionalSchema(integerSchema({ description: "With this shard as their home" })),
+        homeOf: optionalSchema(
+          arraySchema(stringSchema({ description: "One of the first 1,000 of these namespaces" })),
+        ),
         keys: optionalSchema(integerSchema()),
         diskBytes: optionalSchema(integerSchema()),
         notWritable: optionalSchema(stringSchema({ description: "Why it rejects writes" })),
@@ -131,7 +134,7 @@ const namespaceName = stringSchema({ description: "Default: global", maxLength: 
 const moveShards = defineRoute({
   method: "POST",
   path: "/api/v1/shards/move",
-  summary: "Move slots, a topic or a bucket to a shard, or a shard to a node",
+  summary: "Move slots, a namespace, a topic or a bucket to a shard, or a shard to a node",
   body: objectSchema({
     shard,
     slots: optionalSchema(
@@ -150,7 +153,10 @@ const moveShards = defineRoute({
     return change(backend, () => {
       const { topic, bucket, namespace = "global" } = body;
       const given = [body.slots, topic, bucket, body.node].filter((each) => each !== undefined);
-      if (given.length !== 1) return oneOf("slots, topic, bucket", "node");
+      if (given.length === 0 && body.namespace !== undefined && body.partitions === undefined) {
+        return { kind: "move namespace", shard: body.shard, namespace };
+      }
+      if (given.length !== 1) return oneOf("slots, namespace, topic, bucket", "node");
       if (topic !== undefined) {
         const partitions =
           body.partitions === undefined ? undefined : partitionsOf(body.partitions);
@@ -224,7 +230,7 @@ export const shardRoutes = defineRouteGroup("Operation", {
 
 async function change(
   { caller, shards }: HttpBackend,
-  wanted: () => ShardPlanChange | TopicMoveRequest | BucketMoveRequest,
+  wanted: () => ShardChange,
 ): Promise<RouteResult> {
   if (caller?.account !== undefined) requireAccess(caller.account, adminAccessRequest("failover"));
   if (shards === undefined) {

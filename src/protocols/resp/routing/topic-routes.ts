@@ -112,11 +112,14 @@ export function canMutateEventsLocally(
   if (deliveryCommands.has(spec.name)) {
     const ids =
       spec.name === "EVENT.ACK" && !isKeyword(args[1], "RESULT") ? args : args.slice(0, 1);
+    topics.noteTransacted(decodeUnverifiedTopicPartition(String(ids[0]))?.topicId);
     return !ids.some((id) => topics.isDeliveryRemote(String(id)));
   }
   if (links.own !== META_SHARD && mayBeAudited(command)) return false;
   const id = tryOrUndefined(() => session.namespace.id);
-  return id === undefined || !topics.isAway(topicRef(id, topicOf(command)));
+  if (id === undefined) return true;
+  topics.noteTransacted(topics.places.find(id, topicOf(command))?.id);
+  return !topics.isAway(topicRef(id, topicOf(command)));
 }
 
 /** Whether a command of the open transaction runs as a DeferredEventCommand. */

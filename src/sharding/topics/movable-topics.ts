@@ -1,19 +1,28 @@
 /**
- * Starts topic moves for the load balancer, for operators and for drains. It runs on the meta
+ * Describes topics to the placer, and checks requests to move them. It runs on the meta
  * shard, and also moves topics with bindings there, because bindings run only on that shard.
  */
-import { CronosError, toCronosError } from "../../base/errors.ts";
+import { assert, must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { webhookRowKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { LoadBalancer } from "../placement/load-balancer.ts";
-import type { MovableUnit } from "../placement/next-move.ts";
+import { sleep } from "../../ports/sleep.ts";
+import type {
+  Destination,
+  ItemName,
+  ItemUsage,
+  MeasuredItem,
+  MoveOptions,
+  PlacedItem,
+  PlacedModel,
+} from "../placement/placed-model.ts";
+import type { PlacementServices } from "../placement/placement-services.ts";
 import { NewTopicPlacer } from "./new-topic-placer.ts";
 import type { NewTopicPlacerDependencies } from "./new-topic-placer.ts";
 import type { TopicLocationDirectory } from "./topic-location-directory.ts";
-import type { TopicLoadCollector } from "./topic-load-collector.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { shardOfEachPartition, partitionsOnShard, shardsOfTopic } from "./topic-location.ts";
@@ -21,30 +30,30 @@ import type { TopicCallGate } from "./topic-call-gate.ts";
 import { movableUnitsOfTopic } from "./topic-units.ts";
 
 const POLL_MS = 1_000;
+/**
+ * Above this many queued moves, each follows a pause that lets other work run. A move takes time
+ * proportional to the number of topics in the database.
+ */
+const UNPAUSED_MOVES_MAX = 8;
+const PAUSE_MS_PER_TOPIC = 0.02;
 
 /** The calls that other processes make to the topic placer. */
 export interface TopicPlacerCalls extends Pick<NewTopicPlacer, "create" | "settled"> {
   gather(topicId: number): void;
 }
 
-export interface TopicPlacerDependencies extends TopicRoutingDependencies {
+export interface MovableTopicsDependencies extends TopicRoutingDependencies, PlacementServices {
   readonly routes: TopicCallGate;
   readonly places: TopicLocationDirectory;
   readonly mover: TopicMover;
-  readonly loads: TopicLoadCollector;
   readonly host: NewTopicPlacerDependencies["host"];
   readonly outboxes: { flushAll(): Promise<void> };
-  readonly loadBalancer: LoadBalancer;
-  /**
-   * Returns the shards that own hash slots now and will still own some after the planned
-   * resharding.
-   */
-  readonly owners: () => readonly number[];
 }
 
-export class TopicPlacer {
+export class MovableTopics implements PlacedModel {
+  readonly kind = "topic";
   readonly newTopics: NewTopicPlacer;
-  readonly #deps: TopicPlacerDependencies;
+  readonly #deps: MovableTopicsDependencies;
   /**
    * The ids of the topics that must stay on the meta shard because a binding (a consumer inside
    * that process) reads them. Checking group members is not enough, because a binding can leave its
@@ -59,23 +68,13 @@ export class TopicPlacer {
   /** Moves that calls wait for, by topic and target. */
   readonly #awaitedMoves = new Map<string, Promise<void>>();
   #timer: Timer;
-  #manualMoves = 0;
-  /** The reason why the last manual move failed, if it did. */
-  problem: string | undefined;
 
-  constructor(deps: TopicPlacerDependencies) {
+  constructor(deps: MovableTopicsDependencies) {
     const { model, clock } = deps;
     this.#deps = deps;
     this.#timer = clock.after(POLL_MS, () => this.#poll());
-    this.newTopics = new NewTopicPlacer({
-      ...deps,
-      check: (id, to) => this.#check(id, to),
-      countOn: (shard) => this.countOn(shard),
-    });
-    deps.loadBalancer.register({
-      measure: (seconds) => this.#measure(seconds),
-      countOn: (shard) => this.newTopics.countOn(shard),
-    });
+    this.newTopics = new NewTopicPlacer({ ...deps, itemOf: (topic) => this.#itemOf(topic) });
+    deps.itemPlacer.register(this);
     model.consumers.claim = (topic, group = "") => {
       return this.#hasWebhook(topic, group) ? undefined : this.#pinToMetaShard(topic);
     };
@@ -84,11 +83,6 @@ export class TopicPlacer {
     model.catalog.onRemote = ({ id }) => {
       if (!deps.links.supports("topicRouting")) this.#moveOnDemand(id, META_SHARD).catch(() => {});
     };
-  }
-
-  /** Whether a manual move is in progress. */
-  get isMoving(): boolean {
-    return this.#manualMoves > 0;
   }
 
   /** Pins the topic to the meta shard. Returns a promise if it has to move here first. */
@@ -119,7 +113,7 @@ export class TopicPlacer {
 
   /** Starts a manual move, which continues in the background. Throws INVALID_ARGUMENT. */
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
-    const { mover, routes, model, warn } = this.#deps;
+    const { routes, itemPlacer } = this.#deps;
     const { id: topicId } = topic;
     const homes = shardOfEachPartition(topic);
     const wrong = partitions?.findLast((each) => homes[each] === undefined);
@@ -130,67 +124,86 @@ export class TopicPlacer {
     if (to !== META_SHARD)
       this.#deps.links.requireSupport("topicRouting", `move topic ${topic.name}`);
     this.#bound.delete(topicId);
-    const check = (): void => this.#check(topicId, to);
-    check();
+    this.#check(topicId, to);
     this.newTopics.forget(topicId);
-    this.problem = undefined;
+    itemPlacer.problem = undefined;
     const isThere = (partitions ?? [...homes.keys()]).every((each) => homes[each] === to);
-    if (isThere && this.#manualMoves === 0 && !routes.held(topicId)) return;
-    this.#manualMoves++;
-    mover
-      .move({ topicId, to, partitions, isNeeded: true, check })
-      .catch((error: unknown) => {
-        const { message, details } = toCronosError(error);
-        const why = details["isAnswerLost"] === true ? "a process has ended meanwhile" : message;
-        const now = model.catalog.byId(topicId)?.homes;
-        const left = now && (partitions ?? [...now.keys()]).filter((each) => now[each] !== to);
-        const which = left === undefined ? "" : ` (partitions ${left.join(", ")})`;
-        this.problem = `Topic ${topic.name}${which} was not moved: ${why}`;
-        warn(this.problem);
-      })
-      .finally(() => this.#manualMoves--);
+    const item = this.#itemOf(topic);
+    if (isThere && !itemPlacer.isQueued(item) && !routes.held(topicId)) return;
+    itemPlacer.move(item, { shard: to, partitions }).catch(() => {});
   }
 
-  /**
-   * Moves all topics off the shards that are not in `shards`, except the meta shard. Rejects if
-   * that is not possible now.
-   */
-  async evacuateTo(shards: readonly number[]): Promise<void> {
-    const { routes, mover, loadBalancer } = this.#deps;
-    // Wait for the moves in progress, because one may have a drained shard as its target.
-    await mover.idle();
-    for (const { id: topicId, homes, away = META_SHARD } of Array.from(
-      routes.remoteTopics.values(),
-    )) {
-      for (const shard of new Set(homes ?? [away])) {
-        if (shard === META_SHARD || shards.includes(shard)) continue;
-        const to = this.#immovableReason(topicId) ? META_SHARD : loadBalancer.leastLoadedOf(shards);
-        const partitions = homes && partitionsOnShard(homes, shard);
-        const check = (): void => this.#check(topicId, to, shards);
-        await mover.move({ topicId, to, partitions, isNeeded: true, check });
-      }
-    }
-    // Check again, because another move may have run in between and put a topic on a drained shard.
-    const isLeft = routes.others.some((shard) => !shards.includes(shard));
+  list(): readonly PlacedItem[] {
+    const assigned = [...this.#deps.model.catalog.topics()].filter(({ awaited }) => !awaited);
+    return assigned.map((topic) => this.#itemOf(topic));
+  }
+
+  find({ id }: ItemName): PlacedItem | undefined {
+    const topic = this.#deps.model.catalog.byId(Number(id));
+    return topic && this.#itemOf(topic);
+  }
+
+  async move(item: ItemName, to: Destination, { isNeeded, backlog }: MoveOptions): Promise<void> {
+    const { mover, model, links, clock } = this.#deps;
+    const topicId = Number(item.id);
+    assert("shard" in to, "A topic has no shard key");
+    if (backlog > UNPAUSED_MOVES_MAX) await sleep(clock, model.catalog.size * PAUSE_MS_PER_TOPIC);
+    const shards = [...shardsOfTopic(model.catalog.byId(topicId)), to.shard];
+    for (const shard of isNeeded ? shards : []) await links.whenUp(shard);
+    const check = (): void => this.#check(topicId, to.shard);
+    await mover.move({ topicId, to: to.shard, partitions: to.partitions, isNeeded, check });
+  }
+
+  withoutShard(item: PlacedItem, shard: number): Destination {
+    const { model, loadBalancer, owners } = this.#deps;
+    const homes = shardOfEachPartition(must(model.catalog.byId(Number(item.id))));
+    const unused = owners().filter((each) => !homes.includes(each));
+    const to = loadBalancer.leastLoadedOf([...unused, ...owners()]);
+    return {
+      shard: item.canLeaveMeta() ? to : META_SHARD,
+      partitions: partitionsOnShard(homes, shard),
+    };
+  }
+
+  idle(): Promise<void> {
+    return this.#deps.mover.idle();
+  }
+
+  async evacuated(): Promise<void> {
+    const { routes, owners, outboxes } = this.#deps;
+    // The catalog no longer has a topic whose removal is not durable yet.
+    const isLeft = routes.others.some((shard) => !owners().includes(shard));
     if (isLeft) throw new CronosError("UNAVAILABLE", "Topics are still moving");
-    await this.#deps.outboxes.flushAll();
+    await outboxes.flushAll();
   }
 
-  #measure(seconds: number): MovableUnit[] {
-    const { loads, model, mover } = this.#deps;
-    return loads.take().flatMap(({ topicId, events, isDivisible }) => {
-      const topic = model.catalog.byId(topicId);
+  measure(usages: ReadonlyMap<number, ItemUsage>, seconds: number): MeasuredItem[] {
+    return [...usages].flatMap(([topicId, usage]) => {
+      const topic = this.#deps.model.catalog.byId(topicId);
       if (topic === undefined) return [];
-      return movableUnitsOfTopic(topic, {
-        load: events / seconds,
-        isDivisible: isDivisible && !this.#consolidated.has(topicId),
-        mayMove: () => this.#immovableReason(topicId) === undefined,
-        move: (to, partitions) => {
-          const check = (): void => this.#check(topicId, to);
-          return mover.move({ topicId, to, partitions, isNeeded: false, check });
-        },
+      const item = this.#itemOf(topic);
+      // These moves bypass the queue, so that they yield to a required move instead of delaying it.
+      const options = { isNeeded: false, pausesTransactions: false, backlog: 0 };
+      const units = movableUnitsOfTopic(topic, {
+        load: usage.operations / seconds,
+        isDivisible: !usage.isIndivisible && !this.#consolidated.has(topicId),
+        mayMove: item.canLeaveMeta,
+        move: (shard, partitions) => this.move(item, { shard, partitions }, options),
       });
+      return { item, units, usage };
     });
+  }
+
+  #itemOf(topic: Topic): PlacedItem {
+    return {
+      kind: this.kind,
+      id: String(topic.id),
+      namespaceId: topic.namespaceId,
+      name: topic.name,
+      shards: shardsOfTopic(topic),
+      isDivided: topic.homes !== undefined,
+      canLeaveMeta: () => this.#immovableReason(topic.id) === undefined,
+    };
   }
 
   countOn(shard: number): number {
@@ -203,7 +216,6 @@ export class TopicPlacer {
 
   close(): void {
     this.#timer.cancel();
-    this.#deps.loads.close();
   }
 
   #moveOnDemand(topicId: number, to: number): Promise<void> {
@@ -218,8 +230,9 @@ export class TopicPlacer {
     );
   }
 
-  #check(topicId: number, to: number, owners = this.#deps.owners()): void {
+  #check(topicId: number, to: number): void {
     if (to === META_SHARD) return;
+    const owners = this.#deps.owners();
     if (!owners.includes(to)) {
       const all = [...new Set([META_SHARD, ...owners])].join(", ");
       throw new CronosError(
@@ -253,7 +266,7 @@ export class TopicPlacer {
 
   #poll(): void {
     const { clock, model } = this.#deps;
-    this.newTopics.retryMoves();
+    this.newTopics.placeWaiting();
     for (const ids of [this.#bound, this.#consolidated]) {
       for (const id of ids) if (!model.catalog.byId(id)) ids.delete(id);
     }

@@ -60,13 +60,33 @@ test("a binding moves a topic back to shard 0, but a schedule, a quota or RESP d
   await assert.rejects(world.publish("bound", 1, { in: 1e6 }), { code: "LIMIT_EXCEEDED" });
 });
 
-test("topics leave a drained shard, and finally end up on shard 0", async (t) => {
+test("topics leave a drained shard for their home, and finally end up on shard 0", async (t) => {
   const world = await TopicShards.start(t);
-  await world.create("other", 0);
+  await world.done(world.all.shards(0).balancer.moveNamespace("global", 1));
   await world.create("t", 2);
   await world.publish("t", 3);
   await world.all.spreadOver(2);
   assert.deepEqual(world.blockCounts(), [0, 1, 0]);
   await world.all.spreadOver(1);
   assert.deepEqual(world.blockCounts(), [1, 0, 0]);
+});
+
+test("a topic too busy for one shard is divided, unless it has partition keys", async (t) => {
+  const world = await TopicShards.start(t, { count: 2 });
+  for (const topic of ["keyed", "plain"]) await world.divide(topic, [0, 0, 0, 0]);
+  world.all.shards(0).loadBalancer.mode = () => "on";
+  for (const [topic, meta] of [
+    ["keyed", { partition_key: "k" }],
+    ["plain", {}],
+  ] as const) {
+    for (const from of [0, 6_000]) await world.publish(topic, 6_000, { from, meta });
+    await world.all.until(sleep(world.all.time, BALANCER_ROUND_MS + 1_000), 20);
+  }
+  assert.deepEqual(
+    [world.homesOf("keyed"), world.homesOf("plain")],
+    [
+      [0, 0, 0, 0],
+      [0, 0, 1, 1],
+    ],
+  );
 });

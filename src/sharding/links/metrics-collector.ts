@@ -1,11 +1,10 @@
-/** Periodically collects each shard's publish counts and metrics on the meta shard. */
+/** Periodically collects each shard's metrics on the meta shard. */
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { topicIndivisibleReason } from "./topic-copier.ts";
-import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
+import type { LocalShardServices } from "./local-shard.ts";
 
 const REPORT_MS = 1_000;
 const REPLY_MS_MAX = 1_000;
@@ -44,60 +43,31 @@ export class BufferedMetrics implements EngineMetrics {
   }
 }
 
-export interface TopicPublishCount {
-  readonly topicId: number;
-  readonly events: number;
-  readonly isDivisible: boolean;
-}
-
 interface Calls {
-  /** Returns the publish counts and metrics since the last report. */
-  report(): {
-    readonly published: readonly TopicPublishCount[];
-    readonly kept: MetricsBatch | undefined;
-  };
+  /** Returns the metrics since the last report. Release 0.2.0 requires `published`. */
+  report(): { readonly published: readonly []; readonly kept: MetricsBatch | undefined };
 }
 
-export class TopicLoadCollector {
-  readonly #deps: TopicRoutingDependencies;
+interface Dependencies extends Pick<LocalShardServices, "links" | "clock"> {
+  readonly metrics: EngineMetrics;
+  readonly onFireLag: (lagMs: number, count: number) => void;
+}
+
+export class MetricsCollector {
+  readonly #deps: Dependencies;
   readonly #service: ShardRpcClient<Calls>;
-  /** The publish counts that all shards have reported since the last take(), by topic id. */
-  readonly #published = new Map<number, TopicPublishCount>();
   #timer: Timer | undefined;
 
-  constructor(deps: TopicRoutingDependencies) {
-    const { model, links, metrics } = deps;
-    this.#deps = deps;
+  constructor(deps: Dependencies) {
+    const { links, metrics } = (this.#deps = deps);
     if (links.own === META_SHARD) this.#collectLater();
-    let published = new Map<number, number>();
-    model.onPublished = (topicId, events) => add(published, topicId, events);
+    // The service keeps the name that it has in release 0.2.0.
     this.#service = links.offer<Calls>("topic loads", {
-      report: () => {
-        const report = {
-          published: Array.from(published, ([topicId, events]) => {
-            const topic = model.catalog.byId(topicId);
-            // Do not divide a topic with partition keys: checking for duplicate ids would cost the
-            // meta shard as much as dividing saves.
-            const isDivisible =
-              topic?.isKeyless === true && topicIndivisibleReason(deps, topic) === undefined;
-            return { topicId, events, isDivisible };
-          }),
-          kept: metrics instanceof BufferedMetrics ? metrics.take() : undefined,
-        };
-        published = new Map();
-        return report;
-      },
+      report: () => ({
+        published: [],
+        kept: metrics instanceof BufferedMetrics ? metrics.take() : undefined,
+      }),
     });
-  }
-
-  /**
-   * Returns and resets the publish counts of the topics that have received events since the last
-   * call. Runs on the meta shard.
-   */
-  take(): TopicPublishCount[] {
-    const published = [...this.#published.values()];
-    this.#published.clear();
-    return published;
   }
 
   close(): void {
@@ -116,16 +86,12 @@ export class TopicLoadCollector {
 
   /** Fetches a shard's report, and adds its metrics to the meta shard's metrics. */
   async #collect(shard: number): Promise<void> {
-    const { metrics, events } = this.#deps;
-    const { published, kept } = await this.#service.call(shard, "report");
+    const { metrics, onFireLag } = this.#deps;
+    const { kept } = await this.#service.call(shard, "report");
     for (const [counter, by] of kept?.counts ?? []) metrics.count(counter, by);
     for (const [lagMs, count] of kept?.lags ?? []) {
       metrics.observe("fireLag", lagMs, count);
-      events.scope.parts.options.fireLag.add(lagMs, count);
-    }
-    for (const each of published) {
-      const before = this.#published.get(each.topicId)?.events ?? 0;
-      this.#published.set(each.topicId, { ...each, events: before + each.events });
+      onFireLag(lagMs, count);
     }
   }
 }

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
-import { BALANCER_ROUND_MS } from "../placement/load-balancer.ts";
+import { startTenants } from "../../../test/support/sharded-tenants.ts";
+import { BALANCER_ROUND_MS } from "./load-balancer.ts";
 
 /**
  * Puts buckets a and b on shard 1, with 700 and 500 calls per second in the current balancer round.
@@ -56,4 +57,33 @@ test("with the balancer off, new buckets stay on shard 0", async (t) => {
   const db = await BucketShards.start(t, { balancer: "off" });
   for (const insert of "abc") await db.run({ insert, documents: keyedDocuments(1) }, 1);
   assert.deepEqual(db.stored(), [3, 0, 0]);
+});
+
+/** Puts the namespaces on shard 1, and runs a balancer round with 600 operations/s on each item. */
+async function balancedTenants(t: TestContext, count: number, commands: readonly string[]) {
+  const { all, names, request, connect, settled, shardsOf } = await startTenants(t, count);
+  for (const [at, namespace] of names.entries()) {
+    await request({ kind: "move namespace", namespace, shard: 1 });
+    await settled();
+    await all.until((await connect(namespace)).pipeline(...commands));
+    const { documents, shardParts } = all.engine(1);
+    const session = shardParts.openSession();
+    session.enterNamespace(namespace);
+    for (let left = 6_000; left > 0; left--) await documents.stats(session.context, "x");
+    shardParts.topics.model.onPublished?.(
+      all.shards(0).topics.places.find(at + 1, "x")?.id ?? 0,
+      6_000,
+    );
+  }
+  await all.time.advance(BALANCER_ROUND_MS);
+  await settled();
+  return names.map((name) => shardsOf(name)).sort();
+}
+
+test("the balancer moves whole namespaces, and never separates what transactions use", async (t) => {
+  const order = ["BUCKET.INSERT x DOCS {}", "EVENT.PUBLISH x 1 IN 0 x"];
+  assert.deepEqual(await balancedTenants(t, 2, ["BEGIN", ...order, "COMMIT"]), ["0000", "1111"]);
+  assert.deepEqual(await balancedTenants(t, 1, ["BEGIN", ...order, "COMMIT"]), ["1111"]);
+  assert.deepEqual(await balancedTenants(t, 1, ["MULTI", ...order, "EXEC"]), ["1111"]);
+  assert.deepEqual(await balancedTenants(t, 1, order), ["1101"]);
 });

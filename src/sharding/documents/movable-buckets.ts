@@ -1,0 +1,213 @@
+/**
+ * Describes buckets to the placer, and checks requests to move them. It runs on the meta shard. A
+ * divided bucket is on all shards that own hash slots, and is redistributed when they change.
+ */
+import { must } from "../../base/assert.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { BsonDocument } from "../../bson/types.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
+import {
+  canBucketChangeShards,
+  checkBucketShardLayout,
+} from "../../models/documents/placement-rules.ts";
+import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
+import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import type {
+  Destination,
+  ItemName,
+  ItemUsage,
+  MeasuredItem,
+  MoveOptions,
+  PlacedItem,
+  PlacedModel,
+} from "../placement/placed-model.ts";
+import type { PlacementServices } from "../placement/placement-services.ts";
+import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
+import { cancelBucketMoves, moveBucket } from "./move-bucket.ts";
+import type { BucketMoveDependencies } from "./move-bucket.ts";
+
+/** The size of the largest bucket that the balancer moves. A move needs space for a second copy. */
+const BALANCED_BYTES_MAX = 1024 ** 3;
+
+type BucketName = Pick<Bucket, "namespaceId" | "name">;
+
+export class MovableBuckets implements PlacedModel {
+  readonly kind = "bucket";
+  readonly #host: BucketMoveDependencies & PlacementServices;
+  /** Resolves when the copies of the moves that a restart has interrupted are dropped. */
+  readonly #cleanedUp: Promise<void>;
+
+  constructor(host: BucketMoveDependencies & PlacementServices) {
+    this.#host = host;
+    host.itemPlacer.register(this);
+    // Release 0.2.0 stores a move only in the bucket's definition.
+    for (const bucket of this.buckets) this.#queueOnce(bucket, bucket.placement?.move);
+    this.#cleanedUp = cancelBucketMoves(host);
+    host.routes.onChange(() => this.#redistribute());
+    host.links.onUp(() => this.#redistribute());
+  }
+
+  get buckets(): readonly Bucket[] {
+    return [...this.#host.parts.buckets.catalog.list(this.#host.shard.tip)];
+  }
+
+  /** Moves the whole bucket to one shard. Throws synchronously if the request is invalid. */
+  place(name: BucketName, shard: number): Promise<void> {
+    return this.#request(name, this.#layoutOf({ shard }));
+  }
+
+  /** Divides the bucket over all shards. Throws synchronously if the request is invalid. */
+  divide(name: BucketName, key: BsonDocument): Promise<void> {
+    return this.#request(name, { key, shards: this.#owners });
+  }
+
+  /** Sends a new bucket to its home, unless it was created there. */
+  created(created: Bucket): void {
+    const { itemPlacer, loadBalancer } = this.#host;
+    if (loadBalancer.homeOf(created.namespaceId) === META_SHARD) return;
+    const bucket = this.#named(created);
+    if (bucket?.id !== created.id || bucket.placement || !canBucketChangeShards(bucket)) return;
+    const shard = itemPlacer.shardForNew(bucket.namespaceId);
+    if (shard === META_SHARD) return;
+    this.#host.copyIds.reserve(this.#host.shard);
+    void itemPlacer.moveNew(itemOf(bucket), shard);
+  }
+
+  list(): readonly PlacedItem[] {
+    return this.buckets.map(itemOf);
+  }
+
+  find(name: ItemName): PlacedItem | undefined {
+    const bucket = this.#find(name);
+    return bucket && itemOf(bucket);
+  }
+
+  async move(name: ItemName, to: Destination, options: MoveOptions): Promise<void> {
+    await this.#cleanedUp;
+    // The shards can change while a bucket is being divided.
+    while (!this.#host.links.isClosed) {
+      const bucket = this.#find(name);
+      const layout = this.#layoutOf(to);
+      if (bucket === undefined || isSameLayout(placementOf(bucket), layout)) return;
+      await moveBucket(this.#host, bucket, { ...options, layout });
+      if ("shard" in to) return;
+    }
+  }
+
+  withoutShard(item: PlacedItem): Destination {
+    return destinationOf(placementOf(must(this.#find(item))));
+  }
+
+  idle(): Promise<void> {
+    return this.#cleanedUp;
+  }
+
+  measure(usages: ReadonlyMap<number, ItemUsage>, seconds: number): MeasuredItem[] {
+    return this.buckets.flatMap((bucket) => {
+      const usage = usages.get(bucket.id);
+      if (usage === undefined) return [];
+      const item = itemOf(bucket);
+      const isBuilding = bucket.indexes.some(({ state }) => state === "building");
+      const units = item.shards.map((shard) => ({
+        id: `bucket ${item.id}`,
+        shard,
+        load: usage.operations / seconds / item.shards.length,
+        mayMove: () => !item.isDivided && !usage.isLarge && !isBuilding && item.canLeaveMeta(),
+        move: (to: number) => this.#host.itemPlacer.move(item, { shard: to }, false),
+      }));
+      return { item, units, usage };
+    });
+  }
+
+  get #owners(): readonly number[] {
+    const owners = this.#host.owners();
+    return owners.length === 0 ? [META_SHARD] : owners;
+  }
+
+  #layoutOf(to: Destination): BucketShardLayout {
+    if ("key" in to) return { key: new Map(to.key), shards: this.#owners };
+    const shards = [...new Set([META_SHARD, ...this.#owners])];
+    if (shards.includes(to.shard)) return { shards: [to.shard] };
+    const text = `Shard must be one of ${shards.join(", ")}: got ${to.shard}`;
+    throw new CronosError("INVALID_ARGUMENT", text);
+  }
+
+  #request(name: BucketName, layout: BucketShardLayout): Promise<void> {
+    const { itemPlacer, links } = this.#host;
+    const bucket = this.#named(name);
+    if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
+    const item = itemOf(bucket);
+    itemPlacer.problem = undefined;
+    if (!itemPlacer.isQueued(item) && isSameLayout(placementOf(bucket), layout))
+      return Promise.resolve();
+    links.requireSupport(
+      "bucketPlacement",
+      `${layout.key ? "divide" : "move"} bucket '${name.name}'`,
+    );
+    checkBucketShardLayout(bucket, layout);
+    return itemPlacer.move(item, destinationOf(layout));
+  }
+
+  #redistribute(): void {
+    for (const bucket of this.buckets) {
+      const now = placementOf(bucket);
+      if (now.key && String(now.shards) !== String(this.#owners)) this.#queueOnce(bucket, now);
+    }
+  }
+
+  #queueOnce(bucket: Bucket, layout: BucketShardLayout | undefined): void {
+    const { itemPlacer } = this.#host;
+    if (layout === undefined || itemPlacer.isQueued(itemOf(bucket))) return;
+    itemPlacer.move(itemOf(bucket), destinationOf(layout)).catch(() => {});
+  }
+
+  /** Also finds a bucket that was renamed since its move was queued. */
+  #find(name: ItemName): Bucket | undefined {
+    const isMeant = (bucket: Bucket | undefined) => bucket?.uuid.toString("hex") === name.id;
+    const named = this.#named(name);
+    return isMeant(named) ? named : this.buckets.find(isMeant);
+  }
+
+  #named({ namespaceId, name }: BucketName): Bucket | undefined {
+    return this.#host.parts.buckets.catalog.find(this.#host.shard.tip, namespaceId, name);
+  }
+}
+
+/** Marks this shard's large buckets. Even an idle one keeps the balancer from moving its namespace. */
+export function reportLargeBuckets(host: DocumentShardDependencies & PlacementServices): void {
+  const { parts, shard, links, loads } = host;
+  for (const bucket of parts.buckets.catalog.list(shard.tip)) {
+    if (!isOnlyOnShard(bucket, links.own)) continue;
+    if (readBucketTotals(shard.tip, bucket.id).bytes > BALANCED_BYTES_MAX)
+      loads.of("bucket", bucket.id).isLarge = true;
+  }
+}
+
+function itemOf(bucket: Bucket): PlacedItem {
+  const { namespaceId, name, uuid } = bucket;
+  const { shards, key } = placementOf(bucket);
+  const canLeaveMeta = (): boolean => canBucketChangeShards(bucket);
+  const id = uuid.toString("hex");
+  return {
+    kind: "bucket",
+    namespaceId,
+    name,
+    id,
+    shards,
+    isDivided: key !== undefined,
+    canLeaveMeta,
+  };
+}
+
+function destinationOf({ key, shards }: BucketShardLayout): Destination {
+  if (key === undefined) return { shard: must(shards[0]) };
+  return { key: Array.from(key, ([path, kind]) => [path, kind === "hashed" ? kind : 1]) };
+}
+
+function isSameLayout(a: BucketShardLayout, b: BucketShardLayout): boolean {
+  const textOf = ({ shards, key }: BucketShardLayout) =>
+    JSON.stringify([shards, [...(key?.keys() ?? [])]]);
+  return textOf(a) === textOf(b);
+}

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { keyedDocuments, retryableWriteFields } from "../../../test/support/sharded-buckets.ts";
+import type { BucketShards } from "../../../test/support/sharded-buckets.ts";
+import { startTenants } from "../../../test/support/sharded-tenants.ts";
+import { seeds } from "../../../test/support/torture.ts";
+import { sleep } from "../../ports/sleep.ts";
+
+/** Inserts a document in each of `count` MongoDB transactions, and does not retry. */
+async function insertInTransactions(
+  db: BucketShards,
+  client: { session: number; $db: string },
+  count: number,
+): Promise<void> {
+  const { session, $db } = client;
+  for (let number = 1; number <= count; number++) {
+    const inside = { ...retryableWriteFields(session, number), autocommit: false };
+    for (const command of [
+      { insert: "x", documents: [{}], startTransaction: true, $db },
+      { commitTransaction: 1, $db: "admin" },
+    ]) {
+      const reply = await db.send({ ...command, ...inside }, session % 3);
+      assert.equal(reply["errmsg"] ?? reply["writeErrors"], undefined);
+      await sleep(db.all.time, db.all.random.below(4));
+    }
+  }
+}
+
+for (const seed of seeds(1, 30)) {
+  test(`a bucket that a transaction creates goes home, and no transaction fails, seed ${seed}`, async (t) => {
+    const { db, all } = await startTenants(t, 1, { seed, delayMsMax: 2 });
+    const work = async (): Promise<void> => {
+      await insertInTransactions(db, { session: 9, $db: "t2" }, 1);
+      await Promise.all(
+        [1, 2, 3].map((session) => insertInTransactions(db, { session, $db: "t2" }, 5)),
+      );
+    };
+    await all.until(work(), 1);
+    assert.deepEqual(db.stored(), [1, 16, 0]);
+  });
+
+  test(`a bucket that goes home does not abort the next tenant's first transaction, seed ${seed}`, async (t) => {
+    const { db, all, settled } = await startTenants(t, 0, { seed, delayMsMax: 2 });
+    for (let session = 1; session <= 6; session++)
+      await all.until(insertInTransactions(db, { session, $db: `t${session}` }, 1), 1);
+    await settled();
+    assert.deepEqual(db.stored(), [2, 2, 2]);
+  });
+
+  test(`no transaction of any namespace fails while one moves, seed ${seed}`, async (t) => {
+    const { db, all, request, settled } = await startTenants(t, 2, { seed, delayMsMax: 2 });
+    await db.run({ insert: "x", documents: keyedDocuments(1_100, 1), $db: "t2" });
+    const clients = ["t1", "t2", "t2"].map(($db, session) =>
+      insertInTransactions(db, { session, $db }, 12),
+    );
+    await request({ kind: "move namespace", namespace: "t2", shard: 2 });
+    await all.until(Promise.all(clients), 1);
+    await settled();
+    assert.deepEqual(db.stored(), [13, 0, 1_125]);
+  });
+}
+
+test("what MULTI and BEGIN create goes home, but only after a long transaction has ended", async (t) => {
+  const { all, connect, settled, shardsOf } = await startTenants(t, 2);
+  const client = await connect("t2", 2);
+  const writes = (name: string) => [
+    `BUCKET.INSERT ${name} DOCS {}`,
+    `EVENT.PUBLISH ${name} 1 IN 0 x`,
+  ];
+  await all.until(client.pipeline("MULTI", ...writes("a"), "EXEC"));
+  await settled();
+  const slow = await connect("t2");
+  await all.until(slow.pipeline("BEGIN", "BUCKET.INSERT a DOCS {}"));
+  await all.until(client.pipeline("BEGIN", ...writes("b"), "COMMIT"));
+  await settled();
+  assert.deepEqual([shardsOf("t2", "a"), shardsOf("t2", "b")], ["1111", "1110"]);
+  assert.equal(await all.until(slow.call("COMMIT")), "OK");
+  await all.restart(0);
+  await settled();
+  assert.equal(shardsOf("t2", "b"), "1111");
+});
