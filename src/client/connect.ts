@@ -211,6 +211,7 @@ function transactOver(
   const forms = createAsyncTransactionForms({
     interactive: () => openRemoteTransactionProvider(deps),
     atomic: () => atomic.open(),
+    routeOf: (namespace) => calls.routeOf(["namespace", namespace, ""]),
   });
   // Unlike a function of the user, a list of calls ends by itself, so close() can wait for it.
   return { ...forms, atomic: (bind, options) => calls.inProgress(forms.atomic(bind, options)) };

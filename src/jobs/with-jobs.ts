@@ -28,6 +28,7 @@ import { createTransactDispatcher } from "../engine/library/transact-dispatcher.
 import type { AtomicOptions } from "../engine/library/atomic/atomic-api.ts";
 import type { BoundCall } from "../engine/library/atomic/bound-call.ts";
 import { checkAtomicArguments, checkNamespace } from "../engine/library/transact-arguments.ts";
+import type { ScopedTransactOptions } from "../engine/library/run-transaction.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
 import { addJobBatch, addJob } from "./add-job.ts";
 import { DescribedCalls } from "./atomic/described-calls.ts";
@@ -88,6 +89,7 @@ export function withJobAndWorkflowApis(
       const scope = { clock, namespace, isSync: false };
       return forms.async((tx) => run(writerOf(tx, scope), tx), {
         tries: INTERNAL_TRANSACTION_TRIES,
+        namespace,
       });
     },
     atomic: (describe, save) => {
@@ -97,7 +99,7 @@ export function withJobAndWorkflowApis(
         storesResults: true,
         run: (results) => save(writerOf(tx, { clock, namespace, isSync: false }), results),
       });
-      return runCalls(calls, { tries: INTERNAL_TRANSACTION_TRIES }, last);
+      return runCalls(calls, { tries: INTERNAL_TRANSACTION_TRIES, namespace }, last);
     },
     write: async (run) => {
       // Inside an asynchronous transaction, avoid the synchronous path, so that a nested
@@ -107,6 +109,7 @@ export function withJobAndWorkflowApis(
       if (sync !== undefined) return sync((tx) => run(writerOf(tx, scope)));
       return core.async(async (tx) => run(writerOf(tx, scope)), {
         tries: INTERNAL_TRANSACTION_TRIES,
+        namespace,
       });
     },
   });
@@ -117,7 +120,7 @@ export function withJobAndWorkflowApis(
   const forms = transactWithJobs(core, storeOf);
   const runCalls = (
     calls: DescribedCalls,
-    options: AtomicOptions,
+    options: ScopedTransactOptions,
     last?: (tx: AsyncTransactionWithoutJobs) => BoundCall,
   ): Promise<unknown[]> => {
     const bind = (tx: AsyncTransactionWithoutJobs): BoundCall[] => {
@@ -150,7 +153,7 @@ export function withJobAndWorkflowApis(
 }
 
 function createAtomic(
-  run: (calls: DescribedCalls, options: AtomicOptions) => Promise<unknown[]>,
+  run: (calls: DescribedCalls, options: ScopedTransactOptions) => Promise<unknown[]>,
   namespace?: string,
 ): Database["atomic"] {
   // Like transact(), this is not async: a nested call must throw, since it may never be awaited.
@@ -162,7 +165,7 @@ function createAtomic(
     } catch (error) {
       return Promise.reject(error);
     }
-    return run(calls, { ...options, tries: options?.tries ?? ATOMIC_TRIES_DEFAULT });
+    return run(calls, { ...options, tries: options?.tries ?? ATOMIC_TRIES_DEFAULT, namespace });
   };
   // The cast is safe because each call returns what the function of the same name does.
   return atomic as Database["atomic"];
@@ -178,7 +181,8 @@ function explained(done: Promise<unknown[]>, calls: DescribedCalls): Promise<unk
 function transactIn(name: string, { sync, async }: SyncAndAsyncTransact): SyncAndAsyncTransact {
   return {
     sync: sync && ((operation) => sync((tx) => operation(tx.namespace(name)))),
-    async: (operation, options) => async((tx) => operation(tx.namespace(name)), options),
+    async: (operation, options) =>
+      async((tx) => operation(tx.namespace(name)), { ...options, namespace: name }),
   };
 }
 

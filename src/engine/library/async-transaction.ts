@@ -1,4 +1,5 @@
 /** The part of async transact() that the embedded database and the remote client share. */
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { checkShape, textShape } from "../common/shape.ts";
 import type { BucketApi } from "../documents/library/bucket-api.ts";
@@ -18,7 +19,11 @@ import type {
 } from "./async-transaction-api.ts";
 import type { AtomicAttempt, BoundCall } from "./atomic/bound-call.ts";
 import type { TransactionCallTracker } from "./transaction-call-tracker.ts";
-import type { ConnectionProvider, TransactOptions } from "./run-transaction.ts";
+import type {
+  ConnectionProvider,
+  ScopedTransactOptions,
+  TransactOptions,
+} from "./run-transaction.ts";
 import { runTransaction } from "./run-transaction.ts";
 import {
   checkBucketName,
@@ -52,7 +57,7 @@ export interface UncheckedTransactionApi extends CommandItemLimitOptions {
 
 export type AsyncTransact = <T>(
   operation: (tx: AsyncTransactionWithoutJobs) => Promise<T>,
-  options?: TransactOptions,
+  options?: ScopedTransactOptions,
 ) => Promise<T>;
 
 /** Wraps a transaction, so that the caller can observe its start and end. */
@@ -61,7 +66,7 @@ export type TransactionTracker = <T>(transact: () => Promise<T>) => Promise<T>;
 /** Runs the calls that `bind` returns for each attempt, and resolves with their results. */
 export type AtomicTransact = (
   bind: (tx: AsyncTransactionWithoutJobs) => readonly BoundCall[],
-  options: TransactOptions,
+  options: ScopedTransactOptions,
 ) => Promise<unknown[]>;
 
 export interface AsyncTransactionForms {
@@ -77,6 +82,8 @@ export interface TransactionProvider<Tx> extends ConnectionProvider<Tx> {
 export interface TransactionProviders {
   readonly interactive: () => TransactionProvider<AsyncTransactionWithoutJobs>;
   readonly atomic: () => TransactionProvider<AtomicAttempt>;
+  /** Identifies the direct connection to the namespace's home shard, if there is one. */
+  readonly routeOf?: (namespace: string) => object | undefined;
 }
 
 /** Builds the async transact() and atomic(), which share the limit on concurrent transactions. */
@@ -85,17 +92,25 @@ export function createAsyncTransactionForms(
   track: TransactionTracker = (transact) => transact(),
 ): AsyncTransactionForms {
   const slots = new TransactionLimiter(TRANSACTIONS_MAX);
-  const limited = <T>(run: () => Promise<T>): Promise<T> => {
-    return slots.refuseNested() ?? track(() => slots.use(run));
+  // With one limit, the transactions that wait for a frozen shard would hold up all others.
+  const slotsByRoute = new WeakMap<object, TransactionLimiter>();
+  const slotsFor = ({ namespace }: ScopedTransactOptions): TransactionLimiter => {
+    const route = namespace === undefined ? undefined : providers.routeOf?.(namespace);
+    if (route === undefined) return slots;
+    if (!slotsByRoute.has(route)) slotsByRoute.set(route, new TransactionLimiter(TRANSACTIONS_MAX));
+    return must(slotsByRoute.get(route));
+  };
+  const limited = <T>(options: ScopedTransactOptions, run: () => Promise<T>): Promise<T> => {
+    return slots.refuseNested() ?? track(() => slotsFor(options).use(run));
   };
   return {
     async: (operation, options = {}) => {
       const run = (tx: AsyncTransactionWithoutJobs) => slots.call(() => operation(tx));
-      return limited(() => runAndClose(providers.interactive(), run, options));
+      return limited(options, () => runAndClose(providers.interactive(), run, options));
     },
     atomic: (bind, options) => {
       const run = (attempt: AtomicAttempt) => attempt.run(bind(attempt.tx));
-      return limited(async () => (await runAndClose(providers.atomic(), run, options))());
+      return limited(options, async () => (await runAndClose(providers.atomic(), run, options))());
     },
   };
 }

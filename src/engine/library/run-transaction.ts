@@ -53,6 +53,11 @@ export interface TransactOptions {
   readonly retryMs?: number;
 }
 
+export interface ScopedTransactOptions extends TransactOptions {
+  /** The namespace on whose object the transaction was started. */
+  readonly namespace?: string | undefined;
+}
+
 /** Options of transact() with a Redis client. */
 export interface RedisTransactOptions extends TransactOptions {
   /**

@@ -2,14 +2,17 @@
 import { CronosError } from "../../base/errors.ts";
 import type { RemoteTransaction } from "./async-transaction-api.ts";
 import type { Database, TransactionScope } from "./database-api.ts";
-import type { TransactOptions } from "./run-transaction.ts";
+import type { ScopedTransactOptions, TransactOptions } from "./run-transaction.ts";
 import { checkTransactArguments } from "./transact-arguments.ts";
 import { isThenable } from "./transact.ts";
 
 export interface SyncAndAsyncTransact<Scope = TransactionScope, Tx = RemoteTransaction> {
   /** Runs a synchronous transaction. A remote database does not provide it. */
   readonly sync?: (<T>(operation: (tx: Scope) => T) => Promise<T>) | undefined;
-  readonly async: <T>(operation: (tx: Tx) => Promise<T>, options?: TransactOptions) => Promise<T>;
+  readonly async: <T>(
+    operation: (tx: Tx) => Promise<T>,
+    options?: ScopedTransactOptions,
+  ) => Promise<T>;
 }
 
 type AnyOperation = (tx: TransactionScope | RemoteTransaction) => unknown;
