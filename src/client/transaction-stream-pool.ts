@@ -88,7 +88,7 @@ export class TransactionStreamPool {
   }
 
   #take(target: CallRoutingKey | undefined, mayReuse: boolean): Pooled {
-    const route = target && this.#calls.routeOf(target);
+    const route = target === undefined ? undefined : this.#calls.routeOf(target);
     // A stream belongs to the trace in which it was opened.
     const isTraced = activeTraceFields() !== undefined;
     const idle = mayReuse && !isTraced ? this.#idle.get(route) : undefined;
