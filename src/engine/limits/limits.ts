@@ -196,6 +196,11 @@ export class LimitEnforcer {
     return Math.max(0, ...used.map(({ rate }) => rate.waitMs(now)));
   }
 
+  get limitsConnections(): boolean {
+    const subjects = limitSubjectKindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
+    return subjects.some(({ max }) => max.connections !== undefined);
+  }
+
   /** Counts a connection that was opened before its limit was set, if the limit allows it. */
   assignSlot(slot: ConnectionLimitSlot, scope: RequestSenderAndTarget): void {
     const subjects = this.#subjectsOf(scope);

@@ -38,7 +38,7 @@ export function locateShardHandler(
       const wanted = args.map((each) => allowed(each, account));
       // Disable direct routing, because its extra connections would count against connection
       // limits.
-      if (engine.limits?.isOn === true) return encodeDataValue(undefined);
+      if (engine.limits?.limitsConnections === true) return encodeDataValue(undefined);
       return encodeDataValue(engine.shards?.locator?.locate(wanted) as DataValue);
     });
     serve(call, callback);

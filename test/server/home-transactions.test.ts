@@ -1,0 +1,68 @@
+/** Tests the transactions of connect() for a tenant whose home is not the meta shard. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { connect, defineJob } from "../../src/index.ts";
+import { RealClock } from "../../src/ports/real-clock.ts";
+import { awaitWithTimeout } from "../../src/ports/sleep.ts";
+import { shardedServers } from "../support/sharded-server.ts";
+import { until } from "../support/until.ts";
+
+const ship = defineJob<number>("ship");
+
+test("a tenant's transactions run at its home, unless they need the meta shard", async (t) => {
+  const server = await shardedServers(t).start(["--processes", "2"]);
+  await server.logged("All keys are on their shards", "ever");
+  const db = await connect(must(server.ready.grpc));
+  t.after(() => db.close());
+  // The two namespaces get different homes, and the first one gets shard 0.
+  for (const name of ["first", "acme"]) await db.namespaces.create(name);
+  const tenant = db.namespace("acme");
+  const limit = async (pendingEvents: number): Promise<void> => {
+    const url = `http://${server.ready.http}/api/v1/limits/namespaces/acme`;
+    const headers = { "content-type": "application/json" };
+    const body = JSON.stringify({ pendingEvents });
+    assert.ok((await fetch(url, { method: "PUT", headers, body })).ok);
+  };
+  await limit(1_000_000);
+  let count = 0;
+  const order = (_id = count++) =>
+    tenant.transact(async (tx) => {
+      await tx.bucket("orders").insert({ _id });
+      await tx.jobs.add(ship, _id, { in: 3_600_000 });
+    });
+  const meta = must(server.shards[0]?.pid);
+  await until(async () => {
+    for (let n = 0; n < 30; n++) await order();
+    process.kill(meta, "SIGSTOP");
+    const atomic = tenant.atomic((tx) => [tx.bucket("orders").insert({ _id: count++ })]);
+    const both = Promise.all([order(), atomic]);
+    const early = awaitWithTimeout(new RealClock(), 1000, both);
+    await early.finally(() => process.kill(meta, "SIGCONT"));
+    await both;
+    return (await early) !== undefined;
+  });
+
+  // Transactions that wait for a frozen shard do not hold up those of this tenant.
+  process.kill(meta, "SIGSTOP");
+  const waiting = Array.from({ length: 70 }, () => db.atomic((tx) => [tx.bucket("b").count()]));
+  await order().finally(() => process.kill(meta, "SIGCONT"));
+  await Promise.all(waiting);
+
+  await db.series("metrics").query("CREATE DATABASE metrics");
+  await tenant.transact(async (tx) => {
+    await tx.bucket("orders").insert({ _id: "with a point" });
+    // The transaction must be repeated on the meta shard even if its function ignores the refusal.
+    await Promise.allSettled([tx.series("metrics").write("orders n=1 1")]);
+  });
+  await tenant.atomic(
+    (tx) => [tx.bucket("orders").insert({}), tx.series("metrics").write("orders n=2 2")],
+    { tries: 1 },
+  );
+  const sum = await db.series("metrics").query("SELECT sum(n) + 40 FROM orders");
+  assert.match(JSON.stringify(sum), /\b43\b/);
+
+  await limit(1);
+  await assert.rejects(order(-1), { code: "LIMIT_EXCEEDED" });
+  assert.equal(await tenant.bucket("orders").count(), count + 2);
+});
