@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { connect, defineJob, open } from "../../src/index.ts";
 import type { Database } from "../../src/index.ts";
 import { longLeaseFlags } from "../support/cluster-deadlines.ts";
+import { moveToShard } from "../support/move-to-shard.ts";
 import { openNatsAccount } from "../support/nats-account.ts";
 import { requireServer } from "../support/real-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
@@ -55,6 +56,9 @@ test("jobs and workflows with several processes", async (t) => {
     const { code, stderr } = await runCommand([...move, server.url("")]);
     assert.equal(code, 0, stderr);
   }
+  // The parents of these runs stay on shard 0.
+  await db.events.configureTopic("workflow.square", {});
+  await moveToShard(server, 1, [{ topic: "workflow.square" }]);
   await t.test("over HTTP", () => checkJobsOverHttp(db, server.url("")));
   await runAll(t, db);
 });
