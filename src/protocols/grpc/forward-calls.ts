@@ -6,9 +6,8 @@
  *   client ── HTTP/2 ──> follower ──┬── one session per client ──> leader
  *                                   └── one in-process session per client ──> local services
  */
-import { connect, constants, createServer } from "node:http2";
+import { constants, createServer } from "node:http2";
 import type {
-  ClientHttp2Session,
   ClientHttp2Stream,
   IncomingHttpHeaders,
   OutgoingHttpHeaders,
@@ -17,21 +16,20 @@ import type {
 } from "node:http2";
 import { duplexPair } from "node:stream";
 import type { Duplex } from "node:stream";
-import { status } from "@grpc/grpc-js";
-import { toCronosError } from "../../base/errors.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
+import {
+  http2Settings,
+  lostCallTrailers,
+  notRunTrailers,
+  UpstreamSession,
+} from "./upstream-session.ts";
 
 const localServicePattern = /^\/grpc\.(?:health|reflection)\./;
 const staleHeader = "cronos-stale";
-/**
- * The trailer that marks a call as not executed, so that the client can retry it (grpc-status.ts).
- */
-export const callNotExecutedTrailers: OutgoingHttpHeaders = { "cronos-not-run": "1" };
-/** The attempt limit for a call whose upstream session closes before the call is sent. */
-const ATTEMPTS_MAX = 3;
-export const http2Settings = { maxConcurrentStreams: 100_000 };
+
+type Upstreams = Readonly<Record<"leader" | "here", UpstreamSession>>;
 
 export interface LeaderCallForwarderOptions {
   readonly leader: LeaderConnector;
@@ -67,81 +65,40 @@ export class LeaderCallForwarder {
     this.#sessions.add(session);
     raiseReceiveWindows(session);
     session.on("error", () => {});
-    session.once("close", () => this.#sessions.delete(session));
-    const upstream = new Upstream(session, async (isHere) => {
-      if (!isHere) return leader.connect(session.socket);
-      const [near, far] = duplexPair();
-      serveHere(far);
-      return near;
+    const upstreams: Upstreams = {
+      leader: new UpstreamSession(async () => leader.connect(session.socket), { redials: true }),
+      here: new UpstreamSession(async () => {
+        const [near, far] = duplexPair();
+        serveHere(far);
+        return near;
+      }),
+    };
+    session.once("close", () => {
+      this.#sessions.delete(session);
+      for (const upstream of Object.values(upstreams)) upstream.close();
     });
     session.on("stream", (stream, headers) => {
       stream.on("error", () => {});
-      void this.#pass(stream, headers, upstream);
+      void this.#pass(stream, headers, upstreams);
     });
   }
 
   async #pass(
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
-    upstream: Upstream,
+    upstreams: Upstreams,
   ): Promise<void> {
     const { leader } = this.#options;
     const isNodeLocal = localServicePattern.test(headers[":path"] ?? "");
     if (isNodeLocal) leader.refresh();
     const isHere =
       isNodeLocal || (headers[staleHeader] === "true" && (await leader.refreshAllShards()));
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const session = await upstream.session(isHere);
-        const request = session.request(forwardedHeaders(headers), { endStream: false });
-        forward(stream, request);
-        return;
-      } catch (error) {
-        // The session may have just closed. Nothing was sent, so a retry is safe.
-        if (attempt < ATTEMPTS_MAX && !stream.destroyed) continue;
-        fail(stream, toCronosError(error).message, callNotExecutedTrailers);
-        return;
-      }
+    const upstream = isHere ? upstreams.here : upstreams.leader;
+    try {
+      forward(stream, await upstream.request(forwardedHeaders(headers), () => !stream.destroyed));
+    } catch (error) {
+      fail(stream, notRunTrailers(error));
     }
-  }
-}
-
-/** The upstream HTTP/2 sessions of one client: one to the leader and one to the local services. */
-class Upstream {
-  readonly #connect: (isHere: boolean) => Promise<Duplex>;
-  readonly #sessions = new Map<boolean, Promise<ClientHttp2Session>>();
-
-  constructor(client: ServerHttp2Session, connectTo: (isHere: boolean) => Promise<Duplex>) {
-    this.#connect = connectTo;
-    client.once("close", () => {
-      for (const session of this.#sessions.values()) {
-        session.then(
-          (opened) => opened.destroy(),
-          () => undefined,
-        );
-      }
-    });
-  }
-
-  session(isHere: boolean): Promise<ClientHttp2Session> {
-    const known = this.#sessions.get(isHere);
-    if (known !== undefined) return known;
-    const opening = this.#open(isHere);
-    this.#sessions.set(isHere, opening);
-    opening.catch(() => this.#sessions.delete(isHere));
-    return opening;
-  }
-
-  async #open(isHere: boolean): Promise<ClientHttp2Session> {
-    const connection = await this.#connect(isHere);
-    const session = connect("http://cronosdb", {
-      createConnection: () => connection,
-      settings: http2Settings,
-    });
-    const forget = (): void => void this.#sessions.delete(isHere);
-    session.on("error", forget).once("close", forget).once("goaway", forget);
-    raiseReceiveWindows(session);
-    return session;
   }
 }
 
@@ -153,11 +110,11 @@ function forwardedHeaders(headers: IncomingHttpHeaders): OutgoingHttpHeaders {
 function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   let trailers: OutgoingHttpHeaders | undefined;
   let isEnding = false;
+  const lost = () => lostCallTrailers(upstream, "The leader is unavailable");
   const finish = (): void => {
     if (!isEnding || client.destroyed) return;
     if (trailers !== undefined) client.sendTrailers(trailers);
-    else if (upstream.destroyed)
-      client.sendTrailers(unavailableTrailers("The leader is unavailable"));
+    else if (upstream.destroyed) client.sendTrailers(lost());
   };
   upstream.on("response", (headers, flags) => {
     if (client.destroyed) return;
@@ -173,11 +130,8 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
     isEnding = true;
     finish();
   });
-  upstream.on("error", () => {});
   upstream.once("close", () => {
-    const isRefused = upstream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    if (!client.headersSent)
-      fail(client, "The leader is unavailable", isRefused ? callNotExecutedTrailers : {});
+    if (!client.headersSent) fail(client, lost());
     else if (!upstream.readableEnded) client.end();
     finish();
   });
@@ -185,17 +139,8 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   client.pipe(upstream);
 }
 
-export function unavailableTrailers(message: string): OutgoingHttpHeaders {
-  return {
-    "grpc-status": status.UNAVAILABLE,
-    "grpc-message": encodeURI(message),
-    "cronos-code": "UNAVAILABLE",
-  };
-}
-
-function fail(stream: ServerHttp2Stream, message: string, more: OutgoingHttpHeaders): void {
+function fail(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
   if (stream.destroyed || stream.headersSent) return;
-  const answer = { ":status": 200, "content-type": "application/grpc" };
-  const headers = { ...answer, ...unavailableTrailers(message), ...more };
+  const headers = { ":status": 200, "content-type": "application/grpc", ...trailers };
   stream.respond(headers, { endStream: true });
 }

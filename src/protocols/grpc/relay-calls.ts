@@ -4,18 +4,16 @@
  *
  * forward-calls.ts proxies whole HTTP/2 streams instead, so it parses local calls twice.
  */
-import { connect, constants } from "node:http2";
-import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
+import { constants } from "node:http2";
+import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import { Metadata, status } from "@grpc/grpc-js";
 import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
-import { toCronosError } from "../../base/errors.ts";
 import type { MetaShardConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
-import { callNotExecutedTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
 import { isRelayedToMetaShard } from "./messages/direct-calls.ts";
-import { raiseReceiveWindows } from "./receive-windows.ts";
 import { failCall } from "./services/long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./services/long-lived-call-registry.ts";
+import { lostCallTrailers, notRunTrailers, UpstreamSession } from "./upstream-session.ts";
 
 /** The size of a gRPC message header: a compression flag and a 4-byte length. */
 const HEADER_BYTES = 5;
@@ -25,16 +23,11 @@ const hopByHopHeaders =
 
 type Call = ServerDuplexStream<Buffer, Buffer>;
 
-interface Peer {
-  readonly socket: ClientSocket;
-  session?: Promise<ClientHttp2Session> | undefined;
-}
-
 export class MetaShardCallRelay {
   readonly #route: MetaShardConnector;
   readonly #live: LongLivedCallRegistry;
   /** The client connections by peer address. Each has its own session to the meta shard. */
-  readonly #peers = new Map<string, Peer>();
+  readonly #peers = new Map<string, UpstreamSession>();
 
   constructor(route: MetaShardConnector, live: LongLivedCallRegistry) {
     this.#route = route;
@@ -44,11 +37,11 @@ export class MetaShardCallRelay {
   /** Registers a client connection. This must happen before the connection's first call. */
   connected(socket: ClientSocket): void {
     const name = `${socket.remoteAddress}:${socket.remotePort}`;
-    const peer = { socket } as Peer;
+    const peer = new UpstreamSession(() => this.#route.connect(socket));
     this.#peers.set(name, peer);
     socket.once("close", () => {
       if (this.#peers.get(name) === peer) this.#peers.delete(name);
-      peer.session?.then((session) => session.destroy()).catch(() => {});
+      peer.close();
     });
   }
 
@@ -67,14 +60,13 @@ export class MetaShardCallRelay {
   async #relay(call: Call, path: string, isEndless: boolean): Promise<void> {
     let request: ClientHttp2Stream;
     try {
-      const session = await this.#sessionOf(call.getPeer());
+      const peer = this.#peers.get(call.getPeer());
+      if (peer === undefined) throw new Error("The client has disconnected");
       const own = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
-      request = session.request({ ...call.metadata.toHttp2Headers(), ...own, te: "trailers" });
+      const headers = { ...call.metadata.toHttp2Headers(), ...own, te: "trailers" };
+      request = await peer.request(headers, () => !call.cancelled);
     } catch (error) {
-      return end(call, {
-        ...unavailableTrailers(toCronosError(error).message),
-        ...callNotExecutedTrailers,
-      });
+      return end(call, notRunTrailers(error));
     }
     const cancel = (): void => request.close(constants.NGHTTP2_CANCEL);
     call.once("cancelled", cancel);
@@ -86,22 +78,6 @@ export class MetaShardCallRelay {
     };
     if (isEndless) request.once("close", this.#live.add(stop));
     return relayRequests(call, request);
-  }
-
-  #sessionOf(name: string): Promise<ClientHttp2Session> {
-    const peer = this.#peers.get(name);
-    if (peer === undefined) throw new Error("The client has disconnected");
-    const forget = (): void => void (peer.session === opening && (peer.session = undefined));
-    const opening = (peer.session ??= this.#route.connect(peer.socket).then((connection) => {
-      const session = connect("http://cronosdb", {
-        createConnection: () => connection,
-        settings: http2Settings,
-      });
-      raiseReceiveWindows(session);
-      return session.on("error", forget).once("close", forget).once("goaway", forget);
-    }));
-    opening.catch(forget);
-    return opening;
   }
 }
 
@@ -125,15 +101,10 @@ function relayResponses(request: ClientHttp2Stream, call: Call): void {
   const take = messageReader((message) => {
     if (!call.writableEnded && !call.write(message)) request.pause();
   });
-  request.on("data", take).on("error", () => {});
+  request.on("data", take);
   call.on("drain", () => request.resume());
   const finish = (): void => {
-    const isRefused = request.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    const shardDownTrailers = {
-      ...unavailableTrailers("The process of shard 0 is down"),
-      ...(isRefused && callNotExecutedTrailers),
-    };
-    end(call, trailers ?? shardDownTrailers);
+    end(call, trailers ?? lostCallTrailers(request, "The process of shard 0 is down"));
     // Close the stream to the meta shard explicitly, because the client may not have finished
     // sending.
     request.close();
