@@ -1,7 +1,6 @@
 /**
  * Copies the definitions of buckets that are assigned to shards, and the scopes that change streams
- * watch, from the meta shard to all other shards. A change is acknowledged when all linked
- * processes have received it.
+ * watch, from the meta shard to all other shards.
  *
  * Unlike the rows of meta-row-replicator.ts, a definition can be locked by a prepared transaction
  * that is waiting for the meta shard. So a process replies before it has stored the definition, and
@@ -11,7 +10,6 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
 import { SHARD_RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/shard-link-manager.ts";
-import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -36,6 +34,7 @@ import type { DocumentShardDependencies } from "./document-shard-dependencies.ts
 import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
 import type { WorkflowBucketChanges } from "./workflow-bucket-list.ts";
 import type { BucketTrafficTracker } from "./bucket-traffic.ts";
+import type { CatalogCopy } from "../links/catalog-copy.ts";
 
 const POLL_MS = 5;
 /** The number of buckets that one operation drops, if an update does nothing else. */
@@ -51,9 +50,8 @@ interface Update {
   readonly isAll: boolean;
 }
 
-interface Calls {
+interface Messages {
   update(update: Update): void;
-  resend(): void;
 }
 
 const definitions = bucketDefinitionRange();
@@ -67,59 +65,51 @@ export class CatalogReplicator {
   wasSent = false;
   readonly workflowBuckets: WorkflowBucketList;
   readonly #host: Host;
-  readonly #service: ShardRpcClient<Calls>;
+  readonly #copy: CatalogCopy<Messages>;
   /**
    * Bucket definitions by row key. On the meta shard, these are the definitions sent to the other
    * shards. Elsewhere, they are those received but not yet stored.
    */
   readonly #rows: Rows = new Map();
   #scopes: readonly WatchedScope[] = [];
-  /** Whether the whole catalog has arrived over the latest link. */
-  #hasAll = false;
   #isStoring = false;
   #hasRemoteBuckets: boolean | undefined;
 
   constructor(host: Host) {
     this.#host = host;
-    this.workflowBuckets = new WorkflowBucketList(host);
-    const { links, shard } = host;
-    this.#service = links.offer<Calls>("buckets", {
-      update: (_from, update) => this.#receive(update),
-      resend: (from) => this.#sendAll(from),
-    });
+    const { feed, shard } = host;
     shard.attach({ rebuild: () => void (this.#hasRemoteBuckets = undefined) });
-    // Track only the buckets that are assigned to shards. Nothing is sent until there is one, so
-    // older software versions never receive catalog calls.
-    if (links.own === META_SHARD) {
-      const workflowKeys: Key[] = [];
+    const workflowKeys: Key[] = [];
+    if (feed.isSource) {
       for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
         if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
         if (isWorkflowBucketKey(key)) workflowKeys.push(key);
       }
-      this.workflowBuckets.lead(workflowKeys);
       this.wasSent = this.#rows.size > 0;
       this.#scopes = readWatchedScopes(shard.tip);
-      links.onUp((other) => void (this.#rows.size > 0 && this.#sendAll(other)));
-      return;
     }
-    links.onUp((other) => {
-      if (other !== META_SHARD) return;
-      this.#hasAll = !this.#isStoring && this.#stored().length === 0;
-      if (!this.#hasAll) this.#service.notify(META_SHARD, "resend");
+    this.workflowBuckets = new WorkflowBucketList(host, workflowKeys);
+    this.#copy = feed.add<Messages>({
+      name: "buckets",
+      snapshot: () => [
+        ["update", { rows: new Map(this.#rows), scopes: this.#scopes, isAll: true }],
+      ],
+      isSnapshot: ([, { isAll }]) => isAll,
+      isEmpty: () =>
+        feed.isSource ? this.#rows.size === 0 : !this.#isStoring && this.#stored().length === 0,
+      apply: { update: (update) => this.#receive(update) },
     });
   }
 
-  /** Whether this shard has stored all definitions that the meta shard has acknowledged. */
+  /** Whether this shard has stored all acknowledged definitions that concern it. */
   get isCurrent(): boolean {
-    const { links } = this.#host;
-    if (links.own === META_SHARD) return true;
-    return this.#hasAll && !this.#isStoring && links.linkToken(META_SHARD) !== undefined;
+    return this.#copy.isCurrent && !this.#isStoring;
   }
 
   /** Returns whether the bucket may be used although the link to the meta shard is down. */
   isLeased(bucket: Bucket | undefined): boolean {
-    if (bucket === undefined || !this.#hasAll || this.#isStoring) return false;
-    return this.#host.feed.isOnLease && leaseHolderOf(bucket) !== undefined;
+    if (bucket === undefined || this.#isStoring) return false;
+    return this.#copy.isUsable && leaseHolderOf(bucket) !== undefined;
   }
 
   /** Waits until `isCurrent` is true. Rejects with UNAVAILABLE on timeout. */
@@ -178,22 +168,31 @@ export class CatalogReplicator {
     };
   }
 
-  #sendAll(other: number): void {
-    const all = { rows: new Map(this.#rows), scopes: this.#scopes, isAll: true };
-    this.#service.notify(other, "update", all);
-  }
-
   async #send(update: Update): Promise<void> {
     this.#updateGate(update);
     const holders = this.#leaseHoldersOf(update);
     const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
+    const concerned = hasSameScopes ? this.#shardsOf(update.rows) : undefined;
     this.#scopes = update.scopes;
     if (update.rows.size === 0 && (hasSameScopes || !this.wasSent)) return;
     for (const [key, row] of update.rows) {
       if (row === undefined) this.#rows.delete(key);
       else this.#rows.set(key, row);
     }
-    await this.#host.feed.publish((other) => this.#service.call(other, "update", update), holders);
+    await this.#copy.publish(["update", update], { concerned, holders });
+  }
+
+  /**
+   * Returns the shards that have the changed buckets or will have them. Other shards only route
+   * calls, and the owner refuses an outdated route. Returns undefined if a bucket is divided,
+   * because any process then runs parts of its calls.
+   */
+  #shardsOf(rows: Rows): Set<number> | undefined {
+    const layouts = [...rows]
+      .flatMap(([key, row]) => [decodeRow(key, this.#rows.get(key)), decodeRow(key, row)])
+      .flatMap((bucket) => [bucket?.placement, bucket?.placement?.move]);
+    if (layouts.some((layout) => layout?.key !== undefined)) return undefined;
+    return new Set(layouts.flatMap((layout) => layout?.shards ?? []));
   }
 
   /** Returns the shards that have a bucket which the update changes or starts to watch. */
@@ -232,7 +231,6 @@ export class CatalogReplicator {
       for (const { namespaceId, name } of this.#stored()) {
         this.#rows.set(bucketDefinitionKey(namespaceId, name), undefined);
       }
-      this.#hasAll = true;
     }
     for (const [key, row] of rows) this.#rows.set(key, row);
     this.#scopes = scopes;

@@ -4,16 +4,15 @@
  * because it does not copy the definitions of its own buckets.
  */
 import type { Key } from "../../base/key.ts";
-import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
-import { META_SHARD } from "../../cluster/slot-map.ts";
 import { bucketDefinitionKey, parseBucketDefinitionKey } from "../../models/documents/rows.ts";
 import { isWorkflowTopic } from "../../engine/operations/run-operations.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
+import type { CatalogCopy } from "../links/catalog-copy.ts";
 
 /** Whether each bucket exists, by the key of its definition. */
 export type WorkflowBucketChanges = Map<Key, boolean>;
 
-interface Calls {
+interface Messages {
   all(keys: readonly Key[]): void;
   changed(changes: WorkflowBucketChanges): void;
 }
@@ -24,51 +23,39 @@ export function isWorkflowBucketKey(key: Key): boolean {
 
 export class WorkflowBucketList {
   readonly #own: LocalShardServices;
-  readonly #service: ShardRpcClient<Calls>;
-  /** Undefined until the meta shard has sent the list over the latest link. */
-  #keys: Set<Key> | undefined;
+  readonly #copy: CatalogCopy<Messages>;
+  #keys: Set<Key>;
 
-  constructor(own: LocalShardServices) {
+  constructor(own: LocalShardServices, stored: readonly Key[]) {
     this.#own = own;
-    this.#service = own.links.offer<Calls>("workflow buckets", {
-      all: (_from, keys) => void (this.#keys = new Set(keys)),
-      changed: (_from, changes) => this.#apply(changes),
-    });
-    own.links.onUp((other) => void (other === META_SHARD && (this.#keys = undefined)));
-  }
-
-  /** Starts to send the list. Runs on the meta shard. */
-  lead(stored: readonly Key[]): void {
-    const { links } = this.#own;
-    const keys = (this.#keys = new Set(stored));
-    links.onUp((other) => {
-      if (links.shardSupports(other, "directCalls")) this.#service.notify(other, "all", [...keys]);
+    this.#keys = new Set(stored);
+    this.#copy = own.feed.add<Messages>({
+      name: "workflow buckets",
+      capability: "directCalls",
+      snapshot: () => [["all", [...this.#keys]]],
+      apply: {
+        all: (keys) => void (this.#keys = new Set(keys)),
+        changed: (changes) => this.#apply(changes),
+      },
     });
   }
 
   /** Returns true only if the bucket is named after a workflow, and certainly does not exist. */
   lacks(namespaceId: number, name: string): boolean {
-    const { links, feed } = this.#own;
-    if (links.linkToken(META_SHARD) === undefined && !feed.isOnLease) return false;
-    return (
-      isWorkflowTopic(name) && this.#keys?.has(bucketDefinitionKey(namespaceId, name)) === false
-    );
+    if (!isWorkflowTopic(name) || !this.#copy.isUsable) return false;
+    return !this.#keys.has(bucketDefinitionKey(namespaceId, name));
   }
 
   send(changes: WorkflowBucketChanges): Promise<void> {
-    const { links, feed, routes } = this.#own;
     this.#apply(changes);
-    const send = async (other: number): Promise<void> => {
-      if (links.shardSupports(other, "directCalls"))
-        await this.#service.call(other, "changed", changes);
-    };
-    return feed.publish(send, [...changes.values()].includes(true) ? routes.map.shards : []);
+    const holders = [...changes.values()].includes(true) ? this.#own.routes.map.shards : [];
+    return this.#copy.publish(["changed", changes], { holders });
   }
 
   #apply(changes: WorkflowBucketChanges): void {
     for (const [key, exists] of changes) {
-      if (exists) this.#keys?.add(key);
-      else this.#keys?.delete(key);
+      if (exists) this.#keys.add(key);
+      else this.#keys.delete(key);
     }
   }
 }

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
-import { CATALOG_LEASE_MS } from "./catalog-feed.ts";
+import { CATALOG_LEASE_MS, UNCONCERNED_WAIT_MS_MAX } from "./catalog-feed.ts";
 
 /** Starts shards with a bucket and a topic on shard 1. */
 async function tenant(t: TestContext) {
@@ -80,4 +80,48 @@ test("every shard finds a workflow bucket as soon as it exists, and after a rest
   assert.deepEqual(await all.until(findRun()), { _id: "a" });
   await all.restart(0);
   assert.deepEqual(await all.until(findRun()), { _id: "a" });
+});
+
+test("a frozen shard delays the changes of other shards only once, and catches up", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "on" });
+  const { all } = db;
+  const admin = all.connect(0);
+  await admin.pipeline("NAMESPACE CREATE a", "NAMESPACE CREATE b", "NAMESPACE CREATE c");
+  const $db = must(all.shards(0).namespacesByHome().get(1)?.[0]);
+  const { clock } = must(all.processes[2]);
+  for (const name of ["first", "second"]) {
+    clock.pause();
+    const since = all.time.monotonic();
+    assert.equal(await all.until(admin.call(`NAMESPACE CREATE ${name}`), 100), "OK");
+    await db.run({ insert: name, documents: [{ _id: 1 }], $db });
+    await db.run({ createIndexes: name, indexes: [{ key: { k: 1 }, name }], $db });
+    const waits = (all.time.monotonic() - since) / UNCONCERNED_WAIT_MS_MAX;
+    assert.equal(Math.floor(waits), 1);
+    clock.resume();
+    await all.settle();
+    assert.equal(await all.connect(2).call(`NAMESPACE USE ${name}`), "OK");
+    assert.deepEqual(await db.find(name, { $db }, 2), [{ _id: 1 }]);
+  }
+  assert.deepEqual(db.stored(), [0, 2, 0]);
+});
+
+test("revocations and changes of its own buckets wait for a frozen shard", async (t) => {
+  const { db, all } = await tenant(t);
+  const { clock } = must(all.processes[1]);
+  const admin = all.connect(0);
+  const changes: (() => Promise<unknown>)[] = [
+    () => admin.call("NAMESPACE REMOVE n0"),
+    () => admin.call("ACL SETUSER default -flushall"),
+    () => db.send({ drop: "b" }),
+  ];
+  for (const [at, change] of changes.entries()) {
+    clock.pause();
+    await all.until(admin.call(`NAMESPACE CREATE n${at}`), 100);
+    let isAcknowledged = false;
+    const done = change().then(() => (isAcknowledged = true));
+    await all.time.advance(3 * UNCONCERNED_WAIT_MS_MAX);
+    assert.equal(isAcknowledged, false);
+    clock.resume();
+    await all.until(done);
+  }
 });

@@ -10,8 +10,10 @@ import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/shard-link-manager.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { sleep } from "../../ports/sleep.ts";
+import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { CatalogCopy } from "./catalog-copy.ts";
+import type { Catalog, ChangeAudience } from "./catalog-copy.ts";
 
 export const CATALOG_LEASE_MS = SHARD_RESTART_WAIT_MS_MAX;
 /** The holder's lease ends earlier by this much, because clocks run at different rates. */
@@ -20,6 +22,11 @@ const RENEW_MS = 1_000;
 const POLL_MS = 50;
 /** How long the meta shard waits for a process to confirm a change. All its writes wait meanwhile. */
 const CONFIRM_MS_MAX = 10_000;
+/**
+ * How long a change waits for a shard that it does not concern. The wait lets clients use a new
+ * name on any connection immediately.
+ */
+export const UNCONCERNED_WAIT_MS_MAX = 1_000;
 
 export interface CatalogFeedDependencies {
   readonly links: ShardLinkManager;
@@ -33,16 +40,21 @@ interface Calls {
 }
 
 export class CatalogFeed {
+  /** Whether this is the meta shard, which has the original of every catalog. */
+  readonly isSource: boolean;
   readonly #deps: CatalogFeedDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /** The previous process of the meta shard may have granted leases until this time. */
   readonly #startedAt: number;
   readonly #grantedAt = new Map<number, number>();
+  /** The shards with an overdue confirmation. Only changes that concern them wait for them. */
+  readonly #lagging = new Set<number>();
   #leasedUntil = -Infinity;
   #renewal: Timer | undefined;
 
   constructor(deps: CatalogFeedDependencies) {
     const { links, clock, shard } = (this.#deps = deps);
+    this.isSource = links.own === META_SHARD;
     this.#startedAt = clock.monotonic();
     this.#service = links.offer<Calls>("catalog feed", {
       renew: (from) => {
@@ -70,17 +82,21 @@ export class CatalogFeed {
     this.#leasedUntil = -Infinity;
   }
 
-  /**
-   * Sends a change to all linked shards. A shard that misses it receives the whole catalog when it
-   * reconnects. `holders` are the shards that must not continue without the change.
-   */
-  async publish(
-    send: (shard: number) => Promise<void>,
-    holders: Iterable<number> = [],
+  /** Starts to copy a catalog. All catalogs must be added before the first link opens. */
+  add<Messages>(catalog: Catalog<Messages>): CatalogCopy<Messages> {
+    return new CatalogCopy(catalog, this, this.#deps.links);
+  }
+
+  /** Resolves when a change may be acknowledged, given each linked shard's pending reply. */
+  async confirmed(
+    replies: ReadonlyMap<number, Promise<void>>,
+    { concerned, holders }: ChangeAudience,
   ): Promise<void> {
     const missing = new Set(holders);
-    const deliveries = this.#deps.links.others.map(async (other) => {
-      if (await this.#isConfirmed(other, send(other))) missing.delete(other);
+    const deliveries = Array.from(replies, async ([shard, reply]) => {
+      const confirmation = this.#isConfirmed(shard, reply);
+      if (concerned?.has(shard) === false) await this.#waitBriefly(shard, confirmation);
+      else if (await confirmation) missing.delete(shard);
     });
     await Promise.all(deliveries);
     await this.reach(missing);
@@ -97,6 +113,14 @@ export class CatalogFeed {
         await sleep(clock, POLL_MS);
       }
     }
+  }
+
+  async #waitBriefly(shard: number, confirmation: Promise<boolean>): Promise<void> {
+    if (this.#lagging.has(shard)) return;
+    const reply = await awaitWithTimeout(this.#deps.clock, UNCONCERNED_WAIT_MS_MAX, confirmation);
+    if (reply !== undefined) return;
+    this.#lagging.add(shard);
+    void confirmation.then(() => this.#lagging.delete(shard));
   }
 
   async #isConfirmed(shard: number, reply: Promise<void>): Promise<boolean> {

@@ -1,17 +1,12 @@
 /**
  * Copies the meta shard's users, limits, scripts, namespaces and slot map to all other shards. Each
  * shard stores these rows locally, and reads them as if it were the only shard.
- *
- * A process receives all rows when its link to the meta shard comes up, and then receives each
- * change before the change is acknowledged. So a client can use a new user on any connection
- * immediately.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { removeKeysInNamespace } from "../../models/keys/generic.ts";
@@ -46,6 +41,7 @@ import {
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { dropPurgedOrderedMaps } from "../moves/drop-maps.ts";
+import type { CatalogCopy } from "./catalog-copy.ts";
 
 const STEP_ROWS = 1_000;
 
@@ -63,11 +59,10 @@ const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
 /** A written row, or a deleted row if `value` is undefined. */
 type Change = readonly [key: Key, value: Uint8Array | undefined];
 
-interface Calls {
+interface Messages {
   all(database: string, rows: readonly Change[], given: StoredUserState | undefined): void;
   changed(changes: readonly Change[]): void;
   given(state: StoredUserState | undefined): void;
-  denied(entry: AccessDenialEntry): void;
 }
 
 export interface MetaRowReplicatorDependencies {
@@ -88,7 +83,7 @@ export class MetaRowReplicator {
   outdatedError: CronosError | undefined;
   readonly #own: LocalShardServices;
   readonly #deps: MetaRowReplicatorDependencies;
-  readonly #service: ShardRpcClient<Calls>;
+  readonly #copy: CatalogCopy<Messages>;
   /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};
@@ -96,23 +91,29 @@ export class MetaRowReplicator {
   constructor(own: LocalShardServices, deps: MetaRowReplicatorDependencies) {
     this.#own = own;
     this.#deps = deps;
-    const { links, shard } = own;
+    const { links, shard, feed } = own;
     const { users } = deps;
     this.ready = new Promise((resolve, reject) => {
       this.#settle = (error) => (error === undefined ? resolve() : reject(error));
     });
-    this.#service = links.offer<Calls>("meta", {
-      all: (...[, database, rows, given]) => this.#receiveAll(database, rows, given),
-      changed: (_from, changes) => this.#receive(changes),
-      given: (_from, state) => users.follow(state),
+    this.#copy = feed.add<Messages>({
+      name: "meta",
+      snapshot: () => [["all", must(databaseId(shard.tip)), [...this.#rows], users.givenDefault]],
+      apply: {
+        all: (database, rows, given) => this.#receiveAll(database, rows, given),
+        changed: (changes) => this.#receive(changes),
+        given: (state) => users.follow(state),
+      },
+    });
+    const service = links.offer<{ denied(entry: AccessDenialEntry): void }>("meta", {
       denied: (_from, entry) => users.denials.add(entry),
     });
     // When hash slots have finished moving, drop the ordered maps of purged namespaces. One may
     // have moved here after the purge.
     own.routes.onChange(() => void (own.routes.map.isMoving || this.#purgeMapsSoon()));
-    if (links.own === META_SHARD) this.#lead();
+    if (feed.isSource) this.#lead();
     else {
-      users.denials.onEntry((entry) => this.#service.notify(META_SHARD, "denied", entry));
+      users.denials.onEntry((entry) => service.notify(META_SHARD, "denied", entry));
       // After a rollback, treat the rows copied from the meta shard as outdated, because some may
       // have been undone.
       shard.attach({ rebuild: () => this.#fallBehind(shard.cause) });
@@ -124,7 +125,7 @@ export class MetaRowReplicator {
    * those changes to them. See CrossShardHooks.copying().
    */
   copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
-    if (this.#own.links.own !== META_SHARD) return undefined;
+    if (!this.#own.feed.isSource) return undefined;
     let keys: Set<Key> | undefined;
     const note = (key: Key): void => void (isCopied(key) && (keys ??= new Set()).add(key));
     const deleteRange = (start: Key, end: Key | undefined): void => {
@@ -138,30 +139,32 @@ export class MetaRowReplicator {
   }
 
   #lead(): void {
-    const { links, shard } = this.#own;
+    const { shard } = this.#own;
     const { users } = this.#deps;
     for (const [key, value] of rowsIn(shard.tip)) this.#rows.set(key, Buffer.from(value));
-    links.onUp((other) => {
-      const database = must(databaseId(shard.tip));
-      this.#service.notify(other, "all", database, [...this.#rows], users.givenDefault);
-    });
     users.onChange(({ account }) => {
-      if (account !== users.default) return;
-      for (const other of links.others) this.#service.notify(other, "given", users.givenDefault);
+      if (account === users.default) this.#copy.announce(["given", users.givenDefault]);
     });
     this.#purgeMapsSoon();
     this.#settle();
   }
 
   async #send(changes: readonly Change[]): Promise<void> {
-    const { feed, routes } = this.#own;
+    const { routes } = this.#own;
+    const concerned = changes.every(this.#onlyAddsName) ? new Set<number>() : undefined;
     for (const [key, value] of changes) {
       if (value === undefined) this.#rows.delete(key);
       else this.#rows.set(key, value);
       if (key === slotMapKey) routes.adopt(decodePlacement(value));
     }
-    await feed.publish((other) => this.#service.call(other, "changed", changes));
+    await this.#copy.publish(["changed", changes], { concerned });
   }
+
+  /** A new row of a user or a limit does not qualify, because it can revoke a default. */
+  readonly #onlyAddsName = ([key]: Change): boolean => {
+    const isName = key.startsWith(namespaceRowPrefix) || key.startsWith(loadedScriptsPrefix);
+    return key === nextNamespaceIdKey || (isName && !this.#rows.has(key));
+  };
 
   #receiveAll(database: string, rows: readonly Change[], given: StoredUserState | undefined): void {
     const { shard, links } = this.#own;

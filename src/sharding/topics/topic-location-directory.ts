@@ -21,23 +21,27 @@ import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 import { copyTopicLocation, shardsOfTopic } from "./topic-location.ts";
 import type { TopicLocation } from "./topic-location.ts";
 import type { PausedCallKind, TopicCallGate } from "./topic-call-gate.ts";
+import type { CatalogCopy } from "../links/catalog-copy.ts";
 
 /** How long a move waits for a process that does not reply. */
 const DRAIN_MS_MAX = 2_000;
 
 type Hold = readonly [topicId: number, what: PausedCallKind] | undefined;
 
-interface Calls {
+interface Messages {
   /**
    * Replaces all topic locations. `key` is the shared secret for delivery ids. A meta shard on an
    * older release omits it and has no upgraded() call, so the receiver calls upgraded() only if
    * `key` is present.
    */
   all(locations: readonly TopicLocation[], key?: Uint8Array): void;
-  upgraded(): void;
   put(location: TopicLocation): void;
   remove(topicId: number): void;
   hold(hold: Hold): void;
+}
+
+interface Calls {
+  upgraded(): void;
   drained(topicId: number): void;
   /**
    * Makes the receiver's subscriptions resubscribe to the moving topic. `shards` are the move's
@@ -53,37 +57,52 @@ interface Calls {
 }
 
 export class TopicLocationDirectory {
-  /** Grows whenever a topic is added, moved or removed. */
-  version = 0;
   readonly #deps: TopicRoutingDependencies;
   readonly #routes: TopicCallGate;
   readonly #service: ShardRpcClient<Calls>;
+  /** Undefined on a replica that serves stale reads. */
+  readonly #copy: CatalogCopy<Messages> | undefined;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
   readonly #byId = new Map<number, TopicLocation>();
   readonly #byName = new Map<string, TopicLocation>();
   /** The locations from before the meta shard went down, kept until it sends new ones. */
   readonly #former = new Map<number, TopicLocation>();
   #hold: Hold;
-  #needsLease = false;
 
   constructor(deps: TopicRoutingDependencies, routes: TopicCallGate) {
-    const { links, model, shard } = deps;
+    const { links, model, shard, feed } = deps;
     this.#deps = deps;
     this.#routes = routes;
-    this.#service = links.offer<Calls>("topic places", {
-      all: (from, locations, key) => {
-        this.#former.clear();
-        this.#needsLease = false;
-        this.#replaceAll(locations);
-        if (key === undefined) return;
-        model.dispatcher.open.key = Buffer.from(key);
-        links.confirmSupport(from, "topicRouting");
-        this.#service.notify(from, "upgraded");
+    this.#copy = feed?.add<Messages>({
+      name: "topic places",
+      snapshot: () => [
+        ["all", Array.from(model.catalog.topics(), copyTopicLocation), model.dispatcher.open.key],
+        ["hold", this.#hold],
+      ],
+      apply: {
+        all: (locations, key) => {
+          this.#former.clear();
+          this.#replaceAll(locations);
+          if (key === undefined) return;
+          model.dispatcher.open.key = Buffer.from(key);
+          links.confirmSupport(META_SHARD, "topicRouting");
+          this.#service.notify(META_SHARD, "upgraded");
+        },
+        put: (location) => this.#setLocation(location),
+        remove: (topicId) => this.#forget(topicId),
+        hold: (hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
       },
+      onUnlinked: () => {
+        for (const [id, place] of this.#byId) this.#former.set(id, place);
+        const kept = [...this.#byId.values()].filter((each) => {
+          return isRemoteTopic(each) && each.homes === undefined && !routes.held(each.id);
+        });
+        this.#replaceAll(kept);
+        routes.release();
+      },
+    });
+    this.#service = links.offer<Calls>("topic places", {
       upgraded: (from) => links.confirmSupport(from, "topicRouting"),
-      put: (_from, location) => this.#setLocation(location),
-      remove: (_from, topicId) => this.#forget(topicId),
-      hold: (_from, hold) => (hold === undefined ? routes.release() : routes.hold(...hold)),
       drained: (_from, topicId) => routes.drained(topicId),
       rejoin: async (_from, shards) => {
         // Ping the shards before resubscribing. Their "moved" messages use other links than this
@@ -94,26 +113,18 @@ export class TopicLocationDirectory {
       ping: () => {},
       announced: (_from, ref) => routes.creating.get(model.catalog.find(ref)?.id ?? 0),
     });
-    if (links.own === META_SHARD) {
-      links.onUp((other) => this.#sendAll(other));
-      shard.attach({ rebuild: () => links.others.forEach((other) => this.#sendAll(other)) });
-      model.onTopicCreated.add(({ id }) => {
-        // Announce a new topic now only if it is on the meta shard. Any other topic is announced
-        // once its shard has created it.
-        if (this.byId(id)?.away === undefined) this.changed(id);
-      });
-      return;
-    }
-    links.onDown((other) => {
-      if (other !== META_SHARD) return;
-      for (const [id, place] of this.#byId) this.#former.set(id, place);
-      const kept = [...this.#byId.values()].filter((each) => {
-        return isRemoteTopic(each) && each.homes === undefined && !routes.held(each.id);
-      });
-      this.#replaceAll(kept);
-      this.#needsLease = true;
-      routes.release();
+    if (feed?.isSource !== true) return;
+    shard.attach({ rebuild: () => this.#copy?.resend() });
+    model.onTopicCreated.add(({ id }) => {
+      // Announce a new topic now only if it is on the meta shard. Any other topic is announced
+      // once its shard has created it.
+      if (this.byId(id)?.away === undefined) this.changed(id);
     });
+  }
+
+  /** Grows whenever a topic is added, moved or removed. */
+  get version(): number {
+    return this.#copy?.version ?? 0;
   }
 
   find(namespaceId: number, name: unknown): TopicLocation | undefined {
@@ -154,11 +165,7 @@ export class TopicLocationDirectory {
   /** Announces a topic's new location or its removal to all processes. Runs on the meta shard. */
   changed(topicId: number): void {
     const topic = this.byId(topicId);
-    this.version++;
-    for (const other of this.#deps.links.others) {
-      if (topic === undefined) this.#service.notify(other, "remove", topicId);
-      else this.#service.notify(other, "put", copyTopicLocation(topic));
-    }
+    this.#copy?.announce(topic ? ["put", copyTopicLocation(topic)] : ["remove", topicId]);
   }
 
   /**
@@ -168,8 +175,7 @@ export class TopicLocationDirectory {
   hold(hold: Hold): void {
     if (String(hold) === String(this.#hold)) return;
     this.#hold = hold;
-    for (const each of [META_SHARD, ...this.#deps.links.others])
-      this.#service.notify(each, "hold", hold);
+    this.#copy?.announce(["hold", hold], [META_SHARD, ...this.#deps.links.others]);
   }
 
   /** Resolves when the calls that are now running on the topic have finished in all processes. */
@@ -199,24 +205,10 @@ export class TopicLocationDirectory {
   }
 
   #checkLease(): void {
-    if (!this.#needsLease || this.#deps.feed?.isOnLease === true) return;
-    this.#needsLease = false;
-    this.#replaceAll([]);
-  }
-
-  #sendAll(other: number): void {
-    const { catalog, dispatcher } = this.#deps.model;
-    this.#service.notify(
-      other,
-      "all",
-      Array.from(catalog.topics(), copyTopicLocation),
-      dispatcher.open.key,
-    );
-    this.#service.notify(other, "hold", this.#hold);
+    if (this.#byId.size > 0 && this.#copy?.isUsable !== true) this.#replaceAll([]);
   }
 
   #replaceAll(locations: readonly TopicLocation[]): void {
-    this.version++;
     for (const each of [this.#byId, this.#byName, this.#routes.remoteTopics]) each.clear();
     for (const location of locations) this.#setLocation(location);
   }
@@ -230,7 +222,6 @@ export class TopicLocationDirectory {
 
   #forget(topicId: number): void {
     const location = this.#byId.get(topicId);
-    this.version++;
     if (location === undefined) return;
     const name = `${location.namespaceId} ${location.name}`;
     if (this.#byName.get(name) === location) this.#byName.delete(name);
