@@ -51,6 +51,9 @@ async function placeOrder(db: RemoteDatabase, name: string, id: string): Promise
   await tenant.workflows.signal(onboard, id, "paid", {});
   assert.equal(await run.result(), id);
   assert.equal((await tenant.bucket("orders").find({ _id: id, isSeen: true }).toArray()).length, 1);
+  const counted = tenant.bucket("orders").aggregate([{ $match: { _id: id } }, { $count: "n" }]);
+  assert.deepEqual(await counted.toArray(), [{ n: 1 }]);
+  await tenant.events.setFailurePolicy("ship", { deadLetterTopic: "unshipped" });
 }
 
 test("a tenant works while another shard is frozen or killed, even shard 0", async (t) => {
@@ -96,6 +99,16 @@ test("a tenant works while another shard is frozen or killed, even shard 0", asy
       await answered.finally(() => signal(0, "SIGCONT"));
       return (await done) && answered;
     });
+
+    // The home passes these calls to shard 0, which creates the bucket and the topic.
+    const tenant = first.namespace(name);
+    await tenant
+      .bucket("orders")
+      .aggregate([{ $limit: 2 }, { $out: "copy" }])
+      .toArray();
+    assert.equal(await tenant.bucket("copy").countDocuments(), 2);
+    await tenant.events.setFailurePolicy("ship", { deadLetterTopic: "lost" });
+    assert.ok((await tenant.events.listTopics()).some(({ topic }) => topic === "lost"));
 
     // The stopped supervisor cannot restart shard 0.
     server.signal("SIGSTOP");

@@ -138,7 +138,7 @@ function withAccessRequestFields(
   return { ...operation, needs };
 }
 
-/** Works like onBucket(), for operations that use only the documents of one bucket. */
+/** Works like onBucket(), for operations on documents, which any shard can route. */
 const onDocuments: typeof onBucket = (command, use) => (row) => {
   return { ...onBucket(command, use)(row), owner: "bucket" };
 };
@@ -196,7 +196,7 @@ function withPipeline(operation: OperationDefinition): OperationDefinition {
 
 const aggregate: OperationDefinition = {
   ...withPipeline(
-    onBucket(
+    onDocuments(
       "aggregate slow",
       "read",
     )(defineCallSignature({ pipeline: documents, options: searchOptions })),

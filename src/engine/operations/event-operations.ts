@@ -176,7 +176,7 @@ const policyRule = {
   rules: ["+@admin", "+@dangerous", "+event.ack"],
 };
 const setPolicy = defineEventOperation(policyRule, policyTopics, {
-  ...custom,
+  ...anyProcess,
   merge: "first",
   takes: defineCallSignature({ topic: textShape, policy: shapes.failurePolicyShape }),
   includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),

@@ -100,6 +100,13 @@ export class DirectToShardEventCalls {
     return this.#deps.calls.route(this.scope.namespaceId(), "reschedule", args);
   }
 
+  /** Needs the meta shard only to create a topic. */
+  async setFailurePolicy(...args: TopicCallArguments<"setFailurePolicy">): Promise<void> {
+    const [topic, { deadLetterTopic }] = args;
+    const isNew = deadLetterTopic !== undefined && isUnassignedTopic(this.#find(deadLetterTopic));
+    await this.at(isNew ? undefined : topic, "setFailurePolicy", args);
+  }
+
   /**
    * Runs an operation on the shard of its topic. The meta shard routes it instead if the topic is
    * new or divided, or during a rolling upgrade.

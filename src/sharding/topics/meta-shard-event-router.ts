@@ -94,7 +94,7 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     return [...own, ...others.flat()].sort((a, b) => idOf(a.topic) - idOf(b.topic));
   }
 
-  async setFailurePolicy(...[name, policy]: TopicCallArguments<"setFailurePolicy">) {
+  override async setFailurePolicy(...[name, policy]: TopicCallArguments<"setFailurePolicy">) {
     const target = policy.deadLetterTopic;
     // During a rolling upgrade, bring the topic and its dead letter topic to the same shard,
     // because the older release cannot send dead letters between shards.
