@@ -140,6 +140,7 @@ export const slowUnitTests: readonly string[] = [
   "src/sharding/shard-plan-executor.test.ts",
   "src/sharding/documents/",
   "src/sharding/keys/cross-shard-key-runner.test.ts",
+  "src/sharding/links/catalog-feed.test.ts",
   "src/sharding/links/shard-rollback-detector.test.ts",
   "src/sharding/links/notification-delays.test.ts",
   "src/sharding/moves/key-mover.test.ts",

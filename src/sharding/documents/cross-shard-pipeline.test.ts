@@ -49,3 +49,13 @@ test("$sample reads few documents of each shard, and weighs the shards by their 
     assert.equal(new Set((await sample(1e12)).map(({ _id }) => _id)).size, 3_000);
   });
 });
+
+test("every process describes a divided bucket in the same way", async (t) => {
+  const { all } = await BucketShards.divided(t, 30);
+  for (const first of [{ $collStats: { count: {} } }, { $indexStats: {} }]) {
+    const pipeline = [first, { $unset: "localTime" }];
+    const on = (shard: number) =>
+      all.until(all.engine(shard).bucket("b").aggregate(pipeline).toArray());
+    assert.deepEqual(await on(1), await on(0));
+  }
+});
