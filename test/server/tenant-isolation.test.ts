@@ -14,6 +14,7 @@ import { shardedServers } from "../support/sharded-server.ts";
 import { until } from "../support/until.ts";
 
 const ship = defineJob<string, string>("ship");
+const deliver = defineWorkflow("deliver", (flow, id: string) => flow.job("ship", ship, id));
 const onboard = defineWorkflow("onboard", async (flow, id: string) => {
   await flow.transact("first", async (tx) => {
     await tx
@@ -22,6 +23,7 @@ const onboard = defineWorkflow("onboard", async (flow, id: string) => {
       .updateOne({ _id: id }, { $set: { isSeen: true } });
   });
   await flow.waitFor("paid");
+  await flow.child("deliver", deliver, id);
   return flow.step("last", () => id);
 });
 
@@ -75,6 +77,7 @@ test("a tenant works while another shard is frozen or killed, even shard 0", asy
     const { name, home } = await createTenant(first, address);
     await first.namespace(name).bucket("orders").insert({});
     first.namespace(name).workflows.work(onboard);
+    first.namespace(name).workflows.work(deliver);
     first.namespace(name).jobs.work(ship, {}, (id, run) => run.progress(1).then(() => id));
     let count = 0;
     const round = () => Promise.all(clients.map((db) => placeOrder(db, name, `${count++}`)));

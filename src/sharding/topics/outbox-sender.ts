@@ -125,11 +125,13 @@ export class OutboxSender {
   }
 
   async #send(): Promise<void> {
-    const { host, links } = this.#deps;
+    const { host, links, feed } = this.#deps;
     const coordinator = new CrossShardCoordinator(host, host.openSession());
     const found = new RuntimeDiscoveredLocks();
     const names = new Map([[links.own, { keys: [outboxName], ranges: [] }]]);
-    found.topics = { names, ready: async () => links.whenUp(META_SHARD) };
+    // Under the lease, the commit still waits for the meta shard if a message needs it.
+    const ready = async () => (feed?.isOnLease === true ? undefined : links.whenUp(META_SHARD));
+    found.topics = { names, ready };
     try {
       for (;;) {
         // Build the lock plan by hand, with only topic locks. RuntimeDiscoveredLocks.addTo() would
