@@ -12,7 +12,7 @@ import { sleep } from "../../src/ports/sleep.ts";
 import {
   shardOfEachPartition,
   partitionsOnShard,
-} from "../../src/sharding/topics/topic-location.ts";
+} from "../../src/sharding/topics/routing/topic-location.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { SimulatedShardsOptions } from "./simulated-shards.ts";

@@ -152,7 +152,7 @@ export const slowUnitTests: readonly string[] = [
   "src/sharding/replica-reconciler.test.ts",
   "src/sharding/topics/",
   "src/sharding/transactions/consistent-snapshots.test.ts",
-  "src/sharding/transactions/row-locks.test.ts",
+  "src/sharding/locks/row-locks.test.ts",
   "src/store/lmdb/map-size.test.ts",
   "src/store/lmdb/store-on-lmdb.fuzz.test.ts",
   "src/store/memtable.fuzz.test.ts",

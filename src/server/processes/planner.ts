@@ -6,7 +6,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { shardsStoredBy } from "../../cluster/assignment.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { firstNamespaceWithOrderedMap } from "../../sharding/moves/drop-maps.ts";
+import { firstNamespaceWithOrderedMap } from "../../sharding/links/drop-maps.ts";
 import {
   readShardPlan,
   requiredShardProcessCount,

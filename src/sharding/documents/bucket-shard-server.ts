@@ -22,7 +22,7 @@ import { bucketMovedError } from "../../models/documents/placement.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
-import { DocumentReadWriteSet } from "../transactions/document-read-write-set.ts";
+import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import type { BucketTrafficTracker } from "./bucket-traffic.ts";
 import type { CatalogReplicator } from "./catalog-replicator.ts";
 import { isWriteCall, openNamespaceContext } from "./document-shard-dependencies.ts";

@@ -24,8 +24,8 @@ import type { DurableSnapshot } from "../../engine/sessions/call-context.ts";
 import { documentModelKeyPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
-import type { QueuedRowLock } from "../transactions/row-locks.ts";
-import { DocumentReadWriteSet } from "../transactions/document-read-write-set.ts";
+import type { QueuedRowLock } from "../locks/row-locks.ts";
+import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
 const SERVICE = "part snapshots";

@@ -4,7 +4,7 @@
  */
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { LoadCollector } from "../placement/load-collector.ts";
-import { MoveGate } from "../placement/move-gate.ts";
+import { MoveGate } from "../routing/move-gate.ts";
 
 export class BucketTrafficTracker {
   /**

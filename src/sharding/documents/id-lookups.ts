@@ -10,7 +10,7 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { TransactionBranchAddress } from "../transactions/branches.ts";
-import { DocumentReadWriteSet } from "../transactions/document-read-write-set.ts";
+import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import type { ChangeStreamOutbox } from "./change-outbox.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { IdReservationTable } from "./id-reservations.ts";

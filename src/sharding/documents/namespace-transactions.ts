@@ -18,7 +18,7 @@ import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { convertUnknownOutcomeToAbort } from "../links/local-shard.ts";
 import type { CrossShardCoordinator, SnapshotScope } from "../transactions/coordinator.ts";
-import { DocumentReadWriteSet } from "../transactions/document-read-write-set.ts";
+import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { createCoordinatedTransaction } from "./document-transactions.ts";
 

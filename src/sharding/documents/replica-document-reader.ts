@@ -10,7 +10,7 @@ import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
-import { RowLockTable } from "../transactions/row-locks.ts";
+import { RowLockTable } from "../locks/row-locks.ts";
 import { BucketCallRouter } from "./bucket-call-router.ts";
 import { BucketTrafficTracker } from "./bucket-traffic.ts";
 import { isWriteCall } from "./document-shard-dependencies.ts";

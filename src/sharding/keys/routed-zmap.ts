@@ -8,7 +8,7 @@ import { orderedMapOperations } from "../../engine/operations/key-operations.ts"
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { createApiFromOperations } from "../../engine/operations/operation.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
-import type { OrderedMapEntryKeys } from "../transactions/lock-names.ts";
+import type { OrderedMapEntryKeys } from "../locks/lock-names.ts";
 import type { CoordinatorRunner } from "./routed-keys.ts";
 
 export interface OrderedMapRoutingContext {

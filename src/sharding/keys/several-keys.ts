@@ -12,10 +12,10 @@ import { numberedDatabaseId } from "../../models/namespaces/databases.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { ShardKeyUsage } from "../transactions/coordinator.ts";
-import type { KeyLockRequest } from "../transactions/key-locks.ts";
+import type { KeyLockRequest } from "../locks/key-locks.ts";
 import type { KeyListSlice, KeyListSliceRequest } from "../transactions/key-operations.ts";
-import { orderedMapLockStripes } from "../transactions/lock-names.ts";
-import type { OrderedMapEntryKeys } from "../transactions/lock-names.ts";
+import { orderedMapLockStripes } from "../locks/lock-names.ts";
+import type { OrderedMapEntryKeys } from "../locks/lock-names.ts";
 import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 

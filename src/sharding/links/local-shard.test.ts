@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { KeyLockTable } from "../transactions/key-locks.ts";
+import { KeyLockTable } from "../locks/key-locks.ts";
 import { executeWithoutQuotas } from "./local-shard.ts";
 
 test("executeWithoutQuotas() still bypasses quotas after it has waited for a lock", async (t) => {

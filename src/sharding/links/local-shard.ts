@@ -14,9 +14,9 @@ import type { SharedKeyspaceServices } from "../../engine/keys/shared-keyspace-s
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
 import type { ZMapWatchRegistry } from "../../engine/keys/zmap-watch-registry.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { RowLockTable } from "../transactions/row-locks.ts";
-import type { KeyLockTable } from "../transactions/key-locks.ts";
-import type { SlotRoutingTable } from "../placement/routes.ts";
+import type { RowLockTable } from "../locks/row-locks.ts";
+import type { KeyLockTable } from "../locks/key-locks.ts";
+import type { SlotRoutingTable } from "../routing/routes.ts";
 import type { RetryingTaskRunner } from "./retrying-task-runner.ts";
 import type { CatalogFeed } from "./catalog-feed.ts";
 

@@ -40,7 +40,7 @@ import {
 } from "../../engine/layout/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
-import { dropPurgedOrderedMaps } from "../moves/drop-maps.ts";
+import { dropPurgedOrderedMaps } from "./drop-maps.ts";
 import type { CatalogCopy } from "./catalog-copy.ts";
 
 const STEP_ROWS = 1_000;

@@ -16,7 +16,7 @@ import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import { namespaceIdOfMapRow, allZMapRowsRange, ZMapKeyspace } from "../../models/zmap/rows.ts";
-import { dropOrderedMaps } from "./drop-maps.ts";
+import { dropOrderedMaps } from "../links/drop-maps.ts";
 import { RowMover } from "./row-mover.ts";
 import type { IncomingRowTransfer } from "./row-mover.ts";
 import type { MovingRowSelection } from "./row-sender.ts";

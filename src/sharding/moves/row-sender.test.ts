@@ -9,7 +9,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { selectMovingTopicRows } from "../topics/moving-topic.ts";
+import { selectMovingTopicRows } from "../topics/moves/moving-topic.ts";
 import { selectMovingOrderedMapRows } from "./map-mover.ts";
 import { applyCopiedRowBatch, RowSender } from "./row-sender.ts";
 

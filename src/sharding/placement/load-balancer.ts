@@ -7,7 +7,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { loadsByShard, chooseNextMove } from "./next-move.ts";
 import type { MovableUnit } from "./next-move.ts";
-import type { SlotRoutingTable } from "./routes.ts";
+import type { SlotRoutingTable } from "../routing/routes.ts";
 
 /**
  * "on" places new topics and buckets and moves busy ones. "new" only places new ones. With "off"

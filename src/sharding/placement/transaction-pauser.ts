@@ -10,7 +10,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
-import { MoveGate } from "./move-gate.ts";
+import { MoveGate } from "../routing/move-gate.ts";
 
 /** How long a pause waits for open transactions. */
 const DRAIN_MS_MAX = 1_000;

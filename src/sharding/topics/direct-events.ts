@@ -16,19 +16,19 @@ import type {
 import type { EventPollHandle, EventPollOptions } from "../../engine/events/event-poll.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, NamespaceEventsOptions } from "../../engine/events/events-service.ts";
-import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
-import type { PublishRouter } from "./publish-router.ts";
-import { CrossShardSubscription } from "./cross-shard-subscription.ts";
-import type { TopicStreamDependencies } from "./cross-shard-subscription.ts";
-import { startCrossShardEventPoll } from "./cross-shard-event-poll.ts";
+import type { PublishCall, AnyPublishReceipt } from "./publishing/publish-call.ts";
+import type { PublishRouter } from "./publishing/publish-router.ts";
+import { CrossShardSubscription } from "./streams/cross-shard-subscription.ts";
+import type { TopicStreamDependencies } from "./streams/cross-shard-subscription.ts";
+import { startCrossShardEventPoll } from "./streams/cross-shard-event-poll.ts";
 import type {
   TopicCallArguments,
   TopicCallName,
   TopicCallResult,
   TopicCallDispatcher,
-} from "./topic-calls.ts";
-import { isUnassignedTopic, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
-import type { TopicLocation } from "./topic-location.ts";
+} from "./routing/topic-calls.ts";
+import { isUnassignedTopic, shardOfPartition, shardsOfTopic } from "./routing/topic-location.ts";
+import type { TopicLocation } from "./routing/topic-location.ts";
 import {
   awaitResult,
   isResultFinalOrUpdated,

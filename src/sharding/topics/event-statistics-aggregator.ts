@@ -4,11 +4,11 @@
  */
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { sumFields } from "./merge-results.ts";
+import { sumFields } from "./divided/merge-results.ts";
 import { summedEventCountNames } from "./meta-shard-event-router.ts";
-import type { TopicCallDispatcher } from "./topic-calls.ts";
-import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import type { TopicCallGate } from "./topic-call-gate.ts";
+import type { TopicCallDispatcher } from "./routing/topic-calls.ts";
+import type { TopicRoutingDependencies } from "./routing/topic-dependencies.ts";
+import type { TopicCallGate } from "./routing/topic-call-gate.ts";
 
 /** The timeout after which a shard's last known counts are used. */
 const COUNTS_MS_MAX = 1_000;

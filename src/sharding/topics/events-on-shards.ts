@@ -11,7 +11,7 @@ import { DirectToShardEventCalls } from "./direct-events.ts";
 import type { DirectEventCallDependencies } from "./direct-events.ts";
 import { MetaShardEventRouter } from "./meta-shard-event-router.ts";
 import type { EventRouterDependencies } from "./meta-shard-event-router.ts";
-import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
+import type { TopicCallArguments, TopicCallName } from "./routing/topic-calls.ts";
 import type { RunsApi } from "../../engine/events/runs-api.ts";
 
 const routedApi = createApiFromOperations<

@@ -15,21 +15,21 @@ import type { EventCounts } from "../../engine/events/event-counts.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import { DirectToShardEventCalls } from "./direct-events.ts";
 import type { DirectEventCallDependencies } from "./direct-events.ts";
-import { DividedTopicFanOut } from "./divided-topic.ts";
-import type { DividedTopicDependencies } from "./divided-topic.ts";
-import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./merge-results.ts";
-import type { NewTopicPlacer } from "./new-topic-placer.ts";
-import type { OutboxSender } from "./outbox-sender.ts";
-import { CrossShardTopicReplay } from "./cross-shard-topic-replay.ts";
-import { CrossShardSubscription } from "./cross-shard-subscription.ts";
-import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
+import { DividedTopicFanOut } from "./divided/divided-topic.ts";
+import type { DividedTopicDependencies } from "./divided/divided-topic.ts";
+import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./divided/merge-results.ts";
+import type { NewTopicPlacer } from "./moves/new-topic-placer.ts";
+import type { OutboxSender } from "./transactions/outbox-sender.ts";
+import { CrossShardTopicReplay } from "./streams/cross-shard-topic-replay.ts";
+import { CrossShardSubscription } from "./streams/cross-shard-subscription.ts";
+import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./routing/topic-calls.ts";
 import {
   topicsByShard,
   isUnassignedTopic,
   shardOfPartition,
   shardsOfTopic,
-} from "./topic-location.ts";
-import type { MovableTopics } from "./movable-topics.ts";
+} from "./routing/topic-location.ts";
+import type { MovableTopics } from "./moves/movable-topics.ts";
 import type { RunsApi } from "../../engine/events/runs-api.ts";
 import { requestWithCallerTrace } from "../../engine/events/run-trace.ts";
 import { runOperations } from "../../engine/operations/run-operations.ts";

@@ -8,21 +8,21 @@ import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
-import { GroupIdentityCoordinator } from "./group-identity-coordinator.ts";
+import { GroupIdentityCoordinator } from "./divided/group-identity-coordinator.ts";
 import { createMetaShardEventsApi } from "./events-on-shards.ts";
-import { TopicStreamService } from "./topic-stream-service.ts";
-import { serveDividedTopicShardCalls } from "./divided-topic-shard-calls.ts";
-import { PublishRouter } from "./publish-router.ts";
+import { TopicStreamService } from "./streams/topic-stream-service.ts";
+import { serveDividedTopicShardCalls } from "./divided/divided-topic-shard-calls.ts";
+import { PublishRouter } from "./publishing/publish-router.ts";
 import { serveWebhookCalls, createRoutedWebhookStore } from "./routed-webhooks.ts";
-import { isRemoteTopic, TopicLocationDirectory } from "./topic-location-directory.ts";
+import { isRemoteTopic, TopicLocationDirectory } from "./routing/topic-location-directory.ts";
 import { serveTopicMonitorReads, ShardedTopicMonitorReader } from "./sharded-topic-reads.ts";
-import { TopicCallDispatcher } from "./topic-calls.ts";
+import { TopicCallDispatcher } from "./routing/topic-calls.ts";
 import { EventStatisticsAggregator } from "./event-statistics-aggregator.ts";
-import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { topicsByShard, partitionsOnShard, copyTopicLocation } from "./topic-location.ts";
-import type { TopicLocation } from "./topic-location.ts";
-import { TopicCallGate } from "./topic-call-gate.ts";
-import type { TopicCallScope } from "./topic-call-gate.ts";
+import type { TopicRoutingDependencies } from "./routing/topic-dependencies.ts";
+import { topicsByShard, partitionsOnShard, copyTopicLocation } from "./routing/topic-location.ts";
+import type { TopicLocation } from "./routing/topic-location.ts";
+import { TopicCallGate } from "./routing/topic-call-gate.ts";
+import type { TopicCallScope } from "./routing/topic-call-gate.ts";
 
 /**
  * The part of a topic that a shard has. `partitions` is undefined if the shard has the whole topic.

@@ -7,9 +7,9 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhook-manager.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventRouterDependencies } from "./meta-shard-event-router.ts";
-import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { shardOfPartition } from "./topic-location.ts";
-import type { TopicLocation } from "./topic-location.ts";
+import type { TopicRoutingDependencies } from "./routing/topic-dependencies.ts";
+import { shardOfPartition } from "./routing/topic-location.ts";
+import type { TopicLocation } from "./routing/topic-location.ts";
 
 export function serveWebhookCalls({
   links,

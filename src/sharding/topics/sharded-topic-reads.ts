@@ -42,13 +42,13 @@ import {
   mergeGroupStatus,
   mergeTimelines,
   mergeTopicStatus,
-} from "./merge-results.ts";
-import { mergePages } from "./merge-pages.ts";
-import { startCrossShardTopicWatch } from "./routed-watch.ts";
-import type { TopicStreamDependencies } from "./cross-shard-subscription.ts";
-import { runTaskStepOnShard } from "./step-on-shard.ts";
-import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-location.ts";
+} from "./divided/merge-results.ts";
+import { mergePages } from "./divided/merge-pages.ts";
+import { startCrossShardTopicWatch } from "./streams/routed-watch.ts";
+import type { TopicStreamDependencies } from "./streams/cross-shard-subscription.ts";
+import { runTaskStepOnShard } from "./routing/step-on-shard.ts";
+import type { TopicRoutingDependencies } from "./routing/topic-dependencies.ts";
+import { topicsByShard, shardOfPartition, shardsOfTopic } from "./routing/topic-location.ts";
 
 /**
  * A search without results continues on further shards for this long before it returns an empty

@@ -12,35 +12,39 @@ import type { LocalShardServices } from "../links/local-shard.ts";
 import { MetricsCollector } from "../links/metrics-collector.ts";
 import type { PlacementServices } from "../placement/placement-services.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
-import { DeduplicatingPublisher } from "./deduplicating-publisher.ts";
+import { DeduplicatingPublisher } from "./publishing/deduplicating-publisher.ts";
 import type { DirectEventCallDependencies } from "./direct-events.ts";
-import { GroupIdentityCoordinator } from "./group-identity-coordinator.ts";
+import { GroupIdentityCoordinator } from "./divided/group-identity-coordinator.ts";
 import { createNonMetaShardEventsApi, createMetaShardEventsApi } from "./events-on-shards.ts";
-import { TopicLocks } from "./topic-locks.ts";
-import { TopicStreamService } from "./topic-stream-service.ts";
-import { OutboxSender } from "./outbox-sender.ts";
-import { serveDividedTopicShardCalls } from "./divided-topic-shard-calls.ts";
-import { EventTransactionParticipant } from "./event-transaction-participant.ts";
-import type { EventParticipantDependencies } from "./event-transaction-participant.ts";
-import { PublishRouter } from "./publish-router.ts";
-import type { PublishRouterDependencies } from "./publish-router.ts";
-import { TransactionTopicChangeRouter } from "./routed-changes.ts";
-import type { TopicChangeRouterDependencies } from "./routed-changes.ts";
+import { TopicLocks } from "./routing/topic-locks.ts";
+import { TopicStreamService } from "./streams/topic-stream-service.ts";
+import { OutboxSender } from "./transactions/outbox-sender.ts";
+import { serveDividedTopicShardCalls } from "./divided/divided-topic-shard-calls.ts";
+import { EventTransactionParticipant } from "./transactions/event-transaction-participant.ts";
+import type { EventParticipantDependencies } from "./transactions/event-transaction-participant.ts";
+import { PublishRouter } from "./publishing/publish-router.ts";
+import type { PublishRouterDependencies } from "./publishing/publish-router.ts";
+import { TransactionTopicChangeRouter } from "./transactions/routed-changes.ts";
+import type { TopicChangeRouterDependencies } from "./transactions/routed-changes.ts";
 import type { EventRouterDependencies } from "./meta-shard-event-router.ts";
 import { serveWebhookCalls, createRoutedWebhookStore } from "./routed-webhooks.ts";
-import { TopicLocationDirectory } from "./topic-location-directory.ts";
+import { TopicLocationDirectory } from "./routing/topic-location-directory.ts";
 import { serveTopicMonitorReads, ShardedTopicMonitorReader } from "./sharded-topic-reads.ts";
-import { TopicCallDispatcher } from "./topic-calls.ts";
-import { TopicCopier } from "./topic-copier.ts";
+import { TopicCallDispatcher } from "./routing/topic-calls.ts";
+import { TopicCopier } from "./moves/topic-copier.ts";
 import { EventStatisticsAggregator } from "./event-statistics-aggregator.ts";
-import { countTopicLoads } from "./topic-units.ts";
-import { TopicMover } from "./topic-mover.ts";
-import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
-import { isUnassignedTopic, copyTopicLocation, shardOfPartition } from "./topic-location.ts";
-import { MovableTopics } from "./movable-topics.ts";
-import type { TopicPlacerCalls } from "./movable-topics.ts";
-import { TopicCallGate } from "./topic-call-gate.ts";
-import { routeChildReservations } from "./routed-reservations.ts";
+import { countTopicLoads } from "./moves/topic-units.ts";
+import { TopicMover } from "./moves/topic-mover.ts";
+import type { TopicRoutingDependencies } from "./routing/topic-dependencies.ts";
+import {
+  isUnassignedTopic,
+  copyTopicLocation,
+  shardOfPartition,
+} from "./routing/topic-location.ts";
+import { MovableTopics } from "./moves/movable-topics.ts";
+import type { TopicPlacerCalls } from "./moves/movable-topics.ts";
+import { TopicCallGate } from "./routing/topic-call-gate.ts";
+import { routeChildReservations } from "./transactions/routed-reservations.ts";
 import type { ChildReservationCalls } from "../../engine/library/reserved-batch.ts";
 
 type ShardedTopicsDependencies = EventParticipantDependencies &

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { PreparedUsage, UsageByShard } from "../../shard/write-usage.ts";
-import type { KeyLockRequest } from "./key-locks.ts";
+import type { KeyLockRequest } from "../locks/key-locks.ts";
 
 export interface BranchBeginRequest {
   /** The transaction's id, which is the same on all shards. */

@@ -37,10 +37,10 @@ import type {
 } from "./command-admission.ts";
 import type { CommitDecisionStore } from "./decisions.ts";
 import { InDoubtReadDetector } from "./in-doubt-reads.ts";
-import type { QueuedRowLock } from "./row-locks.ts";
-import { allKeysLock, collectLockNames, lockCovers } from "./key-locks.ts";
-import type { KeyLock } from "./key-locks.ts";
-import { requiredKeyLocksInSteps, commitStampPriorities } from "./lock-names.ts";
+import type { QueuedRowLock } from "../locks/row-locks.ts";
+import { allKeysLock, collectLockNames, lockCovers } from "../locks/key-locks.ts";
+import type { KeyLock } from "../locks/key-locks.ts";
+import { requiredKeyLocksInSteps, commitStampPriorities } from "../locks/lock-names.ts";
 import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
 import {
   abortReasonAlreadyEnded,
@@ -52,7 +52,7 @@ import {
 import type { PreparedTransactionStore } from "./prepared.ts";
 import { findKeyLocks } from "./find-key-locks.ts";
 import type { FoundKeyLocks } from "./find-key-locks.ts";
-import { allDocumentRowsRange, DocumentReadWriteSet } from "./document-read-write-set.ts";
+import { allDocumentRowsRange, DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import { whenLocksUnreserved } from "./reserved-locks.ts";
 
 /**

@@ -9,10 +9,10 @@ import { finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { BranchBeginRequest } from "./branch-messages.ts";
-import { lockCovers } from "./key-locks.ts";
-import type { KeyLock } from "./key-locks.ts";
-import { orderedMapLockStripes } from "./lock-names.ts";
-import type { OrderedMapEntryKeys } from "./lock-names.ts";
+import { lockCovers } from "../locks/key-locks.ts";
+import type { KeyLock } from "../locks/key-locks.ts";
+import { orderedMapLockStripes } from "../locks/lock-names.ts";
+import type { OrderedMapEntryKeys } from "../locks/lock-names.ts";
 import {
   abortReasonLocksNeeded,
   convertAbortToNotRunError,
@@ -20,7 +20,7 @@ import {
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
-import { outdatedSlotMapError } from "../placement/routes.ts";
+import { outdatedSlotMapError } from "../routing/routes.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The keys and ordered map entries that a command uses. */

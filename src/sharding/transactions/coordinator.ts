@@ -30,13 +30,13 @@ import type { CommitOutcomeService } from "./commit-outcomes.ts";
 import { ConflictHistory } from "./conflict-history.ts";
 import { CrossShardTransaction } from "./cross-shard-transaction.ts";
 import type { BranchBeginOptions, ChangesDeferredToCommit } from "./cross-shard-transaction.ts";
-import type { KeyLockRequest } from "./key-locks.ts";
+import type { KeyLockRequest } from "../locks/key-locks.ts";
 import type {
   KeyOperationArguments,
   KeyOperationName,
   KeyOperationResult,
 } from "./key-operations.ts";
-import type { OrderedMapEntryKeys } from "./lock-names.ts";
+import type { OrderedMapEntryKeys } from "../locks/lock-names.ts";
 import {
   abortReasonKeysReserved,
   abortReasonLocksNeeded,

@@ -1,11 +1,11 @@
 /** Finds the key locks that a branch (branch.ts) needs to prepare or commit. */
 import type { Steps } from "../../base/steps.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { DocumentReadWriteSet } from "./document-read-write-set.ts";
-import { lockCoversInSteps } from "./key-locks.ts";
-import type { KeyLock } from "./key-locks.ts";
-import { requiredKeyLocksInSteps } from "./lock-names.ts";
-import type { RequiredKeyLocks } from "./lock-names.ts";
+import type { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
+import { lockCoversInSteps } from "../locks/key-locks.ts";
+import type { KeyLock } from "../locks/key-locks.ts";
+import { requiredKeyLocksInSteps } from "../locks/lock-names.ts";
+import type { RequiredKeyLocks } from "../locks/lock-names.ts";
 import { encodeLockNames } from "./prepared-writes.ts";
 import type { EncodedLockNames } from "./prepared-writes.ts";
 

@@ -7,9 +7,9 @@
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { ReadWriteSet } from "../../shard/retry-priorities.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
-import { readWriteSetsConflict } from "./row-locks.ts";
-import type { KeyLockRequest } from "./key-locks.ts";
-import { requiredKeyLocksOf } from "./lock-names.ts";
+import { readWriteSetsConflict } from "../locks/row-locks.ts";
+import type { KeyLockRequest } from "../locks/key-locks.ts";
+import { requiredKeyLocksOf } from "../locks/lock-names.ts";
 import type { PreparedTransactionStore } from "./prepared.ts";
 
 /**

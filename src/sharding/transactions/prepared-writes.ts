@@ -36,8 +36,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { KeyLock, KeyLockRequest } from "./key-locks.ts";
-import type { DocumentReadWriteSet, StoredReadWriteSet } from "./document-read-write-set.ts";
+import type { KeyLock, KeyLockRequest } from "../locks/key-locks.ts";
+import type { DocumentReadWriteSet, StoredReadWriteSet } from "../locks/document-read-write-set.ts";
 
 const LENGTH_BYTES = 4;
 const STEP_NAMES = 1_000;

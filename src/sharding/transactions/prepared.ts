@@ -19,8 +19,8 @@ import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CommitDecisionStore } from "./decisions.ts";
 import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
-import type { RowLock } from "./row-locks.ts";
-import type { KeyLock } from "./key-locks.ts";
+import type { RowLock } from "../locks/row-locks.ts";
+import type { KeyLock } from "../locks/key-locks.ts";
 import { withoutQuotas } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import {
@@ -32,7 +32,7 @@ import {
   DryRunExecutor,
 } from "./prepared-writes.ts";
 import type { EncodedLockNames, PreparedEffects, StagedPreparedWrites } from "./prepared-writes.ts";
-import { DocumentReadWriteSet } from "./document-read-write-set.ts";
+import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import { preparedTransactionPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import type { PreparedUsage, WriteOutcomeListener } from "../../shard/write-usage.ts";
 import { historyBytesOfCalls } from "../../models/documents/change-log.ts";

@@ -1,7 +1,7 @@
 /**
  * Sends the messages by which the end of an event affects other topics and batches. With one shard,
  * the sending operation handles a message immediately. A message for another shard is stored as a
- * row by that operation, and sharding/topics/outbox-sender.ts delivers it exactly once.
+ * row by that operation, and sharding/topics/transactions/outbox-sender.ts delivers it exactly once.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";

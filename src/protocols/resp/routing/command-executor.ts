@@ -4,10 +4,7 @@
  * were still waiting at that moment.
  */
 import { isOutcomeUnknown } from "../../../sharding/links/local-shard.ts";
-import {
-  outdatedSlotMapMessage,
-  outdatedSlotMapError,
-} from "../../../sharding/placement/routes.ts";
+import { outdatedSlotMapMessage, outdatedSlotMapError } from "../../../sharding/routing/routes.ts";
 import type { CommandWithStats, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";

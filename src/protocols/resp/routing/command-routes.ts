@@ -11,7 +11,7 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import type { OrderedMapEntryKeys } from "../../../sharding/transactions/lock-names.ts";
+import type { OrderedMapEntryKeys } from "../../../sharding/locks/lock-names.ts";
 import { commandKeys } from "../command-keys.ts";
 import type { CommandGroup, CommandSpec, ParsedCommand } from "../command.ts";
 import { mayWriteOrPublish } from "../command-writes.ts";

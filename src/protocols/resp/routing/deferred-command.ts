@@ -14,9 +14,12 @@ import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { DuplicatePredictor } from "../../../engine/events/duplicate-prediction.ts";
 import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
 import { hasReplaceOption } from "../../../engine/events/publish-options.ts";
-import type { TransactionTopicChangeRouter } from "../../../sharding/topics/routed-changes.ts";
-import { topicNameOfChange } from "../../../sharding/topics/topic-change.ts";
-import type { PendingTopicChange, TopicChange } from "../../../sharding/topics/topic-change.ts";
+import type { TransactionTopicChangeRouter } from "../../../sharding/topics/transactions/routed-changes.ts";
+import { topicNameOfChange } from "../../../sharding/topics/transactions/topic-change.ts";
+import type {
+  PendingTopicChange,
+  TopicChange,
+} from "../../../sharding/topics/transactions/topic-change.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import {
   parseAckArguments,

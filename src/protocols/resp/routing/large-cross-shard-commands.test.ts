@@ -15,7 +15,7 @@ import { withMovedSlots } from "../../../sharding/placement/plan.ts";
 import { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { BranchBeginRequest } from "../../../sharding/transactions/branch-messages.ts";
 import { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
-import { KeyLockTable } from "../../../sharding/transactions/key-locks.ts";
+import { KeyLockTable } from "../../../sharding/locks/key-locks.ts";
 import { PreparedTransactionStore } from "../../../sharding/transactions/prepared.ts";
 
 /** More items than one slice handles, and more writes than a commit applies one by one. */

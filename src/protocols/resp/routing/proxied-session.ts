@@ -11,7 +11,7 @@ import { Fifo } from "../../../base/fifo.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import { nextSlice } from "../../../ports/scheduler.ts";
 import type { TransactionBranch } from "../../../sharding/transactions/branch.ts";
-import type { SlotRoutingTable } from "../../../sharding/placement/routes.ts";
+import type { SlotRoutingTable } from "../../../sharding/routing/routes.ts";
 import type { UnblockReason } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import { isSubjectToWriteBackpressure } from "../command-writes.ts";

@@ -13,7 +13,7 @@ import type { TransactionControl } from "../../../engine/sessions/session.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import type { CrossShardBlockingCommands } from "../../../sharding/keys/cross-shard-waits.ts";
-import { isOutdatedSlotMapError } from "../../../sharding/placement/routes.ts";
+import { isOutdatedSlotMapError } from "../../../sharding/routing/routes.ts";
 import type {
   CommandRouter,
   CommandWithStats,

@@ -5,7 +5,7 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { ShardingRuntime } from "../../../sharding/sharding-runtime.ts";
-import { isRemoteTopic } from "../../../sharding/topics/topic-location-directory.ts";
+import { isRemoteTopic } from "../../../sharding/topics/routing/topic-location-directory.ts";
 import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { isKeyword } from "../commands/arguments.ts";

@@ -1,0 +1,70 @@
+/** Removes whole ordered maps from this shard, in steps. */
+import type { Key } from "../../base/key.ts";
+import { baseNamespaceId } from "../../models/namespaces/databases.ts";
+import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
+import {
+  namespaceRowPrefix,
+  decodeNamespace,
+  globalNamespaceId,
+} from "../../models/namespaces/rows.ts";
+import { namespaceIdOfMapRow, allZMapRowsRange, ZMapKeyspace } from "../../models/zmap/rows.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { executeWithoutQuotas } from "./local-shard.ts";
+import type { LocalShardDependencies } from "./local-shard.ts";
+import { rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
+
+const STEP_MAPS = 256;
+
+type Dependencies = Pick<LocalShardDependencies, "shard" | "clock">;
+
+/**
+ * Deletes the ordered maps that `isDropped` selects. That callback runs inside the deleting
+ * operation, and may throw to stop the scan.
+ */
+export async function dropOrderedMaps(
+  { shard, clock }: Dependencies,
+  isDropped: (namespaceId: number) => boolean,
+): Promise<void> {
+  const step = (tx: Transaction, start: Key): Key | undefined => {
+    let from = start;
+    for (let left = STEP_MAPS; left > 0; left--) {
+      const id = firstNamespaceWithOrderedMap(shard.tip, from);
+      if (id === undefined) return undefined;
+      const space = new ZMapKeyspace(id);
+      if (isDropped(id)) tx.deleteRange(space.start, space.end);
+      from = space.end;
+    }
+    return from;
+  };
+  for (let from: Key | undefined = allZMapRowsRange.start; from !== undefined;) {
+    const start: Key = from;
+    from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
+    if (from !== undefined) await nextUpkeepSlice(clock, "removing moved maps");
+  }
+}
+
+/** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
+export async function dropPurgedOrderedMaps(deps: Dependencies): Promise<void> {
+  const { tip } = deps.shard;
+  if (firstNamespaceWithOrderedMap(tip) === undefined) return;
+  const known = new Set(
+    rowsWithPrefix(tip, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
+  );
+  const nextId = nextNamespaceId(tip);
+  // Wait until the namespaces' purge is durable, because it could still be rolled back.
+  await deps.shard.tipDurable();
+  const isPurged = (id: number): boolean =>
+    id !== globalNamespaceId && id < nextId && !known.has(id);
+  await dropOrderedMaps(deps, (id) => isPurged(baseNamespaceId(id)));
+}
+
+/** Returns the id of the first namespace whose ordered map has a row on this shard. */
+export function firstNamespaceWithOrderedMap(
+  view: ReadView,
+  from: Key = allZMapRowsRange.start,
+): number | undefined {
+  const [first] = view.range(from, allZMapRowsRange.end, { limit: 1 });
+  return first && namespaceIdOfMapRow(first[0]);
+}

@@ -1,0 +1,131 @@
+/**
+ * Drafts the large cancels, reschedules and replacements among a transaction's changes on one shard,
+ * before an operation runs them. See docs/design/scheduler.md.
+ */
+import { AtomicEventChange } from "../../../engine/events/atomic-event-change.ts";
+import { DraftedReplacement } from "../../../engine/events/drafted-replacement.ts";
+import { topicRef } from "../../../models/events/messages/topic-ref.ts";
+import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
+import type { CommitPreparation } from "../../../shard/commit-preparation.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { eventCountOf, idsOfGroup, publishGroup } from "./grouped-publishes.ts";
+import type { GroupedPublishes } from "./grouped-publishes.ts";
+import { topicNameOfChange } from "./topic-change.ts";
+import type { TopicChange, TopicChangeResult } from "./topic-change.ts";
+import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
+
+type Dependencies = Pick<TopicRoutingDependencies, "model" | "shard" | "clock">;
+
+/** Calls DraftedTopicChanges.apply() for one change. */
+export type ApplyDraft = () => TopicChangeResult | undefined;
+
+interface DraftableChange {
+  readonly topic: TopicRef;
+  /** Whether a later change may read the topic's events. */
+  readonly isReadLater: boolean;
+  isNeeded(): boolean;
+  prepare(): Promise<void>;
+  apply(tx: Transaction, omitsRows: boolean): TopicChangeResult | undefined;
+  release(): void;
+}
+
+type Draftable = Omit<DraftableChange, "isReadLater">;
+
+export class DraftedTopicChanges implements CommitPreparation {
+  readonly mayHoldLocks = true;
+  readonly #deps: Dependencies;
+  /** The changes that may have a draft, by their position. */
+  readonly #changes = new Map<number, DraftableChange>();
+  readonly #onBusy: (isBusy: boolean) => void;
+
+  /** `onBusy` is called when prepare() begins, and by release(). */
+  constructor(
+    deps: Dependencies,
+    changes: readonly TopicChange[],
+    onBusy: (isBusy: boolean) => void,
+  ) {
+    this.#deps = deps;
+    this.#onBusy = onBusy;
+    let lastByTopic: Map<string | undefined, number> | undefined;
+    for (const [at, change] of changes.entries()) {
+      const draftable = this.#draftableOf(change);
+      if (draftable === undefined) continue;
+      lastByTopic ??= new Map(changes.map((each, index) => [topicReadBy(each), index]));
+      const last = Math.max(
+        lastByTopic.get(topicReadBy(change)) ?? 0,
+        lastByTopic.get(undefined) ?? 0,
+      );
+      this.#changes.set(at, { ...draftable, isReadLater: last > at });
+    }
+  }
+
+  get isNeeded(): boolean {
+    return [...this.#changes.values()].some((change) => change.isNeeded());
+  }
+
+  async prepare(): Promise<void> {
+    this.#onBusy(true);
+    const { catalog, largeBatches } = this.#deps.model;
+    for (const change of this.#changes.values()) {
+      if (!change.isNeeded()) continue;
+      await largeBatches.backlog.publishWithoutWaiting(change.topic);
+      // The draft would wait for the rest of a large batch, which may wait for this commit.
+      const isPublished = catalog.find(change.topic)?.backlog.length === 0;
+      if (isPublished && change.isNeeded()) await change.prepare();
+    }
+  }
+
+  /** Returns undefined, and changes nothing, if the change at this position has no valid draft. */
+  apply(tx: Transaction, at: number): TopicChangeResult | undefined {
+    const change = this.#changes.get(at);
+    if (change === undefined) return undefined;
+    this.#deps.model.catalog.findOpen(change.topic);
+    // A dry run needs the drafted rows only if a later change could read them.
+    return change.apply(tx, tx.atFinish !== undefined && !change.isReadLater);
+  }
+
+  release(): void {
+    for (const change of this.#changes.values()) change.release();
+    this.#onBusy(false);
+  }
+
+  #draftableOf(change: TopicChange): Draftable | undefined {
+    if (change.kind === "publishes") return this.#replacementOf(change);
+    if (!("selector" in change)) return undefined;
+    const { model, shard } = this.#deps;
+    const atomic = new AtomicEventChange(model, change, () => shard.now);
+    return {
+      topic: topicRef(change.namespaceId, change.selector.topic),
+      isNeeded: () => atomic.isNeeded,
+      prepare: () => atomic.prepare(),
+      apply: (tx, omitsRows) => {
+        const count = atomic.applyPrepared(tx, omitsRows);
+        return count === undefined ? undefined : { count };
+      },
+      release: () => atomic.release(),
+    };
+  }
+
+  #replacementOf(change: GroupedPublishes): Draftable | undefined {
+    const replacement = new DraftedReplacement(this.#deps, change);
+    if (!replacement.isNeededFor(eventCountOf(change))) return undefined;
+    return {
+      topic: topicRef(change.namespaceId, change.topic),
+      isNeeded: () => true,
+      prepare: () => replacement.prepare(idsOfGroup(change)),
+      apply: (tx, omitsRows) => {
+        const drafted = replacement.apply(tx, omitsRows);
+        if (drafted === undefined) return undefined;
+        publishGroup(tx, this.#deps.model, { ...change, drafted });
+        return {};
+      },
+      release: () => replacement.release(),
+    };
+  }
+}
+
+/** Returns undefined if the change may read the events of any topic. */
+function topicReadBy(change: TopicChange): string | undefined {
+  const isOnOneTopic = change.kind === "publishes" || change.kind === "publish";
+  return isOnOneTopic || "selector" in change ? topicNameOfChange(change) : undefined;
+}
