@@ -9,7 +9,7 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { webhookRowKey } from "../../../models/events/topics/rows.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 import type { Timer } from "../../../ports/clock.ts";
-import { sleep } from "../../../ports/sleep.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type {
   Destination,
   ItemName,
@@ -35,11 +35,10 @@ import { movableUnitsOfTopic } from "./topic-units.ts";
 
 const POLL_MS = 1_000;
 /**
- * Above this many queued moves, each follows a pause that lets other work run. A move takes time
+ * Above this many queued moves, each is scheduled as background work. A move takes time
  * proportional to the number of topics in the database.
  */
 const UNPAUSED_MOVES_MAX = 8;
-const PAUSE_MS_PER_TOPIC = 0.02;
 
 /** The calls that other processes make to the topic placer. */
 export interface TopicPlacerCalls extends Pick<NewTopicPlacer, "create" | "settled"> {
@@ -151,7 +150,7 @@ export class MovableTopics implements PlacedModel {
     const { mover, model, links, clock } = this.#deps;
     const topicId = Number(item.id);
     assert("shard" in to, "A topic has no shard key");
-    if (backlog > UNPAUSED_MOVES_MAX) await sleep(clock, model.catalog.size * PAUSE_MS_PER_TOPIC);
+    if (backlog > UNPAUSED_MOVES_MAX) await nextUpkeepSlice(clock, "Moving topics");
     const shards = [...shardsOfTopic(model.catalog.byId(topicId)), to.shard];
     for (const shard of isNeeded ? shards : []) await links.whenUp(shard);
     const check = (): void => this.#check(topicId, to.shard);
