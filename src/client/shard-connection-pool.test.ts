@@ -26,12 +26,15 @@ test("search() finds a process at its node, or else at the given addresses", asy
   assert.deepEqual(connected(), []);
 });
 
-test("search() gives up on a process, and pauses before it tries again", async () => {
+test("search() gives up on a process, and pauses longer before each new search", async () => {
   const { owners, opened, clock } = connections({ proxy: ["a"] });
   for (const [pauseMs, count] of [
     [0, 8],
     [1_000, 8],
-    [SHARD_DISCOVERY_RETRY_MS, 16],
+    [1_000, 16],
+    [3_000, 16],
+    [1_000, 24],
+    [SHARD_DISCOVERY_RETRY_MS, 32],
   ] as const) {
     await clock.advance(pauseMs);
     await owners.search([{ token: "b" }], 2);

@@ -7,6 +7,7 @@
  */
 import type { Client } from "@grpc/grpc-js";
 import type { ShardProcessEndpoint } from "../engine/parts/shard-locations.ts";
+import { backoffMs } from "../ports/backoff.ts";
 import type { Clock } from "../ports/clock.ts";
 import { multiplexingChannelOf } from "./multiplexing-channel.ts";
 
@@ -16,8 +17,10 @@ const CONNECT_MS_MAX = 1_000;
  * other clients also advance the round-robin.
  */
 const TRIES_PER_SHARD = 4;
-/** The delay before searching again for a process that was not found. */
+/** The longest delay before searching again for a process that was not found. */
 export const SHARD_DISCOVERY_RETRY_MS = 30_000;
+/** The first delay is short, because a process that has just started may be too busy to respond. */
+const SEARCH_BACKOFF = { firstMs: 2_000, maxMs: SHARD_DISCOVERY_RETRY_MS };
 /** The grace period for calls in progress on a connection that is no longer needed. */
 const RETIRE_MS = 2_000;
 
@@ -32,7 +35,7 @@ export class ShardConnectionPool {
   readonly #deps: ShardConnectionPoolDependencies;
   /** The open connections, keyed by process token. */
   readonly #clients = new Map<string, Client>();
-  readonly #missedAt = new Map<string, number>();
+  readonly #misses = new Map<string, { readonly count: number; readonly retryAt: number }>();
   #connecting: AbortController | undefined;
   #isClosed = false;
 
@@ -53,7 +56,7 @@ export class ShardConnectionPool {
    * `spared` may run to their end, because streams such as watches cannot change connections.
    */
   keepOnly(tokens: ReadonlySet<string>, spared?: Client): void {
-    for (const token of this.#missedAt.keys()) if (!tokens.has(token)) this.#missedAt.delete(token);
+    for (const token of this.#misses.keys()) if (!tokens.has(token)) this.#misses.delete(token);
     for (const [token, client] of this.#clients) {
       const channel = multiplexingChannelOf(client);
       if (tokens.has(token) && channel.isReady && channel.token === token) continue;
@@ -71,8 +74,7 @@ export class ShardConnectionPool {
     const { clock, addresses } = this.#deps;
     const missing = new Map<string, string | undefined>();
     for (const { token, address } of wanted) {
-      const isDue =
-        (this.#missedAt.get(token) ?? -Infinity) + SHARD_DISCOVERY_RETRY_MS <= clock.monotonic();
+      const isDue = (this.#misses.get(token)?.retryAt ?? -Infinity) <= clock.monotonic();
       if (isDue && !this.#clients.has(token)) missing.set(token, address);
     }
     const tryAt = async (address: string, shouldContinue: () => boolean): Promise<void> => {
@@ -84,7 +86,12 @@ export class ShardConnectionPool {
       if (node !== undefined) await tryAt(node, () => [...missing.values()].includes(node));
     }
     for (const address of addresses) await tryAt(address, () => missing.size > 0);
-    for (const token of missing.keys()) this.#missedAt.set(token, clock.monotonic());
+    for (const token of this.#clients.keys()) this.#misses.delete(token);
+    for (const token of missing.keys()) {
+      const count = this.#misses.get(token)?.count ?? 0;
+      const retryAt = clock.monotonic() + backoffMs(SEARCH_BACKOFF, count);
+      this.#misses.set(token, { count: count + 1, retryAt });
+    }
   }
 
   /** Closes all connections. Calls in progress continue. */
