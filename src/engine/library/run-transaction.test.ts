@@ -162,3 +162,21 @@ test("runTransaction() begins again if a shard's process exits while it begins",
   await runTransaction(lane, async (tx) => tx.push("a"), { tries: 1 });
   assert.deepEqual(done, [["a"]]);
 });
+
+for (const denial of [
+  new CronosError("UNAUTHENTICATED", "Invalid credentials"),
+  new Error("WRONGPASS invalid username-password pair"),
+]) {
+  test(`runTransaction() stops asking about a commit after "${denial.message}"`, async () => {
+    const { lane } = serverWith(["lost"]);
+    const clock = new SimulatedClock();
+    let isRevoked = false;
+    const connected = () => (isRevoked ? Promise.reject(denial) : lane.connected());
+    let failure: unknown;
+    const revoke = async (): Promise<void> => void (isRevoked = true);
+    runTransaction({ connected, clock }, revoke, {}).catch((error) => (failure = error));
+    await clock.advance(1_000);
+    assert.ok(isCronosError(failure));
+    assert.deepEqual([failure.cause, failure.details["outcome"]], [denial, "unknown"]);
+  });
+}

@@ -260,6 +260,7 @@ async function outcomeOf<Tx>(
       if (isNotCommitted(error)) return error;
       if (isCronosError(error) && error.details["outcome"] === "applied") throw error;
       cause = error;
+      if (isAccessDenied(error)) break;
     }
   }
   const reason = isError(cause) ? `: ${cause.message}` : "";
@@ -299,6 +300,11 @@ function hasNotBegun(error: unknown): boolean {
 /** Returns true if retrying cannot fix the error. */
 function isFinal(error: unknown): boolean {
   if (isCronosError(error)) return error.kind !== "retry" && !isNotCommitted(error);
+  return isAccessDenied(error);
+}
+
+function isAccessDenied(error: unknown): boolean {
+  if (isCronosError(error)) return ["UNAUTHENTICATED", "PERMISSION_DENIED"].includes(error.code);
   return isError(error) && /^(WRONGPASS|NOAUTH|NOPERM) /.test(error.message);
 }
 
