@@ -103,3 +103,23 @@ test("close() waits for remote atomic() calls, also for those that have not been
   await remote.close();
   assert.equal(String(await database.keys.get("n")), "100");
 });
+
+test("remote atomic() starts a workflow once if the connection is lost while it reads the run", async (t) => {
+  const { address, database } = await serveDatabase(t);
+  const relay = await TcpRelay.to(t, address);
+  const remote = await connect(relay.address);
+  t.after(() => remote.close());
+  const flow = defineWorkflow("f", async () => 1);
+  let phase = "before";
+  relay.cutWhen((passing) => {
+    if (phase === "before" && passing.includes("the-run")) phase = "outage";
+    if (phase !== "outage") return false;
+    if (passing.includes("rollback")) phase = "after";
+    return passing.includes("the-run") || phase === "after";
+  });
+  await remote.atomic((tx) => [
+    tx.keys().increment("n"),
+    tx.workflows.start(flow, "the-run", undefined),
+  ]);
+  assert.deepEqual([String(await database.keys.get("n")), phase], ["1", "after"]);
+});

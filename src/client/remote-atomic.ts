@@ -23,6 +23,7 @@ import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
 import { bufferOf } from "./remote-documents.ts";
 import { RemoteTransactionConnection } from "./remote-transaction.ts";
 import type { RemoteTransactionDependencies } from "./remote-transaction.ts";
+import { isUnavailableError } from "./retries.ts";
 import { createRemoteTransactionApi, requestOf } from "./transaction-requests.ts";
 import type { SendRequest } from "./transaction-requests.ts";
 import type { StreamLease } from "./transaction-stream-pool.ts";
@@ -87,6 +88,7 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
   readonly #deps: RemoteTransactionDependencies;
   #chosen: TransactionStream | undefined;
   #isAttempt = false;
+  #hasMissedServer = false;
   /** The call that is being recorded. */
   #current: Pick<RecordedRequest, "call" | "position"> | undefined;
 
@@ -143,6 +145,7 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
         const isPending = !call.isDeferred && requests.at(-1)?.position === position;
         known.push(isPending ? null : await result);
       } catch (error) {
+        this.#hasMissedServer = isCronosError(error) && isUnavailableError(error);
         throw errorOfCall(position, error);
       }
     }
@@ -214,8 +217,12 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
     for (const [at, { resolve }] of waiting.entries()) resolve?.(must(values[at]));
   }
 
-  /** Nothing has been sent. */
+  /** Nothing has been sent, but calls on workflows read their run first, and can meet an outage. */
   async rollback(): Promise<boolean> {
-    return true;
+    if (!this.#hasMissedServer) return true;
+    const isRepeated = this.#progress.hasLostStream;
+    this.#progress.hasLostStream = true;
+    // If the error repeats although the server responds, a shard is down. The caller must know.
+    return isRepeated && new RemoteTransactionConnection(this.#lease, this.#deps).rollback();
   }
 }
