@@ -270,9 +270,11 @@ export interface Reloaded { changed: readonly { setting: string; from: string; t
 export interface Shards { isMoving: boolean; problem?: string | undefined;
     drainedNodes: readonly string[]; replicas?: number | undefined; zones?: readonly { node: string;
     zone: string }[] | undefined; shards: readonly ({ shard: number; isUp: boolean; slots: number;
-    plannedSlots: number; topics: number; keys?: number | undefined; diskBytes?: number | undefined;
-    notWritable?: string | undefined; problems?: readonly string[] | undefined;
-    leader?: string | undefined; pinnedTo?: string | undefined; followers: readonly string[];
+    plannedSlots: number; topics: number; namespaces?: number | undefined;
+    homeOf?: readonly string[] | undefined; keys?: number | undefined;
+    diskBytes?: number | undefined; notWritable?: string | undefined;
+    problems?: readonly string[] | undefined; leader?: string | undefined;
+    pinnedTo?: string | undefined; followers: readonly string[];
     holders?: readonly string[] | undefined; behind?: readonly string[] | undefined })[] }
 
 export interface Session { user?: string | undefined; isProtected: boolean; readOnly: boolean;
