@@ -66,6 +66,22 @@ test("the commands from MULTI to EXEC wait for the allowance as one request", as
   });
 });
 
+test("a MULTI that has arrived behind a waiting command also waits for the allowance", async (t) => {
+  const options = await listenerOptions(t);
+  const listener = await listenResp({ ...options, table: commandTable, nodeName: "a" });
+  t.after(() => listener.close());
+  await assertLargeRequestWaits(options.clients.allowance, async (bytes) => {
+    const client = await RespConnection.open(listener.port);
+    const count = Math.ceil(bytes / 1500);
+    const sets = Array.from({ length: count }, () => `SET k ${"x".repeat(990)}`);
+    client.ask("BLPOP empty 0.1", "MULTI", ...sets, "EXEC");
+    await client.expect(
+      `*-1\r\n+OK\r\n${"+QUEUED\r\n".repeat(count)}*${count}\r\n${"+OK\r\n".repeat(count)}`,
+    );
+    client.close();
+  });
+});
+
 testOnEachTransport("a large gRPC reply counts until it is sent", async (t) => {
   const options = await listenerOptions(t);
   const { allowance } = options.clients;

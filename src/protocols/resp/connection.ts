@@ -302,6 +302,7 @@ export class RespServerConnection implements ClientConnection {
           : unauthenticatedRequestLimits;
         if (this.#parser.next(ARGUMENTS_AT_ONCE_MAX)) {
           this.#startCommand();
+          if (!this.#waiting && !this.#admitQueue()) break;
         } else if (this.#parser.wantsPause) {
           // An exclusive transaction blocks all writes, so a pause would only delay them further.
           if (this.client.session.transaction?.holdsWrites !== true) void this.#pauseParser();
@@ -326,6 +327,15 @@ export class RespServerConnection implements ClientConnection {
     const bytes =
       session.transaction === undefined ? queuedBytes + this.#parser.incompleteBytes : 0;
     if (!this.#allowance.receive(bytes)) this.#socket.pause();
+  }
+
+  /** Counts a large MULTI between its commands, because a fast client's input never runs out. */
+  #admitQueue(): boolean {
+    const bytes = this.client.queue?.memoryBytes ?? 0;
+    if (bytes <= SMALL_MESSAGE_BYTES || this.client.session.transaction !== undefined) return true;
+    if (this.#allowance.receive(bytes)) return true;
+    this.#socket.pause();
+    return false;
   }
 
   async #pauseParser(): Promise<void> {
