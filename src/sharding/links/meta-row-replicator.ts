@@ -199,12 +199,17 @@ export class MetaRowReplicator {
     const isReplaced = changes.some(
       ([key]) => key.startsWith(namespaceRowPrefix) && shard.tip.get(key),
     );
+    // Each snapshot includes the slot map, so that it is adopted. An unchanged one needs no write.
+    const writes = changes.filter(([key, value]) => {
+      const stored = key === slotMapKey ? shard.tip.get(key) : undefined;
+      return stored === undefined || value === undefined || Buffer.compare(stored, value) !== 0;
+    });
     try {
-      for (let at = 0; at < changes.length; at += STEP_ROWS) {
+      for (let at = 0; at < writes.length; at += STEP_ROWS) {
         withoutQuotas(shard, () =>
           shard.run((tx) => {
             tx.useReserve();
-            for (const [key, value] of changes.slice(at, at + STEP_ROWS)) {
+            for (const [key, value] of writes.slice(at, at + STEP_ROWS)) {
               if (value === undefined) tx.delete(key);
               else tx.put(key, value);
             }

@@ -10,6 +10,7 @@ for (const selector of [
   "mongo retryable unordered upserts/divided by key/kill",
   "resp BEGIN on many documents/divided/disconnect",
   "resp MULTI*/*/size limit",
+  "resp MSET/three shards/size limit",
   "resp * on documents/three shards/revocation",
   "grpc events.forkRun in a transaction/*/size limit",
   "grpc ack/divided/revocation",
