@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { CrashableDatabase, neverSettles } from "../../../test/support/crashable-database.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
 import { must } from "../../base/assert.ts";
+import { PendingEventEditor } from "../../models/events/changes/pending-event-editor.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EventSelector } from "./events-api.ts";
 
@@ -189,4 +190,46 @@ test("a full disk accepts a prepared cancel, but no reschedule that needs space"
   void lives.die();
   await lives.open();
   assert.deepEqual((await settled(lives, stateOf(lives))).events, []);
+});
+
+test("a prepared reschedule to now keeps the publish order for an ordered group", async (t) => {
+  const lives = await CrashableDatabase.start(t);
+  const { db } = lives;
+  const perKey = { tag: "key", ordered: true };
+  await settled(lives, db.events.limitGroup("workers", "t", { perKey }));
+  const keyed = (id: string, n = 0) => ({ ...event(id), in: HOUR_MS - n, meta: { key: "k" } });
+  await settled(lives, db.events.publishBatch(ids.map(keyed)));
+  const selector = { topic: "t", prefix: "" };
+  const change = db.atomicEventChange({ namespaceId: 0, selector, at: lives.node.clock.now() });
+  await settled(lives, change.prepare());
+  await lives.advance(5);
+  await settled(lives, db.events.publish(keyed("late")));
+  const lookups = t.mock.method(PendingEventEditor.prototype, "add");
+  const applied = (db.shardParts.shard as Shard).execute((tx) => change.apply(tx));
+  assert.equal(await settled(lives, applied), COUNT + 1);
+  assert.equal(lookups.mock.callCount(), 1);
+
+  const order: string[] = [];
+  await lives.work(({ id }) => void order.push(id));
+  while (order.length <= COUNT) await lives.advance(1);
+  assert.deepEqual(order, [...ids, "late"]);
+});
+
+test("a cancel is drafted again if its topic gets the first batch meanwhile", async (t) => {
+  const lives = await openWithEvents(t);
+  const { db } = lives;
+  const { drafts } = db.shardParts.shard;
+  const build = drafts.build.bind(drafts);
+  const batch = { id: "b", children: [event("child")], join: { ...event("j"), topic: "joins" } };
+  const buildAndDisturb = async (write: Parameters<typeof build>[0]) => {
+    const drafted = await build(write);
+    await db.transactAsync((tx) => tx.events.startBatch(batch));
+    return drafted;
+  };
+  t.mock.method(drafts, "build", buildAndDisturb, { times: 1 });
+  const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
+  const cancelled = db.transactAsync((tx) => tx.events.cancel({ topic: "t", prefix: "" }));
+  await settled(lives, cancelled);
+  assert.equal(direct.mock.callCount(), 0);
+  assert.equal((await settled(lives, db.events.getBatch("b")))?.cancelled, 1);
 });

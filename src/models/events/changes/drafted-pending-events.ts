@@ -77,8 +77,8 @@ export interface WrittenPendingEvents {
 
 /** The selected pending events of one partition. */
 export class DraftedPendingEvents {
+  readonly partition: Partition;
   readonly #options: PendingDraftOptions;
-  readonly #partition: Partition;
   readonly #meter = new StepMeter();
   /** The events in ascending order, and the end of each. */
   readonly #offsets: number[] = [];
@@ -91,7 +91,7 @@ export class DraftedPendingEvents {
 
   constructor(options: PendingDraftOptions, partition: Partition) {
     this.#options = options;
-    this.#partition = partition;
+    this.partition = partition;
   }
 
   get isEmpty(): boolean {
@@ -112,7 +112,7 @@ export class DraftedPendingEvents {
    */
   check(tx: Transaction, { states, ends, onLeft }: PendingCheck): () => WrittenPendingEvents {
     const { draft } = this.#options;
-    const partition = this.#partition;
+    const { partition } = this;
     const found = new PendingEventSet(tx);
     const isMoved = new Uint8Array(this.#offsets.length);
     const hasLeft = new Uint8Array(this.#offsets.length);
@@ -140,7 +140,7 @@ export class DraftedPendingEvents {
 
   *#deleteSpans(selected: OffsetSet): Steps<OffsetSet> {
     const { tip, draft, change } = this.#options;
-    const partition = this.#partition;
+    const { partition } = this;
     const offsets = this.#offsets;
     const others = new OffsetSet();
     let block: EventBlock | undefined;
@@ -183,7 +183,7 @@ export class DraftedPendingEvents {
 
   *#writeBlocks(others: OffsetSet): Steps<void> {
     const { tip, draft, change, draftEnd, predecessors } = this.#options;
-    const partition = this.#partition;
+    const { partition } = this;
     const offsets = this.#offsets;
     let lastEnd = 0;
     for (let from = 0, to = 1; from < offsets.length; from = to++) {
@@ -223,7 +223,7 @@ export class DraftedPendingEvents {
       const part = old !== undefined && to <= old.to ? old.part : draft.beginPart();
       draft.resumePart(part);
       if (old !== undefined && part !== old.part) draft.drop(part);
-      else writeDueSpanRow(draft, this.#partition, span);
+      else writeDueSpanRow(draft, this.partition, span);
       this.#newSpans.push({ part, from, to });
       from = to;
       if (this.#meter.add(0)) yield;
@@ -240,7 +240,7 @@ export class DraftedPendingEvents {
     found: PendingEventSet,
     hasLeft: Uint8Array,
   ): WrittenPendingEvents {
-    const partition = this.#partition;
+    const { partition } = this;
     const remaining = ({ from, to }: Omit<EventsPart, "part">): Float64Array => {
       const offsets = new Float64Array(to - from);
       let count = 0;
@@ -271,7 +271,7 @@ export class DraftedPendingEvents {
 
   #editBlocks(tx: Transaction, offsets: Float64Array): Omit<DraftedBlock, keyof EventsPart>[] {
     const { change, predecessors } = this.#options;
-    const partition = this.#partition;
+    const { partition } = this;
     const edits: Omit<DraftedBlock, keyof EventsPart>[] = [];
     for (let at = 0; at < offsets.length;) {
       const block = must(findBlock(tx, partition, offsets[at] as number));

@@ -54,7 +54,7 @@ import {
   unsettledRange,
 } from "./event-search.ts";
 import type { EventSearchGenerator, FiredRange } from "./event-search.ts";
-import { FiredEventStateReader } from "./fired-states.ts";
+import { FiredEventStateReader, isPending } from "./fired-states.ts";
 import {
   blockChangeOf,
   countCancelled,
@@ -70,6 +70,8 @@ import type { EventSelection, EventSelectorInput } from "./select.ts";
 
 /** Fewer events are changed within about 20 ms. */
 const PREPARED_EVENTS_MIN = 1500;
+/** A plan is made again if its topic has changed meanwhile, for example by getting its first batch. */
+const PLANS_MAX = 3;
 
 export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   readonly shard: Shard;
@@ -159,11 +161,16 @@ export class ChangePreparer {
     newCollector?: () => PredecessorCollector,
   ): Promise<PreparedChange | undefined> {
     const { shard, backlog } = this.#deps;
-    // The operation reports the failure, if it lasts.
-    await backlog.whenPublished(selector.topic)?.catch(() => {});
-    return shard.drafts.build((draft) =>
-      this.#plan(draft, { selector, change, predecessors: newCollector?.() }),
-    );
+    for (let attempt = 1; ; attempt++) {
+      // The operation reports the failure, if it lasts.
+      await backlog.whenPublished(selector.topic)?.catch(() => {});
+      const prepared = await shard.drafts.build((draft) =>
+        this.#plan(draft, { selector, change, predecessors: newCollector?.() }),
+      );
+      if (prepared === undefined || this.#isCurrent(prepared.result) || attempt === PLANS_MAX)
+        return prepared;
+      prepared.draft.release();
+    }
   }
 
   /**
@@ -213,7 +220,8 @@ export class ChangePreparer {
     const pending = plan.pending.map((events) => events.check(tx, { states, ends, onLeft }));
     // Search first, so that events that the draft makes due are not found again.
     const rest = predecessors === undefined ? findRest(tx, plan, fired.rest) : [];
-    if (rest === undefined || (!omitsRows && !draft.applyTo(tx))) return undefined;
+    if (rest === undefined || wouldBreakOrder(tx, plan, rest)) return undefined;
+    if (!omitsRows && !draft.applyTo(tx)) return undefined;
     const written = pending.map((writeDropped) => writeDropped());
     const count = this.#applyPending(tx, plan, written);
     fired.onApplied();
@@ -250,7 +258,7 @@ export class ChangePreparer {
     const options = { ...plan, tip: shard.tip, draft, draftEnd };
     for (const [partition, selected] of yield* this.#select(plan)) {
       const pending = new DraftedPendingEvents(options, partition);
-      const others = mayDraft(plan) ? yield* pending.write(selected) : selected;
+      const others = isOfRuns(plan) ? selected : yield* pending.write(selected);
       if (!pending.isEmpty) plan.pending.push(pending);
       if (predecessors === undefined) plan.fired.add(partition, others);
     }
@@ -310,12 +318,11 @@ export class ChangePreparer {
   }
 
   #isCurrent(plan: ChangePlan): boolean {
-    const { topic, ends, pending, isDue, change } = plan;
+    const { topic, ends, isDue, change } = plan;
     if (this.#deps.catalog.find(topic.ref) !== topic || topic.away !== undefined) return false;
     if (this.#reportsEnds(topic) !== plan.reportsEnds) return false;
     // The clock may have been set back.
     if (isDue && change.kind === "reschedule" && change.at > this.#deps.wallNow()) return false;
-    if (pending.length > 0 && !mayDraft(plan)) return false;
     return [...ends.keys()].every((partition) => topic.partitionAt(partition.number) === partition);
   }
 
@@ -356,9 +363,20 @@ function isOfRuns({ topic, reportsEnds }: ChangePlan): boolean {
   return reportsEnds && topic.name.startsWith(WORKFLOW_TOPIC_PREFIX);
 }
 
-/** An ordered group needs all pending events that become due together to have the same due time. */
-function mayDraft(plan: ChangePlan): boolean {
-  return !isOfRuns(plan) && !(plan.isDue && plan.topic.hasOrderedGroup);
+/**
+ * An ordered group must get the events that become due together in publish order. The drafted ones
+ * fire first, so every other pending event must be newer than the draft.
+ */
+function wouldBreakOrder(
+  view: ReadView,
+  { isDue, topic, ends, pending }: ChangePlan,
+  rest: readonly EventLocation[],
+): boolean {
+  if (!isDue || !topic.hasOrderedGroup || pending.length === 0) return false;
+  const isNewer = ({ partition, offset }: EventLocation): boolean =>
+    offset >= (ends.get(partition) ?? 0) &&
+    pending.every((drafted) => drafted.partition.number <= partition.number);
+  return rest.some((location) => !isNewer(location) && isPending(view, location));
 }
 
 /** This may come late, because an entry of the dedup index is only a hint. */
