@@ -145,3 +145,28 @@ test("while the budget is nearly used, only seven long requests share the slices
   assert.match(log.join(""), /^aaaabbbb/);
   assert.ok(log.indexOf("e") < log.lastIndexOf("d"), "the last seven rotate");
 });
+
+for (const end of ["is durable", "fails", "takes too long"]) {
+  test(`after a long slice, the next waits until an urgent write ${end}`, async () => {
+    const { scheduler, log, spend, request } = setUp();
+    const ends: Record<string, () => void> = {};
+    const written = new Promise<void>((resolve, reject) => {
+      Object.assign(ends, { "is durable": resolve, fails: reject });
+    });
+    const after = (delayMs: number, fire: () => void) => {
+      assert.equal(delayMs, 20);
+      ends["takes too long"] = fire;
+      return { cancel: () => {} };
+    };
+    scheduler.expedite(written, { after });
+    await request(workOf("short"), 2);
+    await scheduler.nextUpkeepSlice("flush");
+    spend("flush", 40);
+    const query = request(workOf("query"), 1);
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
+    await scheduler.joinAlone()();
+    assert.deepEqual(log, ["short", "short", "flush"]);
+    ends[end]?.();
+    await query;
+  });
+}

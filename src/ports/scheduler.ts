@@ -14,7 +14,7 @@
 import { Fifo } from "../base/fifo.ts";
 import { OldestFirstQueue } from "../base/oldest-first-queue.ts";
 import { RotatingQueue } from "../base/rotating-queue.ts";
-import type { Clock } from "./clock.ts";
+import type { Clock, Timer } from "./clock.ts";
 import { ProcessorStopwatch } from "./processor-stopwatch.ts";
 
 /** How long any long work may run before it awaits nextSlice() or nextUpkeepSlice(). */
@@ -29,6 +29,11 @@ const YOUNG_SLICES = 20;
  * slice, a full turn is followed by some without slices, as long as these are short.
  */
 const FREE_TURNS = { count: 4, ms: 1 };
+/**
+ * Some slices cannot be short, such as a commit of a flush. After one of this length, the next slices
+ * wait for urgent writes, for at most half of its time.
+ */
+const LONG_SLICE_MS = 3 * TIME_SLICE_MS;
 /** While memory is short, no request begins if this many long ones are waiting. */
 const WAITING_IN_SHORTAGE_MAX = 3;
 /** While only the budget is nearly used, this many long requests still share the slices. */
@@ -73,6 +78,11 @@ interface Waiter {
   readonly resume: () => void;
 }
 
+interface UrgentWrite {
+  readonly ended: Promise<void>;
+  readonly timers: Pick<Clock, "after">;
+}
+
 export class Scheduler {
   readonly #clock: SchedulerClock;
   readonly #requests = new Fifo<Waiter>();
@@ -100,6 +110,12 @@ export class Scheduler {
   #isTurnPlanned = false;
   #freeTurns = 0;
   #freeUntil = 0;
+  /** The newest write that due events wait for, until it has settled. */
+  #urgentWrite: UrgentWrite | undefined;
+  /** Until when slices may wait for an urgent write, because of the last long slice. */
+  #yieldsUntil = 0;
+  /** It is set while slices wait for an urgent write. */
+  #yieldTimer: Timer | undefined;
 
   constructor(clock: SchedulerClock) {
     this.#clock = clock;
@@ -134,6 +150,18 @@ export class Scheduler {
   /** Records that urgent work begins, so that it is named if it holds the thread. */
   enter(work: Work, now = this.#clock.monotonic()): void {
     this.#begin({ work, slices: 0 }, now);
+  }
+
+  /**
+   * Registers a write that due events wait for. It can take many turns, for example if the log begins
+   * a new file, and must not wait for a long slice in each of them.
+   */
+  expedite(written: Promise<void>, timers: UrgentWrite["timers"]): void {
+    const end = (): void => {
+      if (this.#urgentWrite === write) this.#urgentWrite = undefined;
+    };
+    const write = { ended: written.then(end, end), timers };
+    this.#urgentWrite = write;
   }
 
   /** Whether the running code has no name, for example because it continues after I/O. */
@@ -241,22 +269,45 @@ export class Scheduler {
 
   #runSlices(since: number, now: number): void {
     const isFirst = this.#deferred === undefined;
-    if (isFirst) this.#sortWaiters();
+    if (isFirst) {
+      this.#sortWaiters();
+      this.#yieldToUrgentWrite(now);
+    }
     this.#deferred ??= [];
     const isFull = now - since >= TIME_SLICE_MS / 2;
-    const next = isFull ? undefined : this.#takeSlice(isFirst);
+    const next = isFull || this.#yieldTimer !== undefined ? undefined : this.#takeSlice(isFirst);
     if (next !== undefined) return this.#resume(next, now, (end) => this.#runSlices(since, end));
     for (const [queue, waiter] of this.#deferred) enqueue(queue, waiter);
     this.#deferred = undefined;
     this.#freeTurns = isFull || this.areRequestsOver(since) ? FREE_TURNS.count : 0;
     this.#freeUntil = now + FREE_TURNS.ms;
+    if (now - since >= LONG_SLICE_MS) this.#yieldsUntil = now + (now - since) / 2;
     this.#requestsSince = undefined;
     if (this.#hasWaiters) this.#planTurn();
   }
 
+  #yieldToUrgentWrite(now: number): void {
+    const write = this.#urgentWrite;
+    if (write === undefined || now >= this.#yieldsUntil) return;
+    const resume = (): void => {
+      if (this.#yieldTimer !== timer) return;
+      timer.cancel();
+      this.#yieldTimer = undefined;
+      // The events must still be sent.
+      this.#freeTurns = FREE_TURNS.count;
+      this.#freeUntil = this.#clock.monotonic() + FREE_TURNS.ms;
+      this.#planTurn();
+    };
+    const timer = write.timers.after(this.#yieldsUntil - now, resume);
+    this.#yieldTimer = timer;
+    this.#yieldsUntil = 0;
+    void write.ended.then(resume);
+  }
+
   get #hasWaiters(): boolean {
     const requests = this.#areRequestsHeld ? 0 : this.#requests.size;
-    return requests + this.#longRequests + this.#upkeep.size > 0;
+    const slices = this.#yieldTimer === undefined ? this.#longRequests + this.#upkeep.size : 0;
+    return requests + slices > 0;
   }
 
   get #longRequests(): number {

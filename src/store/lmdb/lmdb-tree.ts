@@ -32,6 +32,8 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
 import { withRealTimers } from "../../ports/machine-time.ts";
+import { machineClock } from "../../ports/real-clock.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import type {
   BaseTree,
@@ -309,6 +311,7 @@ export class LmdbTree implements BaseTree {
     const writer = new FlushSliceWriter(this.#environment, this.#cache, mutations);
     this.#writer = writer;
     do {
+      await nextUpkeepSlice(machineClock, "flushing rows");
       await this.#steps.run(async () => {
         const rows = sliceRows(file, pace?.() ?? 0, this.stats().bytesReusable);
         const copy = this.#copy;

@@ -8,6 +8,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm } from "../timing/alarm.ts";
@@ -67,6 +68,7 @@ export class DueEventScheduler {
     if (partition.nextDue <= now) {
       try {
         this.#shard.run((tx) => this.#fireDue(tx, partition, now));
+        schedulerOf(this.#clock).expedite(this.#shard.tipDurable(), this.#clock);
       } catch (error) {
         if (!isCronosError(error)) throw error;
         if (error.code !== "CLOSED") this.#alarm.set(partition, now + REFUSED_RETRY_MS);
