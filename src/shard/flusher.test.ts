@@ -190,13 +190,32 @@ test("Shard: writers wait for one memtable to be flushed, not for all", async ()
   storage.faults = { beforeSlice: () => new Promise((resolve) => slices.push(resolve)) };
   await put(parts, "a", 200);
   await put(parts, "b", 200);
-  const room = shard.backpressure() ?? assert.fail("two memtables are waiting");
+  const room = shard.backpressure("bulk") ?? assert.fail("two memtables are waiting");
   slices.shift()?.();
   await room;
   assert.equal(storage.appliedIndex, 1);
   storage.faults = {};
   slices.shift()?.();
   await shard.flush();
+});
+
+test("behind a slow flush, bulk writers stop first, then requests, and due work last", async () => {
+  const parts = await openTestShard({ memtableBytesMax: 64 * KiB });
+  const { shard, storage } = parts;
+  let release = (): void => {};
+  const held = new Promise<void>((resolve) => (release = resolve));
+  storage.faults = { beforeSlice: () => held };
+  const writers = ["bulk", "request", "due"] as const;
+  const stopped = new Set<string>();
+  for (let n = 0; !stopped.has(String(writers)); n++) {
+    await shard.execute((tx) => void tx.reserve(`k${n}`, KiB), "due");
+    stopped.add(String(writers.filter((writer) => shard.backpressure(writer))));
+  }
+  assert.deepEqual([...stopped], ["", "bulk", "bulk,request", "bulk,request,due"]);
+  assert.ok(shard.stats.memtableBytes < 3 * 64 * KiB);
+  release();
+  await shard.flush();
+  assert.equal(shard.roomForBulk(), undefined);
 });
 
 test("under memory pressure, a memtable is flushed early and writers wait for it", async () => {

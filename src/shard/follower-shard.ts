@@ -179,6 +179,10 @@ export class FollowerShard extends Shard {
     return undefined;
   }
 
+  override roomForBulk(): undefined {
+    return undefined;
+  }
+
   override backpressure(): undefined {
     return undefined;
   }

@@ -22,6 +22,15 @@ import type { ShardOptions } from "./shard-options.ts";
 const MEMORY_FACTOR_MAX = 8;
 /** Writers wait while this many frozen memtables wait for their flush. Under pressure, it is one. */
 const FROZEN_MAX = 2;
+/** The parts of a memtable that requests and due work may still fill while bulk writers wait. */
+const REQUEST_HEADROOM = 1 / 16;
+const DUE_HEADROOM = 1 / 2;
+
+/**
+ * A flush takes up to seconds, so writers stop in this order when it falls behind: the slices of long
+ * writes, other requests, and schedules and workflows that are due.
+ */
+export type WriterKind = "bulk" | "request" | "due";
 
 export interface ShardStorageCallbacks {
   /** Sends the pending writes to the log, and writes all memtables to the base tree. */
@@ -40,6 +49,7 @@ export class ShardStorage {
   readonly disk: DiskReserve | undefined;
   readonly #replica: Replica;
   readonly #store: Store;
+  readonly #memtableBytesMax: number;
   readonly #memoryBytesMax: number;
   readonly #pressure: MemoryPressure | undefined;
   #durableIndex: LogIndex;
@@ -50,6 +60,7 @@ export class ShardStorage {
     const { store } = replica;
     this.#replica = replica;
     this.#store = store;
+    this.#memtableBytesMax = options.memtableBytesMax;
     this.#memoryBytesMax =
       (options.nominalMemtableBytes ?? options.memtableBytesMax) * MEMORY_FACTOR_MAX;
     this.#pressure = options.pressure;
@@ -126,13 +137,18 @@ export class ShardStorage {
     return this.#store.activeBytes + this.#store.frozenBytes;
   }
 
-  /** Whether writers must wait for a flush. */
-  get isFlushBehind(): boolean {
-    const { frozenCount } = this.#store;
+  mustWaitForFlush(writer: WriterKind): boolean {
+    const { frozenCount, activeBytes } = this.#store;
     if (frozenCount === 0) return false;
     // A memtable that a large commit has frozen early does not count, or jobs would wait for it.
     const counted = this.#store.canStack ? frozenCount : frozenCount - 1;
-    return counted >= (this.#pressure?.isHigh === true ? 1 : FROZEN_MAX);
+    const isPressed = this.#pressure?.isHigh === true;
+    const frozenMax = isPressed ? 1 : FROZEN_MAX;
+    if (counted < frozenMax) return false;
+    if (writer === "due")
+      return this.memtableBytes >= (frozenMax + DUE_HEADROOM) * this.#memtableBytesMax;
+    if (writer === "bulk" || isPressed || counted > frozenMax) return true;
+    return activeBytes >= REQUEST_HEADROOM * this.#memtableBytesMax;
   }
 
   /** Throws OVERLOADED if the memtables exceed their limit. */

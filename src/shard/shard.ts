@@ -44,6 +44,7 @@ import { nestedCallError, closedError, notLeaderError } from "./shard-errors.ts"
 import type { DerivedState, Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
 import { ShardStateMachine } from "./shard-state-machine.ts";
 import { ShardStorage } from "./shard-storage.ts";
+import type { WriterKind } from "./shard-storage.ts";
 import { RowsLockedError } from "./cross-shard-hooks.ts";
 import type { CrossShardHooks } from "./cross-shard-hooks.ts";
 import { CommitStager } from "./staged-commits.ts";
@@ -375,8 +376,8 @@ export class Shard {
    * everything that it read and wrote is durable. An operation without writes succeeds even if the
    * shard is read-only.
    */
-  execute<T>(operation: (tx: Transaction) => T): Promise<T> {
-    return this.#executeAfter(this.backpressure(), operation);
+  execute<T>(operation: (tx: Transaction) => T, writer?: WriterKind): Promise<T> {
+    return this.#executeAfter(this.backpressure(writer), operation);
   }
 
   /** Works like execute() for a client's write of keys or documents, which waits for room(). */
@@ -391,7 +392,7 @@ export class Shard {
 
   /** Works like execute() for a step of a cleanup. One that is behind does not wait for the disk. */
   executeUpkeep<T>(backlog: UpkeepBacklog, operation: (tx: Transaction) => T): Promise<T> {
-    return this.#executeAfter(this.backpressure(), operation, !backlog.isBehind);
+    return this.#executeAfter(this.backpressure("bulk"), operation, !backlog.isBehind);
   }
 
   async #executeAfter<T>(
@@ -416,11 +417,16 @@ export class Shard {
    * Returns a promise to await before the next run() if an exclusive transaction is open, or if the
    * log or the base tree cannot keep up.
    */
-  backpressure(): Promise<void> | undefined {
+  backpressure(writer?: WriterKind): Promise<void> | undefined {
     if (this.#operation.running) return this.#failNestedWait();
     const { exclusive } = this.retryPriorities;
-    if (exclusive !== undefined) return exclusive.ended.then(() => this.backpressure());
-    return this.#storageBackpressure();
+    if (exclusive !== undefined) return exclusive.ended.then(() => this.backpressure(writer));
+    return this.#storageBackpressure(writer);
+  }
+
+  /** Returns a promise to await before a further slice of a long write, in addition to room(). */
+  roomForBulk(): Promise<void> | undefined {
+    return this.#storageBackpressure("bulk");
   }
 
   /**
@@ -444,8 +450,8 @@ export class Shard {
     return this.#held?.then(() => this.backpressure()) ?? this.backpressure();
   }
 
-  #storageBackpressure(): Promise<void> | undefined {
-    if (this.#storage.isFlushBehind) return this.#waitForFlush();
+  #storageBackpressure(writer: WriterKind = "request"): Promise<void> | undefined {
+    if (this.#storage.mustWaitForFlush(writer)) return this.#waitForFlush();
     return this.#storage.disk?.backpressure() ?? this.#commits.backpressure();
   }
 

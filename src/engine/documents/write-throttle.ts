@@ -11,7 +11,7 @@ import { nextUpkeepSlice, schedulerOf } from "../../ports/scheduler.ts";
 const SLICES = 2;
 
 export class WriteThrottle {
-  readonly #shard: Pick<Shard, "room" | "tipDurable" | "longWrites">;
+  readonly #shard: Pick<Shard, "room" | "roomForBulk" | "tipDurable" | "longWrites">;
   readonly #nextSlice: () => Promise<void>;
   #slices = 0;
 
@@ -30,6 +30,8 @@ export class WriteThrottle {
 
   /** Like next(), but never waits for durability. It suits slices that wrote almost nothing. */
   async nextTick(): Promise<void> {
+    const room = this.#shard.roomForBulk();
+    if (room !== undefined) await room;
     await this.#nextSlice();
     this.#shard.longWrites.checkTime();
     await this.#shard.room();

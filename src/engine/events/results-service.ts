@@ -52,7 +52,7 @@ export class EventResultsService {
   reportProgress(deliveryId: string, progress: string): Promise<void> {
     checkTextSize("Progress", progress, PROGRESS_BYTES_MAX);
     const { responses } = this.#model;
-    return this.#shard.execute((tx) => responses.reportProgress(tx, deliveryId, progress));
+    return this.#shard.execute((tx) => responses.reportProgress(tx, deliveryId, progress), "due");
   }
 
   setFailurePolicy(ref: TopicRef, { retry, deadLetterTopic }: FailurePolicy): Promise<void> {

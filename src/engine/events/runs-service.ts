@@ -128,7 +128,10 @@ export class RunsService implements RunsApi {
     const { shard, model } = this.#parts.options;
     // The compiler cannot relate the request and the reply to a generic operation name.
     const command = withCallerTrace({ operation, request } as RunCommand);
-    const reply = await shard.execute((tx) => model.runs.apply(tx, this.#namespaceId(), command));
+    const reply = await shard.execute(
+      (tx) => model.runs.apply(tx, this.#namespaceId(), command),
+      "deliveryId" in request ? "due" : "request",
+    );
     return reply as ReturnType<RunWrites[Name]>;
   }
 

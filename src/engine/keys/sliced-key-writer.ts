@@ -147,6 +147,8 @@ export class SlicedKeyWriter {
     try {
       await runInSlices(listHeaderRows(write, caller.keys(), { names, used }), clock);
       for (;;) {
+        const room = shard.roomForBulk();
+        if (room !== undefined) await room;
         await nextSlice();
         const result = await (running.transaction === "needed"
           ? this.#inTransaction(running, { shard, clock, caller, write, nextSlice, whenWritable })

@@ -344,7 +344,7 @@ export class EventsModel implements DerivedState {
     return new ScheduleRunner({
       alarm: this.#alarm,
       clock,
-      execute: (operation) => shard.execute(operation),
+      execute: (operation) => shard.execute(operation, "due"),
       publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
       isClosed: (topicId) => this.catalog.byId(topicId)?.away !== undefined,

@@ -177,7 +177,7 @@ export class SeriesWriteService {
         const expected = `expected at most ${slice.lines}, or a write that may be partial`;
         throw new CronosError("TOO_LARGE", `Body has too many lines with new fields: ${expected}`);
       }
-      await (this.#shard.backpressure() ?? this.#models.points.room());
+      await (this.#shard.backpressure("bulk") ?? this.#models.points.room());
       const next = this.#validateSlice(source, at);
       if (next === "stored") return this.#shard.tipDurable().then(() => report);
       at = next;
@@ -223,7 +223,7 @@ export class SeriesWriteService {
     const durable: Promise<void>[] = [];
     for (let at = 0; at < length;) {
       for (let waits = 0; waits < WAITS_MAX; waits++) {
-        const backpressure = this.#shard.backpressure() ?? this.#models.points.room();
+        const backpressure = this.#shard.backpressure("bulk") ?? this.#models.points.room();
         // Check again after every wait, because free capacity is guaranteed only within the current
         // tick.
         if (backpressure === undefined) break;

@@ -92,7 +92,7 @@ export class RunTimers {
   /** Halves the page of a changed limit until it fits into one operation. */
   async #writeDue(topicHere: () => Topic | undefined, runsMax: number): Promise<void> {
     try {
-      await this.#deps.shard.execute((tx) => this.#runDue(tx, topicHere(), runsMax));
+      await this.#deps.shard.execute((tx) => this.#runDue(tx, topicHere(), runsMax), "due");
     } catch (error) {
       if (runsMax === 1 || !isCronosError(error, "TOO_LARGE")) throw error;
       await this.#writeDue(topicHere, Math.ceil(runsMax / 2));

@@ -177,7 +177,7 @@ export class StorageMaintenance {
   async step<T>(operation: (tx: Transaction) => T): Promise<T> {
     const { shard, clock } = this.#options;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
-    const capacityAvailable = shard.backpressure();
+    const capacityAvailable = shard.backpressure("bulk");
     if (capacityAvailable !== undefined) await capacityAvailable;
     const result = shard.run(operation);
     const durable = shard.tipDurable();
