@@ -23,6 +23,7 @@ import {
 import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { RpcMethod, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
+import { callMetadata } from "./call-metadata.ts";
 import { routingKeyOfCall } from "./call-routing-key.ts";
 import type { CallRoutingKey } from "./call-routing-key.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
@@ -222,7 +223,7 @@ export class RpcClient {
       const owner = target === undefined ? undefined : routes?.clientFor(target, name);
       const client = owner ?? routes?.metaClient ?? home;
       const method = methodOf({ service, name }, owner);
-      const unaryRequest = { method, request, metadata: withTraceContext(this.#metadata), signal };
+      const unaryRequest = { method, request, metadata: callMetadata(this.#metadata), signal };
       const attempt = attemptUnaryCall(multiplexingChannelOf(client), unaryRequest);
       const isOrdered = routes !== undefined && options.mayBlock !== true;
       const outcome = await (isOrdered ? routes.order.track(route, attempt) : attempt);
@@ -307,7 +308,7 @@ export class RpcClient {
         method.requestSerialize,
         method.responseDeserialize,
         request,
-        withTraceContext(this.#metadata),
+        callMetadata(this.#metadata),
       );
     }, owner);
   }

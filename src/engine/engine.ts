@@ -18,7 +18,8 @@ import type { AtomicEventChangeRequest } from "./events/atomic-event-change.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
 import type { AsyncTransact, AtomicTransact } from "./library/async-transaction.ts";
 import type { SliceableDatabase } from "./library/ordered-database.ts";
-import { CallGate } from "./common/call-gate.ts";
+import type { CallGate } from "./common/call-gate.ts";
+import { LibraryCallGate } from "./library/library-call-gate.ts";
 import { AsyncTransactionRunner } from "./library/async-transaction-runner.ts";
 import type { SeriesAccessControl } from "./operations/series-access.ts";
 import type { SeriesApiKeyStore } from "./series/access/series-keys.ts";
@@ -264,7 +265,7 @@ export class Engine implements SliceableDatabase, StatsSource {
   }
 
   createGate(): CallGate {
-    return new CallGate(this.#deps.clock);
+    return new LibraryCallGate(this.#deps.clock);
   }
 
   /** Long writes run in time slices only if the caller's later calls wait at `gate`. */

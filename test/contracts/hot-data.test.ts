@@ -1,5 +1,6 @@
 /** Tests that plain writes cannot starve a transaction, embedded and over the network. */
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { Database, RemoteTransaction } from "../../src/index.ts";
@@ -67,6 +68,26 @@ for (const [kind, { add, read, isUndeclared = false }] of Object.entries(counter
         (await Promise.all(readsAfterWrites)).map(Number),
         isUndeclared ? [2, 3, 4, 5, 6] : [2, 3, 4, 5],
       );
+    });
+
+    if (kind === "a key of synchronous transactions" && access === "connect()") continue;
+    test(`${access}: also if its function uses the client that writes ${kind}`, async (t) => {
+      const { database, remote } = await serveDatabase(t);
+      const db: Database = access === "open()" ? createLibraryDatabase(database) : remote;
+      await add(db, "hot");
+      const writes: Promise<unknown>[] = [];
+      const writeElsewhere = AsyncResource.bind(() => writes.push(add(db, "hot")));
+      await db.transact(async (tx: RemoteTransaction) => {
+        await tx.keys().set("copy", String(await read(tx)));
+        writeElsewhere();
+        await setImmediate();
+        const [, attempts] = await Promise.all([db.keys.increment("n"), db.keys.get("n")]);
+        assert.equal(Number(attempts), writes.length);
+        await db.bucket("settings").find({}).toArray();
+      });
+      await Promise.all(writes);
+      assert.equal(writes.length, isUndeclared ? 5 : 4);
+      assert.equal(Number(await read(db)), writes.length + 1);
     });
   }
 }

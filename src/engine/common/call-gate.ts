@@ -23,6 +23,9 @@ export class CallGate {
   readonly #clock: SchedulerClock;
   readonly #onChange: GateListener | undefined;
   readonly #waiting = new Fifo<() => void>();
+  #priorityLane: CallGate | undefined;
+  /** For a priority lane, the gate that it belongs to. */
+  #main: CallGate | undefined;
   #holds = 0;
   #documentWrites = 0;
   /** Whether a waiting call is starting. What it calls in turn is a part of it. */
@@ -38,12 +41,24 @@ export class CallGate {
     return this.#holds === 0 && (this.#waiting.size === 0 || this.#isStarting);
   }
 
+  /**
+   * The gate for calls that a transaction function makes outside of its `tx`, once it has reserved
+   * rows (row-reservations.ts). They must not wait behind a write that waits for that transaction.
+   * They keep their own order, and later calls of this gate do not overtake them.
+   */
+  get priorityLane(): CallGate {
+    this.#priorityLane ??= new CallGate(this.#clock);
+    this.#priorityLane.#main = this;
+    return this.#priorityLane;
+  }
+
   /** Whether the client has unanswered writes of documents, which its reads must see. */
   get hasDocumentWrites(): boolean {
-    return this.#documentWrites > 0;
+    return (this.#main ?? this).#documentWrites > 0;
   }
 
   countDocumentWrite(change: 1 | -1): void {
+    if (this.#main !== undefined) return this.#main.countDocumentWrite(change);
     this.#documentWrites += change;
     this.#onChange?.(this, this.#documentWrites + this.#holds + this.#waiting.size === 0);
   }
@@ -62,6 +77,11 @@ export class CallGate {
 
   /** Makes later calls wait until `work` has succeeded or failed. */
   hold(work: Promise<unknown>): void {
+    this.#hold(work);
+    if (this.#main !== undefined) this.#main.#hold(work);
+  }
+
+  #hold(work: Promise<unknown>): void {
     if (this.#holds++ === 0) this.#onChange?.(this, false);
     const release = (): void => this.#release();
     work.then(release, release);

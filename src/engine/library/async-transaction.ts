@@ -105,7 +105,8 @@ export function createAsyncTransactionForms(
   };
   return {
     async: (operation, options = {}) => {
-      const run = (tx: AsyncTransactionWithoutJobs) => slots.call(() => operation(tx));
+      let attempts = 0;
+      const run = (tx: AsyncTransactionWithoutJobs) => slots.call(() => operation(tx), attempts++);
       return limited(options, () => runAndClose(providers.interactive(), run, options));
     },
     atomic: (bind, options) => {

@@ -8,10 +8,13 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CronosError } from "../../base/errors.ts";
 import { Fifo } from "../../base/fifo.ts";
+import { CONFLICTS_BEFORE_RESERVING } from "../../shard/row-reservations.ts";
 
 /** The async context of a transaction function. Unawaited code keeps it after the function ends. */
 interface Running {
   readonly places: TransactionLimiter;
+  /** How many earlier attempts of the transaction have failed. */
+  readonly failures: number;
   isOver: boolean;
   /** The error to throw if the function has made a nested transact() call. */
   refusal: CronosError | undefined;
@@ -24,6 +27,12 @@ const running = new AsyncLocalStorage<Running>();
 /** Returns true if the caller is inside an async transaction function. */
 export function isInAsyncTransaction(): boolean {
   return running.getStore()?.isOver === false;
+}
+
+/** Returns true inside a transaction function whose attempt may have reserved rows. */
+export function isInReservingTransaction(): boolean {
+  const own = running.getStore();
+  return own?.isOver === false && own.failures >= CONFLICTS_BEFORE_RESERVING;
 }
 
 export class TransactionLimiter {
@@ -48,9 +57,9 @@ export class TransactionLimiter {
   }
 
   /** Calls a transaction function, and fails if it attempted a nested transaction. */
-  async call<Result>(operation: () => Promise<Result>): Promise<Result> {
+  async call<Result>(operation: () => Promise<Result>, failures = 0): Promise<Result> {
     const outer = running.getStore();
-    const own: Running = { places: this, isOver: false, refusal: undefined, outer };
+    const own: Running = { places: this, failures, isOver: false, refusal: undefined, outer };
     try {
       const result = await running.run(own, operation);
       if (own.refusal !== undefined) throw own.refusal;

@@ -4,13 +4,20 @@
  * transactions never wait.
  */
 import { ServerInterceptingCall } from "@grpc/grpc-js";
-import type { ServerInterceptor } from "@grpc/grpc-js";
+import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
 import { CallGate } from "../../../engine/common/call-gate.ts";
 import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
 
 type Listener = Parameters<ServerInterceptingCall["start"]>[0];
 type InnerCall = Parameters<ServerInterceptor>[1];
+
+interface PeerCall extends Pick<InnerCall, "getPeer"> {
+  readonly metadata?: Metadata | undefined;
+}
+
+/** Marks a call that takes CallGate.priorityLane. */
+export const priorityLaneHeader = "cronos-priority-lane";
 
 export class ConnectionGates {
   readonly #clock: SchedulerClock;
@@ -22,26 +29,32 @@ export class ConnectionGates {
   }
 
   /** Returns the gate of a call's connection. It must be held in this tick, or not at all. */
-  of(call: Pick<InnerCall, "getPeer">): CallGate {
+  of(call: PeerCall): CallGate {
     // A call no longer knows its peer once the connection is closed.
     const peer = call.getPeer();
     const onChange = (gate: CallGate, isIdle: boolean): void => {
       if (isIdle) this.#held.delete(peer);
       else this.#held.set(peer, gate);
     };
-    return this.#held.get(peer) ?? new CallGate(this.#clock, onChange);
+    return laneOf(this.#held.get(peer) ?? new CallGate(this.#clock, onChange), call);
   }
 
-  find(call: Pick<InnerCall, "getPeer">): CallGate | undefined {
-    return this.#held.size === 0 ? undefined : this.#held.get(call.getPeer());
+  find(call: PeerCall): CallGate | undefined {
+    const gate = this.#held.size === 0 ? undefined : this.#held.get(call.getPeer());
+    return gate && laneOf(gate, call);
   }
 
   /** This must be the interceptor next to the handler, so that nothing delays a call after it. */
   readonly interceptor: ServerInterceptor = ({ path }, call) => new GatedCall(call, path, this);
 }
 
+function laneOf(gate: CallGate, { metadata }: PeerCall): CallGate {
+  return metadata?.get(priorityLaneHeader)[0] === undefined ? gate : gate.priorityLane;
+}
+
 /** It calls the inner call directly, because the base class allocates closures for each message. */
 class GatedCall extends ServerInterceptingCall {
+  metadata: Metadata | undefined;
   readonly #inner: InnerCall;
   readonly #path: string;
   readonly #gates: ConnectionGates;
@@ -59,7 +72,10 @@ class GatedCall extends ServerInterceptingCall {
 
   override start(handler: Listener): void {
     this.#inner.start({
-      onReceiveMetadata: (metadata) => handler.onReceiveMetadata(metadata),
+      onReceiveMetadata: (metadata) => {
+        this.metadata = metadata;
+        handler.onReceiveMetadata(metadata);
+      },
       onReceiveMessage: (message: unknown) => {
         const gate = this.#gateFor(message);
         this.#hasMessage = true;

@@ -1,0 +1,19 @@
+/** The gate of an embedded client. It finds the lane of each call from the call's async context. */
+import { CallGate } from "../common/call-gate.ts";
+import { isInReservingTransaction } from "./transaction-limiter.ts";
+
+export class LibraryCallGate extends CallGate {
+  override get isOpen(): boolean {
+    return super.isOpen || (isInReservingTransaction() && this.priorityLane.isOpen);
+  }
+
+  override enter(start: () => void): void {
+    if (super.isOpen || !isInReservingTransaction()) super.enter(start);
+    else this.priorityLane.enter(start);
+  }
+
+  override hold(work: Promise<unknown>): void {
+    if (isInReservingTransaction()) this.priorityLane.hold(work);
+    else super.hold(work);
+  }
+}
