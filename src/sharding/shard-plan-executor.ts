@@ -10,6 +10,8 @@ import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ShardRpcClient } from "../cluster/shard-link-manager.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
+import { homeSlotOf } from "../engine/layout/placement.ts";
+import { namespacePathsById } from "../models/namespaces/namespaces.ts";
 import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import { runDataMove } from "./moves/run-move.ts";
@@ -125,7 +127,7 @@ export class ShardPlanExecutor {
 
   /** Changes a home for the load balancer, unless long transactions would be aborted. */
   async moveHome(namespaceId: number, shard: number): Promise<void> {
-    const endPause = await this.#pauser.pause(undefined);
+    const endPause = await this.#pauseSlots((slot) => slot === homeSlotOf(namespaceId));
     if (endPause === undefined) throw new CronosError("UNAVAILABLE", "Transactions stay open");
     endPause();
     await this.change((plan) => withHome(plan, namespaceId, shard));
@@ -190,8 +192,9 @@ export class ShardPlanExecutor {
         begin: () => this.#maps.begin(next),
         copy: (round) => this.#maps.copyAhead(next, round),
         hold: async () => {
-          // A new version aborts open transactions. If no keys move, they can wait for the whole change.
-          if (next.sources.length === 0) endPause = await this.#pauser.pause(undefined);
+          // If no keys move, the affected transactions can wait for the whole change.
+          if (next.sources.length === 0)
+            endPause = await this.#pauseSlots((slot) => next.maps.sourceOf(slot) !== undefined);
           const all = [links.own, ...links.others];
           await Promise.all(all.map((shard) => this.#service.call(shard, "hold")));
           return next;
@@ -203,6 +206,12 @@ export class ShardPlanExecutor {
       });
     }
     await this.#points.moveTo(plan.map);
+  }
+
+  /** Pauses the transactions of the namespaces whose home slots are moving. */
+  #pauseSlots(isMoving: (slot: number) => boolean): Promise<(() => void) | undefined> {
+    const all = [...namespacePathsById(this.#own.shard.tip)];
+    return this.#pauser.pause(all.flatMap(([id, path]) => (isMoving(homeSlotOf(id)) ? path : [])));
   }
 
   async #finishSlotMoves(): Promise<void> {

@@ -94,3 +94,28 @@ for (const seed of seeds(3, 100)) {
     });
   });
 }
+
+for (const seed of seeds(1, 100)) {
+  test(`money is conserved while homes move under open transactions, seed ${seed}`, async (t) => {
+    const all = await SimulatedShards.start(t, { count: SHARDS, seed, delayMsMax: 2 });
+    await createMaps(all);
+    const maps = new MapBank(all);
+    const working = Promise.all(Array.from({ length: 2 * MAP_CLIENTS }, () => maps.work()));
+    working.catch(() => (maps.isOver = true));
+    const { random } = all;
+    for (let move = 0; move < rounds(16, 60) && !maps.isOver; move++) {
+      const paths = [...all.shards(0).namespacesByHome().values()].flat();
+      const path = must(paths[random.below(paths.length)]);
+      await all.until(all.shards(0).balancer.moveNamespace(path, random.below(SHARDS)), 1);
+      await all.time.advance(random.below(60));
+      if (move % 4 === 3) await all.restart(random.below(SHARDS));
+      await all.until(all.shards(0).balancer.whenReached());
+    }
+    maps.isOver = true;
+    await all.until(working);
+    await all.time.advance(12_000);
+    await checkMapBalances(all, maps);
+    await checkShards(all);
+    assert.ok(maps.transfers.some(({ outcome }) => outcome === "done"));
+  });
+}

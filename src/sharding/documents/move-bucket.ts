@@ -198,7 +198,7 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
     const { transactionPauser, namespaces } = this.#host;
     const namespace = namespaces.pathOf(this.#bucket.namespaceId);
     if (!this.#pausesTransactions || namespace === undefined) return true;
-    this.#endPause ??= await transactionPauser.pause(namespace);
+    this.#endPause ??= await transactionPauser.pause([namespace]);
     if (this.#endPause !== undefined) return true;
     this.#pausesTransactions = !this.#isNeeded;
     return this.#isNeeded;

@@ -1,6 +1,7 @@
 /** Makes a write that takes several slices respect the slot map and cross-shard transactions. */
 import type { SlicedWriteRoute } from "../../engine/keys/sliced-key-writer.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
+import { outdatedSlotMapError } from "../routing/routes.ts";
 
 /** Counts the write as in flight, so that a change of the slot map waits for it. */
 export function enterSlicedWriteRoute({ routes, locks }: LocalShardServices): SlicedWriteRoute {
@@ -10,7 +11,7 @@ export function enterSlicedWriteRoute({ routes, locks }: LocalShardServices): Sl
     whenUnlocked: (names, run) => {
       const lock = { names, isWrite: true };
       const checked = () => {
-        routes.check(version);
+        if (!routes.hasSameKeys(version)) throw outdatedSlotMapError();
         return run();
       };
       return locks.isFree(lock) ? checked() : locks.withLock(lock, checked);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { sessionOn } from "../../../test/support/coordinated-library.ts";
 import { keyedDocuments, retryableWriteFields } from "../../../test/support/sharded-buckets.ts";
 import type { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { startTenants } from "../../../test/support/sharded-tenants.ts";
@@ -79,3 +80,44 @@ test("what MULTI and BEGIN create goes home, but only after a long transaction h
   await settled();
   assert.equal(shardsOf("t2", "b"), "1111");
 });
+
+test("a move of a namespace neither delays nor aborts the transactions of others", async (t) => {
+  const { db, all, connect, request, settled, shardsOf } = await startTenants(t, 3);
+  const keys = all.keys();
+  const clients = [await connect("t1", 1), await connect("t3", 0)];
+  const watcher = await connect("t2");
+  const inside = { ...retryableWriteFields(1, 1), autocommit: false };
+  const insert = { insert: "x", documents: [{}], $db: "t3", ...inside };
+  for (const client of clients)
+    await all.until(client.pipeline("BEGIN", "ZSET a 1", "BUCKET.INSERT x DOCS {}"));
+  await all.until(watcher.call(`WATCH ${keys[1]}`));
+  await db.run({ ...insert, startTransaction: true });
+  const since = all.time.monotonic();
+  await request({ kind: "move namespace", namespace: "t2", shard: 2 });
+  await settled();
+  assert.equal(shardsOf("t2"), "2222");
+  assert.ok(all.time.monotonic() - since < 1_000);
+  const rest = [...keys.map((key) => `SET ${key} 1`), "ZSET b 1", "COMMIT"];
+  for (const client of clients)
+    assert.deepEqual(await all.until(client.pipeline(...rest)), Array(5).fill("OK"));
+  await db.run(insert);
+  await db.run({ commitTransaction: 1, $db: "admin", ...inside });
+  assert.deepEqual((await all.until(watcher.pipeline("MULTI", "SET a 1", "EXEC")))[2], ["OK"]);
+  assert.deepEqual(db.stored(), [2, 0, 5]);
+});
+
+for (const homes of [[2], [2, 1]]) {
+  test(`a transaction conflicts if its ordered map moves to shard ${homes.join(" and ")}`, async (t) => {
+    const { all, connect, settled } = await startTenants(t, 2);
+    const sessions = [sessionOn(all, 0), sessionOn(all, 1)] as const;
+    for (const { session } of sessions) await all.until(session.begin());
+    await all.until(sessions[0].tx.zmap("t2").set("k", "lost"));
+    for (const shard of homes) {
+      await all.until(all.shards(0).balancer.moveNamespace("t2", shard));
+      await settled();
+    }
+    await assert.rejects(all.until(sessions[0].session.commit()), { code: "CONFLICT" });
+    await assert.rejects(all.until(sessions[1].tx.zmap("t2").get("k")), { code: "CONFLICT" });
+    assert.equal(await all.until((await connect("t2")).call("ZGET k")), "v");
+  });
+}

@@ -24,12 +24,12 @@ type Scope = string | undefined;
 
 interface Calls {
   /** Returns whether the open transactions have ended in time. */
-  pause(id: number, scope: Scope): boolean;
+  pause(id: number, paths: readonly string[]): boolean;
   resume(id: number): void;
 }
 
 interface Pause {
-  readonly scope: Scope;
+  readonly paths: ReadonlySet<string>;
   readonly timer: Timer;
 }
 
@@ -48,7 +48,7 @@ export class TransactionPauser {
   constructor(deps: Dependencies) {
     this.#deps = deps;
     this.#service = deps.links.offer<Calls>("transaction pauses", {
-      pause: (_from, id, scope) => this.#pauseHere(id, scope),
+      pause: (_from, id, paths) => this.#pauseHere(id, new Set(paths)),
       resume: (_from, id) => this.#resume(id),
     });
     deps.links.onDown((other) => {
@@ -85,10 +85,10 @@ export class TransactionPauser {
   }
 
   /**
-   * Begins a pause in all processes, and returns the function that ends it. Returns undefined if
-   * transactions stay open. Runs on the meta shard.
+   * Pauses the namespaces in all processes, and returns the function that ends the pause. Returns
+   * undefined if transactions stay open. Runs on the meta shard.
    */
-  async pause(scope: Scope): Promise<(() => void) | undefined> {
+  async pause(paths: readonly string[]): Promise<(() => void) | undefined> {
     const { links, clock } = this.#deps;
     if (!links.supports("homeShards")) return undefined;
     const id = ++this.#lastId;
@@ -97,21 +97,21 @@ export class TransactionPauser {
       for (const shard of shards) this.#service.notify(shard, "resume", id);
     };
     const replies = Promise.all(
-      shards.map((shard) => this.#service.call(shard, "pause", id, scope).catch(() => false)),
+      shards.map((shard) => this.#service.call(shard, "pause", id, paths).catch(() => false)),
     );
     const drained = await awaitWithTimeout(clock, DRAIN_MS_MAX, replies);
     return drained?.every(Boolean) === true ? resume : void resume();
   }
 
-  async #pauseHere(id: number, scope: Scope): Promise<boolean> {
+  async #pauseHere(id: number, paths: ReadonlySet<string>): Promise<boolean> {
     const { clock } = this.#deps;
     const timer = clock.after(PAUSE_MS_MAX, () => this.#resume(id));
-    const pause = { scope, timer };
+    const pause = { paths, timer };
     this.#gate.hold(pause);
     this.#pauses.set(id, pause);
     for (; this.#pauses.get(id) === pause; await sleep(clock, POLL_MS)) {
       this.#sweep();
-      if (![...this.#tracked.values()].some((open) => overlap(open.scope, scope))) return true;
+      if (![...this.#tracked.values()].some((open) => covers(pause, open.scope))) return true;
     }
     return false;
   }
@@ -126,7 +126,7 @@ export class TransactionPauser {
 
   #pauseOf(scope: Scope): Pause | undefined {
     if (this.#pauses.size === 0) return undefined;
-    return [...this.#pauses.values()].find((pause) => overlap(pause.scope, scope));
+    return [...this.#pauses.values()].find((pause) => covers(pause, scope));
   }
 
   #sweep(): void {
@@ -135,6 +135,6 @@ export class TransactionPauser {
   }
 }
 
-function overlap(a: Scope, b: Scope): boolean {
-  return a === undefined || b === undefined || a === b;
+function covers({ paths }: Pause, scope: Scope): boolean {
+  return scope === undefined || paths.has(scope);
 }

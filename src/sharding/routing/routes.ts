@@ -5,10 +5,12 @@
  * process learns of a change. To hide these refusals from clients, all processes *hold* new
  * commands shortly before a change, while the commands in flight finish.
  */
+import { HASH_SLOT_COUNT } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { orderedMapHashSlot } from "../../engine/layout/placement.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { MoveGate } from "./move-gate.ts";
@@ -35,10 +37,15 @@ export class SlotRoutingTable {
   /** Commands are counted here, because most have no promise that the gate could track. */
   #inFlight = 0;
   readonly #drained: (() => void)[] = [];
+  /** The latest version that has reassigned keys, or whose predecessor this process has not seen. */
+  #keysMovedIn: number;
+  /** The latest version that has reassigned each slot of ordered maps. */
+  readonly #mapsMovedIn = new Uint32Array(HASH_SLOT_COUNT);
 
   constructor(map: ShardPlacement, clock: Clock) {
     this.map = map;
     this.#clock = clock;
+    this.#keysMovedIn = map.version;
   }
 
   /** The promise that new key commands must await while they are paused for a change of the map. */
@@ -100,7 +107,29 @@ export class SlotRoutingTable {
     );
   }
 
+  /** Returns whether this process knows the version, and all keys still have the same owners. */
+  hasSameKeys(version: number): boolean {
+    return version >= this.#keysMovedIn && version <= this.map.version;
+  }
+
+  /** Works like hasSameKeys(), and also requires that the namespace's ordered map has stayed. */
+  hasSameMap(version: number, namespaceId: number): boolean {
+    const movedIn = this.#mapsMovedIn[orderedMapHashSlot(namespaceId)] as number;
+    return this.hasSameKeys(version) && version >= movedIn;
+  }
+
+  #noteMoves(next: ShardPlacement): void {
+    const { map } = this;
+    if (next.version !== map.version + 1) this.#keysMovedIn = next.version;
+    for (let slot = 0; slot < HASH_SLOT_COUNT; slot++) {
+      if (next.ownerOf(slot) !== map.ownerOf(slot)) this.#keysMovedIn = next.version;
+      if (next.maps.ownerOf(slot) !== map.maps.ownerOf(slot))
+        this.#mapsMovedIn[slot] = next.version;
+    }
+  }
+
   adopt(map: ShardPlacement): void {
+    if (map.version !== this.map.version) this.#noteMoves(map);
     this.map = map;
     for (const listener of this.#listeners) listener();
   }

@@ -188,10 +188,12 @@ export class TransactionBranch {
 
   /** Works like begin() for an optimistic transaction without priority, and never waits. */
   join(request: BranchBeginRequest): void {
-    const { map } = this.#host.routes;
-    const open = this.#start(request);
+    const { routes } = this.#host;
+    const { map } = routes;
+    // A version that this shard has yet to receive counts as a change during the transaction.
+    const open = this.#start({ ...request, version: Math.min(request.version, map.version) });
     try {
-      if (map.version !== open.version) throw transactionAbortedError(abortReasonSlotsMoved);
+      if (!routes.hasSameKeys(open.version)) throw transactionAbortedError(abortReasonSlotsMoved);
       open.placement = map;
       this.#failedRows = undefined;
       this.#beforeSnapshot(open);
@@ -208,6 +210,7 @@ export class TransactionBranch {
     const { transaction } = this.session;
     const { prepared } = this.#host;
     if (this.#open === undefined || transaction === undefined) throw ended();
+    this.admission.checkSlotMap(this.#open.version);
     this.session.checkReads(transaction);
     if (transaction.haveUncheckedReadsChanged)
       throw transactionAbortedError(
@@ -237,6 +240,7 @@ export class TransactionBranch {
       timer: undefined,
       mayMiss: false,
       awaited: [],
+      usedMaps: undefined,
       inDoubtReads: undefined,
       placement: undefined,
       stamp: undefined,
@@ -254,7 +258,7 @@ export class TransactionBranch {
 
   /** Notes what the snapshot that is taken next may lack. */
   #beforeSnapshot(open: OpenTransaction): void {
-    open.mayMiss = this.#host.routes.map.isMoving;
+    open.mayMiss = this.#host.routes.map.sources.length > 0;
     open.awaited = this.#host.maps.awaited;
     open.inDoubtReads = new InDoubtReadDetector(this.#host, this.#host.prepared);
   }

@@ -64,7 +64,9 @@ export interface TransactionAdmissionState extends Pick<BranchBeginRequest, "id"
   mayMiss: boolean;
   /** The source shards whose ordered maps had not arrived when the snapshot was taken. */
   awaited: readonly number[];
-  /** The slot map at the time the lock was granted. */
+  /** The ids of the namespaces whose ordered maps the transaction has used on this shard. */
+  usedMaps: Set<number> | undefined;
+  /** The slot map at the time the lock was granted or the snapshot was taken. */
   placement: ShardPlacement | undefined;
 }
 
@@ -73,7 +75,7 @@ export class CommandAdmission {
   onMoved: ((id: string) => void) | undefined;
   readonly #host: CommandAdmissionDependencies;
   readonly #session: Session;
-  #open: Readonly<TransactionAdmissionState> | undefined;
+  #open: TransactionAdmissionState | undefined;
 
   constructor(host: CommandAdmissionDependencies, session: Session) {
     this.#host = host;
@@ -102,7 +104,9 @@ export class CommandAdmission {
       locks,
       routes: { map },
     } = this.#host;
-    return locks.isEmpty && !map.isMoving && map.version === version && !this.#open?.mayMiss;
+    const open = this.#open;
+    if (open !== undefined && (open.mayMiss || open.version !== version)) return false;
+    return locks.isEmpty && !map.isMoving && map.version === version;
   }
 
   /**
@@ -177,11 +181,16 @@ export class CommandAdmission {
     });
   }
 
-  /** Throws if the slot map has changed since the command was routed or its transaction began. */
+  /**
+   * Throws if the slot map has changed since the command was routed. A transaction survives changes
+   * that move only ordered maps which it has not used.
+   */
   checkSlotMap(version: number, open = this.#open): void {
     const { routes } = this.#host;
-    if (open === undefined) routes.check(version);
-    else if (open.version !== routes.map.version) this.#abortForMove();
+    if (open === undefined) return routes.check(version);
+    if (version > routes.map.version || !routes.hasSameKeys(open.version)) this.#abortForMove();
+    for (const id of open.usedMaps ?? [])
+      if (!routes.hasSameMap(open.version, id)) this.#abortForMove();
   }
 
   readonly #ownsKey = (key: Key): boolean => {
@@ -214,14 +223,23 @@ export class CommandAdmission {
   #checkHasOrderedMap(namespaceId: number): void {
     const open = this.#open;
     const { links, maps } = this.#host;
+    if (open !== undefined) this.#useOrderedMap(open, namespaceId);
     const placement = this.routing.map;
     const source = placement.sourceOfMap(namespaceId);
-    if (source !== undefined && open?.awaited.includes(source) === true) this.#abortForMove();
     const hasArrived = source === undefined || !maps.awaited.includes(source);
     if (hasArrived && placement.ownerOfMap(namespaceId) === links.own) return;
     throw convertAbortToNotRunError(
       transactionAbortedError("its ordered map is on another shard now"),
     );
+  }
+
+  /** Aborts the transaction if the ordered map has arrived or left since its snapshot. */
+  #useOrderedMap(open: TransactionAdmissionState, namespaceId: number): void {
+    (open.usedMaps ??= new Set()).add(namespaceId);
+    const source = open.placement?.sourceOfMap(namespaceId);
+    if (source !== undefined && open.awaited.includes(source)) this.#abortForMove();
+    // A move waits for the transactions that hold locks.
+    if (open.lock === undefined) this.checkSlotMap(open.version);
   }
 
   /**

@@ -286,7 +286,7 @@ export class CrossShardCoordinator implements TransactionControl {
     const { routes } = this.#host;
     if (this.failure !== undefined) throw this.failure;
     if (!open.isIntact(shard)) this.fail(transactionAbortedError(`shard ${shard} was not running`));
-    if (!open.isLocked && open.map.version !== routes.map.version)
+    if (!open.isLocked && !routes.hasSameKeys(open.map.version))
       this.fail(transactionAbortedError(abortReasonSlotsMoved));
     // Like a shard that joins, this one needs no snapshot from before its first use.
     const isLate = shard === this.#host.links.own && open.used.size > 0 && !open.used.has(shard);
@@ -338,7 +338,7 @@ export class CrossShardCoordinator implements TransactionControl {
     const isNamed = typeof scope === "object" && "namespace" in scope;
     const path = isNamed ? scope.namespace : this.branch.session.namespaceName;
     const begin = () => this.beginAdmitted(wantsExclusive, scope);
-    return this.#host.transactionPauser.admit(this, path, begin);
+    return this.#host.transactionPauser.admit(this, wantsExclusive ? undefined : path, begin);
   }
 
   /** Works like begin(), for a caller that is inside of TransactionPauser.admit(). */

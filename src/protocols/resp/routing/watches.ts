@@ -32,7 +32,7 @@ export class CrossShardWatchTracker {
    */
   get areLost(): boolean {
     if (this.#keys.length === 0) return false;
-    const hasMoved = this.#mapVersion !== this.#routingContext.coordinator.map.version;
+    const hasMoved = !this.#routingContext.shards.routes.hasSameKeys(this.#mapVersion);
     return hasMoved || [...this.#sessions.values()].some(({ isLost }) => isLost);
   }
 
