@@ -30,6 +30,12 @@ export interface CrossShardHooks {
    * resolved.
    */
   copying(operation: OperationTransaction): (() => Promise<void>) | undefined;
+  /**
+   * If the operation that has just run has changed a catalog, returns a promise that the caller
+   * must await before it replies. In return, a frozen shard does not delay the record and all later
+   * ones. The promise never rejects.
+   */
+  takeConfirmation?(): Promise<void> | undefined;
 }
 
 /** Thrown when an operation writes rows that a cross-shard transaction has locked. */

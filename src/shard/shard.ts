@@ -409,7 +409,7 @@ export class Shard {
       return error.rerun(() => this.#executeAfter(undefined, operation));
     }
     const batch = this.#commits.newest;
-    if (batch !== undefined && awaitsDurability) await batch.settled;
+    if (batch !== undefined && awaitsDurability) await this.operationDone();
     return result;
   }
 
@@ -484,6 +484,12 @@ export class Shard {
    */
   tipDurable(): Promise<void> {
     return this.#commits.newest?.settled ?? alreadyDurable;
+  }
+
+  /** Works like tipDurable() directly after run(), for an operation that may change a catalog. */
+  operationDone(): Promise<void> {
+    const confirmed = this.crossShard?.takeConfirmation?.();
+    return confirmed === undefined ? this.tipDurable() : this.tipDurable().then(() => confirmed);
   }
 
   /**

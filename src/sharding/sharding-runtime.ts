@@ -268,8 +268,9 @@ export class ShardingRuntime implements CrossShardServices {
       requireDocuments: () => held.require(allKeysReadWriteSet),
       copying: (operation) => {
         const copies = both(meta.copying(operation), this.documents.copying(operation));
-        return both(copies, snapshots.delay);
+        return both(feed.copying(copies), snapshots.delay);
       },
+      takeConfirmation: () => feed.takeConfirmation(),
     };
     engine.shardParts.keys.slicedWriter.enterRoute = () => enterSlicedWriteRoute(own);
     engine.shards = this;

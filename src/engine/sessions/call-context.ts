@@ -261,7 +261,7 @@ export class SessionCallContext {
     const { shard, visibility, scriptTime } = this.#state;
     try {
       const result = shard.run(operation, { mayRead: scriptTime !== undefined });
-      visibility.seeNewest();
+      visibility.wrote();
       return result;
     } catch (error) {
       // Switch to the newest state: an error such as "duplicate key" reveals another client's

@@ -27,6 +27,8 @@ export class ReplyDurabilityTracker {
    * show an older state.
    */
   #revealed: PendingWrites | undefined;
+  /** Resolves when the other shards have confirmed the session's changes of catalogs. */
+  #confirmed: Promise<void> | undefined;
 
   constructor(shard: Shard) {
     this.#shard = shard;
@@ -61,6 +63,17 @@ export class ReplyDurabilityTracker {
     this.#isReported = false;
   }
 
+  /** Works like seeNewest(), directly after the session has run an operation. */
+  wrote(): void {
+    this.seeNewest();
+    const change = this.#shard.crossShard?.takeConfirmation?.();
+    if (change === undefined) return;
+    const all = Promise.all([this.#confirmed, change]).then(() => {
+      if (this.#confirmed === all) this.#confirmed = undefined;
+    });
+    this.#confirmed = all;
+  }
+
   /** Makes all writes so far visible to later reads, without delaying the current reply. */
   reveal(): void {
     const { pending } = this.#shard;
@@ -73,7 +86,9 @@ export class ReplyDurabilityTracker {
 
   /** Whether a reply must wait for writes to become durable, or report that one failed. */
   get pending(): boolean {
-    return this.#awaited?.state === "pending" || this.#hasUnreportedLoss;
+    return (
+      this.#awaited?.state === "pending" || this.#hasUnreportedLoss || this.#confirmed !== undefined
+    );
   }
 
   /**
@@ -89,13 +104,14 @@ export class ReplyDurabilityTracker {
    */
   settled(): Promise<void> | undefined {
     const awaited = this.#awaited;
-    if (awaited === undefined) return undefined;
+    const confirmed = this.#confirmed;
+    if (awaited === undefined) return confirmed;
     if (!this.pending) {
       this.#awaited = undefined;
       return undefined;
     }
     this.#isReported = true;
-    return awaited.settled;
+    return confirmed === undefined ? awaited.settled : awaited.settled.then(() => confirmed);
   }
 
   get #hasUnreportedLoss(): boolean {

@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
-import { CATALOG_LEASE_MS, UNCONCERNED_WAIT_MS_MAX } from "./catalog-feed.ts";
+import { CATALOG_LEASE_MS, RECORD_WAIT_MS_MAX, UNCONCERNED_WAIT_MS_MAX } from "./catalog-feed.ts";
 
 /** Starts shards with a bucket and a topic on shard 1. */
 async function tenant(t: TestContext) {
@@ -125,3 +125,49 @@ test("revocations and changes of its own buckets wait for a frozen shard", async
     await all.until(done);
   }
 });
+
+const resp =
+  (...commands: string[]) =>
+  ({ all }: Tenant) =>
+    all.connect(2).pipeline(...commands);
+
+const waitingChanges: Record<string, (world: Tenant) => Promise<unknown>> = {
+  "a removed namespace": resp("NAMESPACE REMOVE n"),
+  "a transaction that removes a namespace": (world) =>
+    resp("MULTI", `SET ${world.all.keys()[2]} 1`, "NAMESPACE REMOVE n", "EXEC")(world),
+  "a changed user": resp("ACL SETUSER default -flushall"),
+  "a flush of scripts": resp("SCRIPT FLUSH"),
+  "a dropped collection": ({ db }) => db.send({ drop: "b" }),
+  "a dropped bucket": ({ all }) => all.engine(0).bucket("b").drop(),
+  "a new index": ({ all }) => all.engine(0).bucket("b").createIndex({ k: 1 }),
+  "a new workflow bucket": ({ db }) => db.send({ create: "workflow.w" }),
+};
+
+for (const [name, change] of Object.entries(waitingChanges)) {
+  test(`other clients continue while ${name} waits for a frozen shard`, async (t) => {
+    const world = await tenant(t);
+    const { all } = world;
+    const other = all.connect(0);
+    await all.until(other.pipeline("NAMESPACE CREATE n", "SCRIPT LOAD return"));
+    const { clock } = must(all.processes[1]);
+    clock.pause();
+    let isAcknowledged = false;
+    const done = change(world).then(() => (isAcknowledged = true));
+    await all.settle();
+    await all.time.advance(RECORD_WAIT_MS_MAX);
+    for (let second = 0; second < 5; second++) {
+      const writes = [
+        other.call(`SET ${all.keys()[0]} 1`),
+        world.db.send({ insert: "own", documents: [{}] }),
+      ];
+      const since = all.time.monotonic();
+      await all.until(Promise.all(writes), 1);
+      const ms = all.time.monotonic() - since;
+      assert.ok(ms < 20, `Writes took ${ms} ms in second ${second}`);
+      await all.time.advance(1_000);
+    }
+    assert.equal(isAcknowledged, false);
+    clock.resume();
+    await all.until(done);
+  });
+}

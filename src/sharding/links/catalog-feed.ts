@@ -10,28 +10,39 @@ import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/shard-link-manager.ts";
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
+import { sleep } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { CatalogCopy } from "./catalog-copy.ts";
 import type { Catalog, ChangeAudience } from "./catalog-copy.ts";
+import { PendingReplies } from "./pending-replies.ts";
 
 export const CATALOG_LEASE_MS = SHARD_RESTART_WAIT_MS_MAX;
 /** The holder's lease ends earlier by this much, because clocks run at different rates. */
 const MARGIN_MS = 200;
 const RENEW_MS = 1_000;
 const POLL_MS = 50;
-/** How long the meta shard waits for a process to confirm a change. All its writes wait meanwhile. */
+/** How long the meta shard waits for a process to confirm a change. */
 const CONFIRM_MS_MAX = 10_000;
 /**
  * How long a change waits for a shard that it does not concern. The wait lets clients use a new
  * name on any connection immediately.
  */
 export const UNCONCERNED_WAIT_MS_MAX = 1_000;
+/** How long a change's log record, and so every later write, waits for a silent shard. */
+export const RECORD_WAIT_MS_MAX = 250;
+
+type SendChange = () => Promise<void>;
+
+interface PendingChange {
+  /** Whether the author of the change waits for `confirmed`, so that its record need not. */
+  isAwaited: boolean;
+  readonly confirmed: Promise<void>[];
+}
 
 export interface CatalogFeedDependencies {
   readonly links: ShardLinkManager;
   readonly clock: Clock;
-  readonly shard: Pick<Shard, "isCurrent">;
+  readonly shard: Pick<Shard, "isCurrent" | "tipDurable">;
 }
 
 interface Calls {
@@ -47,8 +58,10 @@ export class CatalogFeed {
   /** The previous process of the meta shard may have granted leases until this time. */
   readonly #startedAt: number;
   readonly #grantedAt = new Map<number, number>();
-  /** The shards with an overdue confirmation. Only changes that concern them wait for them. */
-  readonly #lagging = new Set<number>();
+  readonly #replies: PendingReplies;
+  /** The change that the latest operation has made. */
+  #latest: PendingChange | undefined;
+  #sending: PendingChange | undefined;
   #leasedUntil = -Infinity;
   #renewal: Timer | undefined;
 
@@ -56,6 +69,7 @@ export class CatalogFeed {
     const { links, clock, shard } = (this.#deps = deps);
     this.isSource = links.own === META_SHARD;
     this.#startedAt = clock.monotonic();
+    this.#replies = new PendingReplies(clock);
     this.#service = links.offer<Calls>("catalog feed", {
       renew: (from) => {
         this.#grantedAt.set(from, clock.monotonic());
@@ -87,15 +101,54 @@ export class CatalogFeed {
     return new CatalogCopy(catalog, this, this.#deps.links);
   }
 
-  /** Resolves when a change may be acknowledged, given each linked shard's pending reply. */
+  /**
+   * Is called for every operation, with the function that publishes its changes, if it has any.
+   * Returns what its log record must wait for. See CrossShardHooks.copying().
+   */
+  copying(send: SendChange | undefined): SendChange | undefined {
+    this.#latest = undefined;
+    if (send === undefined || !this.isSource) return send;
+    const change: PendingChange = (this.#latest = { isAwaited: false, confirmed: [] });
+    return () => {
+      this.#sending = change;
+      try {
+        return send();
+      } finally {
+        this.#sending = undefined;
+      }
+    };
+  }
+
+  /** Implements CrossShardHooks.takeConfirmation(). */
+  takeConfirmation(): Promise<void> | undefined {
+    const change = this.#latest;
+    if (change === undefined) return undefined;
+    change.isAwaited = true;
+    const confirmed = async () => void (await Promise.all(change.confirmed));
+    return this.#deps.shard.tipDurable().then(confirmed, confirmed);
+  }
+
+  /** Resolves when a change's record may be acknowledged, given each linked shard's pending reply. */
   async confirmed(
+    replies: ReadonlyMap<number, Promise<void>>,
+    audience: ChangeAudience,
+  ): Promise<void> {
+    const confirmed = this.#allConfirmed(replies, audience);
+    if (this.#sending?.isAwaited !== true) return confirmed;
+    this.#sending.confirmed.push(confirmed);
+    const wait = (shard: number) => this.#replies.arriveWithin(shard, RECORD_WAIT_MS_MAX);
+    await Promise.all(Array.from(replies.keys(), wait));
+  }
+
+  async #allConfirmed(
     replies: ReadonlyMap<number, Promise<void>>,
     { concerned, holders }: ChangeAudience,
   ): Promise<void> {
     const missing = new Set(holders);
     const deliveries = Array.from(replies, async ([shard, reply]) => {
       const confirmation = this.#isConfirmed(shard, reply);
-      if (concerned?.has(shard) === false) await this.#waitBriefly(shard, confirmation);
+      if (concerned?.has(shard) === false)
+        await this.#replies.arriveWithin(shard, UNCONCERNED_WAIT_MS_MAX);
       else if (await confirmation) missing.delete(shard);
     });
     await Promise.all(deliveries);
@@ -115,20 +168,12 @@ export class CatalogFeed {
     }
   }
 
-  async #waitBriefly(shard: number, confirmation: Promise<boolean>): Promise<void> {
-    if (this.#lagging.has(shard)) return;
-    const reply = await awaitWithTimeout(this.#deps.clock, UNCONCERNED_WAIT_MS_MAX, confirmation);
-    if (reply !== undefined) return;
-    this.#lagging.add(shard);
-    void confirmation.then(() => this.#lagging.delete(shard));
-  }
-
   async #isConfirmed(shard: number, reply: Promise<void>): Promise<boolean> {
     const { links, clock } = this.#deps;
     const timer = clock.after(CONFIRM_MS_MAX, () => links.drop(shard));
-    const [{ status }] = await Promise.allSettled([reply]);
+    const isConfirmed = await this.#replies.add(shard, reply);
     timer.cancel();
-    return status === "fulfilled";
+    return isConfirmed;
   }
 
   async #renew(): Promise<void> {

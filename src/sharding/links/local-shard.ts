@@ -63,7 +63,7 @@ export async function executeWithoutQuotas<T>(
   await shard.backpressure();
   const run = async (): Promise<T> => {
     const result = withoutQuotas(shard, () => shard.run(operation));
-    await shard.tipDurable();
+    await shard.operationDone();
     return result;
   };
   return run().catch((error: unknown) => {

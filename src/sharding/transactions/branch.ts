@@ -466,7 +466,7 @@ export class TransactionBranch {
       // a full disk.
       if (hasWrites) locks.asHolder(lock, () => shard.run(operation));
       const durable = hasWrites
-        ? shard.tipDurable()
+        ? shard.operationDone()
         : this.#host.prepared.validateReadOnly(operation);
       if (open.purpose === "move") {
         // Keep the lock until the write is durable. Readers would otherwise find a moved key
