@@ -91,7 +91,7 @@ export interface DocumentTransactionControl extends TransactionControl {
 export interface DocumentRouter {
   readonly calls: RoutableDocumentOperations;
   /** Methods without a comment are described in document-service.ts. */
-  whenDefined(): Promise<void> | undefined;
+  whenDefined(acceptsLease: boolean): Promise<void> | undefined;
   batching<T>(context: SessionCallContext, work: WriteBatchTask<T>): MaybePromise<T>;
   atomically<T>(
     context: SessionCallContext,

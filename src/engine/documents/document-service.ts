@@ -190,9 +190,10 @@ export class DocumentService extends BucketDefinitionService {
 
   /**
    * Returns a promise to wait for if this shard does not have the current bucket definitions yet.
+   * With `acceptsLease`, the copies that it may use while the meta shard restarts are enough.
    */
-  whenDefined(): Promise<void> | undefined {
-    return this.#parts.buckets.router?.whenDefined();
+  whenDefined(acceptsLease = false): Promise<void> | undefined {
+    return this.#parts.buckets.router?.whenDefined(acceptsLease);
   }
 
   routeThrough(router: DocumentRouter): void {

@@ -47,7 +47,7 @@ export function createCoordinatedTransaction(
     begin: (isExclusive = false) =>
       host.transactionPauser.admit(coordinator, within?.namespace, async () => {
         try {
-          await host.documents.whenDefined();
+          await host.documents.whenDefined(within !== undefined);
           const scope = within?.scopeOf(coordinator) ?? "all";
           await coordinator.beginAdmitted(isExclusive, scope);
           // Abort if there is no consistent snapshot of these shards, because the transaction could

@@ -17,6 +17,7 @@ import { SINGLE_USE_TOKEN_SUFFIX } from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { convertUnknownOutcomeToAbort } from "../links/local-shard.ts";
+import type { PlacementServices } from "../placement/placement-services.ts";
 import type { CrossShardCoordinator, SnapshotScope } from "../transactions/coordinator.ts";
 import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
@@ -28,11 +29,11 @@ const NAMESPACES_MAX = 10_000;
 const SINGLE_USE_TOKEN_BYTES = 20;
 
 export class NamespaceTransactions {
-  readonly #host: DocumentShardDependencies;
+  readonly #host: DocumentShardDependencies & PlacementServices;
   /** For each namespace, the further shards to begin on, with the time of their last use. */
   readonly #expected = new Map<string, Map<number, number>>();
 
-  constructor(host: DocumentShardDependencies) {
+  constructor(host: DocumentShardDependencies & PlacementServices) {
     this.#host = host;
   }
 
@@ -86,8 +87,8 @@ export class NamespaceTransactions {
       else if (links.linkToken(shard) !== undefined) shards.add(shard);
     }
     if (shards.size === 1 && (id === undefined || !this.#hasPreparedWrites(id))) return "none";
-    // The meta shard arranges the snapshot anyway, and may have buckets that only it knows.
-    return { shards: [...shards.add(META_SHARD)] };
+    const prefersMeta = id === undefined || this.#host.loadBalancer.homeOf(id) === META_SHARD;
+    return { shards: [...shards], prefersMeta };
   }
 
   /** A local snapshot lacks prepared writes, which may already be visible on another shard. */

@@ -178,9 +178,11 @@ export class ShardedDocumentService implements DocumentRouter {
     return this.#firstWatch.begin(scope);
   }
 
-  whenDefined(): Promise<void> | undefined {
-    const { catalog } = this.#host;
-    return catalog.isCurrent ? undefined : catalog.whenCurrent();
+  whenDefined(acceptsLease: boolean): Promise<void> | undefined {
+    const { catalog, feed } = this.#host;
+    return catalog.isCurrent || (acceptsLease && feed.isOnLease)
+      ? undefined
+      : catalog.whenCurrent();
   }
 
   batching<T>(context: SessionCallContext, work: WriteBatchTask<T>): MaybePromise<T> {

@@ -92,6 +92,15 @@ export class CatalogFeed {
     return links.linkToken(META_SHARD) === undefined && clock.monotonic() < this.#leasedUntil;
   }
 
+  /** Returns whether the meta shard is restarting or frozen, and the copies may be used meanwhile. */
+  async isSourceAbsent(): Promise<boolean> {
+    if (this.isSource) return false;
+    if (!this.#replies.has(META_SHARD))
+      void this.#replies.add(META_SHARD, this.#service.call(META_SHARD, "confirm"));
+    if (await this.#replies.arriveWithin(META_SHARD, UNCONCERNED_WAIT_MS_MAX)) return false;
+    return this.isOnLease || this.#replies.has(META_SHARD);
+  }
+
   endLease(): void {
     this.#leasedUntil = -Infinity;
   }

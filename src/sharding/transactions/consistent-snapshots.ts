@@ -1,6 +1,6 @@
 /**
  * Gives transactions a consistent snapshot of several shards, so that they never see half of another
- * transaction, and need no validation if they only read. For each set of shards, the meta shard runs
+ * transaction, and need no validation if they only read. For each set of shards, the lowest one runs
  * one round at a time, for all transactions that are waiting:
  *
  *   1. Each shard takes a snapshot, and delays the acknowledgement of later writes.
@@ -16,7 +16,7 @@ import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import type { Steps } from "../../base/steps.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
-import { META_SHARD } from "../../cluster/slot-map.ts";
+import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { commitDecisionPrefix, preparedTransactionPrefix } from "../../engine/layout/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -48,7 +48,7 @@ type Taken = ReadonlyMap<number, readonly InDoubt[]>;
 
 interface Calls {
   /**
-   * Includes a transaction the next time that the meta shard has these shards, or else all, take
+   * Includes a transaction the next time that the receiver has these shards, or else all, take
    * snapshots. Returns the shards on which it got the consistent snapshot.
    */
   join(id: string, shards?: readonly number[]): readonly number[];
@@ -63,6 +63,8 @@ interface Calls {
 
 /** One shard's state in a round of taking snapshots on all shards. */
 interface Part {
+  /** The shard that runs the round. */
+  readonly arranger: number;
   /**
    * A separate snapshot of the same state that the transactions in `members` got. It stays readable
    * after they end.
@@ -102,7 +104,7 @@ export class CrossShardSnapshotService {
     this.#host = host;
     this.#service = host.links.offer<Calls>("snapshots", {
       join: (_from, id, shards) => this.#join(id, shards),
-      take: (...[, round, ids, delayMs]) => this.#take(round, ids, delayMs),
+      take: (...[arranger, round, ids, delayMs]) => this.#take(round, ids, { arranger, delayMs }),
       resume: (_from, round) => {
         for (const [each, delay] of this.#delays) if (each === (round ?? each)) delay.end();
       },
@@ -111,10 +113,10 @@ export class CrossShardSnapshotService {
       end: (_from, round) => this.#end(round),
     });
     host.links.onDown((shard) => {
-      // If the link to the meta shard is lost, release the snapshots taken for it, but keep
-      // delaying write acknowledgements until the timeout. The meta shard may not have noticed the
+      // If the link to an arranger is lost, release the snapshots taken for it, but keep
+      // delaying write acknowledgements until the timeout. The arranger may not have noticed the
       // loss, and may still rely on that delay.
-      if (shard === META_SHARD) for (const round of this.#parts.keys()) this.#end(round);
+      for (const [round, { arranger }] of this.#parts) if (arranger === shard) this.#end(round);
     });
   }
 
@@ -123,7 +125,8 @@ export class CrossShardSnapshotService {
    * Returns them, or none if one is down or too slow. Unless `isSelective`, all shards take part.
    */
   async align(id: string, shards: readonly number[], isSelective: boolean) {
-    const joined = this.#service.call(META_SHARD, "join", id, isSelective ? shards : undefined);
+    const arranger = isSelective ? Math.min(...shards) : META_SHARD;
+    const joined = this.#service.call(arranger, "join", id, isSelective ? shards : undefined);
     const aligned = await joined.catch(noShards);
     return shards.every((shard) => aligned.includes(shard)) ? shards : [];
   }
@@ -135,7 +138,7 @@ export class CrossShardSnapshotService {
     });
     if (queue.next === undefined) {
       const ids: string[] = [];
-      const round = ++this.#lastRound;
+      const round = ++this.#lastRound * SHARDS_MAX + this.#host.links.own;
       const asked = new Set<number>();
       const taken = queue.taking.then(() => {
         queue.next = undefined;
@@ -203,13 +206,17 @@ export class CrossShardSnapshotService {
     return [...taken.keys()];
   }
 
-  #take(round: number, ids: readonly string[], delayMs: number): readonly InDoubt[] {
+  #take(
+    round: number,
+    ids: readonly string[],
+    { arranger, delayMs }: Readonly<Record<"arranger" | "delayMs", number>>,
+  ): readonly InDoubt[] {
     const { shard, open, prepared } = this.#host;
     this.#end(round);
     const members = ids.flatMap((id) => open.get(id)?.renewSnapshot() ?? []);
     const state = shard.begin();
     state.snapshot.pin();
-    this.#parts.set(round, { state, members });
+    this.#parts.set(round, { arranger, state, members });
     this.#beginDelay(round, delayMs);
     return prepared.deciders.filter(([id]) => !state.lacks(preparedTransactionPrefix + id));
   }

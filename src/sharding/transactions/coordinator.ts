@@ -94,6 +94,12 @@ export interface LockOptions extends Pick<BranchBeginRequest, "purpose"> {
   readonly names?: ReadonlyMap<number, StoredKeyRangeSet>;
 }
 
+interface SnapshotShards {
+  readonly shards: readonly number[];
+  /** Whether to add the meta shard unless it is absent. It may have buckets that only it knows. */
+  readonly prefersMeta?: boolean;
+}
+
 /**
  * The shards of which an interactive transaction needs one snapshot from the start: all, none, some, or
  * those with the documents of a namespace, and the `router` that reads their definitions.
@@ -101,7 +107,7 @@ export interface LockOptions extends Pick<BranchBeginRequest, "purpose"> {
 export type SnapshotScope =
   | "all"
   | "none"
-  | { readonly shards: readonly number[] }
+  | SnapshotShards
   | { readonly namespace: string; readonly router: number };
 
 export class CrossShardCoordinator implements TransactionControl {
@@ -199,6 +205,11 @@ export class CrossShardCoordinator implements TransactionControl {
   /** Whether the open transaction has one snapshot of all shards that it has used. */
   get isAligned(): boolean {
     return this.#open?.isAligned === true;
+  }
+
+  /** Whether the open transaction began while the meta shard was absent, and has not needed it. */
+  get avoidsMeta(): boolean {
+    return this.#open?.avoidsMeta === true && !this.#open.wanted.has(META_SHARD);
   }
 
   get usedShards(): Iterable<number> {
@@ -343,17 +354,20 @@ export class CrossShardCoordinator implements TransactionControl {
 
   /** Works like begin(), for a caller that is inside of TransactionPauser.admit(). */
   beginAdmitted(wantsExclusive: boolean, scope: SnapshotScope | undefined): Promise<void> {
-    const { links, routes, snapshots } = this.#host;
+    const { links, routes, snapshots, feed } = this.#host;
     return routes.runRouted(async () => {
       this.rollback();
       const retry = this.#conflicts.nextAttempt();
       const isLazy = !wantsExclusive && scope !== "all" && links.supports("lazyTransactions");
-      const expected = this.#shardsIn(scope);
+      const { shards: expected, prefersMeta = false } = this.#shardsIn(scope);
       const wanted = new Set([...expected, ...retry.wanted, ...retry.shards]);
+      const avoidsMeta = isLazy && prefersMeta && (await feed.isSourceAbsent());
+      if (prefersMeta && !avoidsMeta) wanted.add(META_SHARD);
       const isWanted = (shard: number): boolean => !isLazy || wanted.has(shard);
       for (const shard of routes.map.shards) if (isWanted(shard)) await links.whenUp(shard);
       const open = this.#start(routes.map, false);
       open.isLazy = isLazy;
+      open.avoidsMeta = avoidsMeta;
       const all = new Set([...open.map.shards.filter(isWanted), links.own].sort((a, b) => b - a));
       const shards = [...all].filter((shard) => links.linkToken(shard) !== undefined);
       // Do not lock exclusively while hash slots move, because that would block fetching keys from
@@ -372,13 +386,15 @@ export class CrossShardCoordinator implements TransactionControl {
   }
 
   /** Returns no shards if one suffices. */
-  #shardsIn(scope: SnapshotScope | undefined): readonly number[] {
-    if (typeof scope === "string") return scope === "all" ? this.#host.routes.map.shards : [];
-    if (scope !== undefined && "shards" in scope) return scope.shards;
+  #shardsIn(scope: SnapshotScope | undefined): SnapshotShards {
+    if (typeof scope === "string")
+      return { shards: scope === "all" ? this.#host.routes.map.shards : [] };
+    if (scope !== undefined && "shards" in scope) return scope;
     const { namespace = this.branch.session.namespaceName, router = META_SHARD } = scope ?? {};
     const id = this.namespaceIdOf(namespace);
     const shards = id === undefined ? [] : [...this.#host.documentShardsOf(id)];
-    return shards.some((shard) => shard !== router) ? [...shards, router] : [];
+    if (shards.every((shard) => shard === router)) return { shards: [] };
+    return { shards, prefersMeta: router === META_SHARD };
   }
 
   /**

@@ -80,6 +80,8 @@ export class CrossShardTransaction {
   readonly whollyLocked = new Set<number>();
   /** Whether further shards may join on first use. */
   isLazy = false;
+  /** Whether the meta shard was absent when the transaction would have begun there. */
+  avoidsMeta = false;
   /** The shards on which the transaction has begun, or has tried to. */
   readonly wanted = new Set<number>();
   /** The shards of which the transaction has one consistent snapshot. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { sessionOn, singleUseToken } from "../../../test/support/coordinated-library.ts";
-import { BucketShards } from "../../../test/support/sharded-buckets.ts";
+import { BucketShards, retryableWriteFields } from "../../../test/support/sharded-buckets.ts";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 
 /** Shard 2 has the bucket "b" and the topic "t", and the meta shard has the bucket "shared". */
@@ -97,3 +97,40 @@ test("a transaction on another shard uses, joins and creates buckets of the meta
   assert.deepEqual(await all.until(run()), [{ _id: 0, n: 5, same: [{ _id: 0, n: 5 }] }]);
   assert.deepEqual(await db.find("new"), [{ _id: 1 }]);
 });
+
+for (const outage of ["frozen", "killed"]) {
+  test(`transactions between two shards commit while the meta shard is ${outage}`, async (t) => {
+    const { db, all } = await start(t);
+    await db.run({ create: "a" });
+    await db.move("a", 1);
+    const [, second, third] = all.keys();
+    if (outage === "killed") all.kill(0);
+    else all.processes[0]?.clock.pause();
+    await all.settle();
+    const library = async (id: number) => {
+      const { session, tx } = sessionOn(all, id);
+      await session.begin();
+      for (const name of ["a", "b"]) await tx.bucket(name).insert({});
+      await tx.events.publish({ topic: "t", id: `e${id}`, payload: "x", in: 3_600_000 });
+      await session.commit(singleUseToken(id));
+    };
+    const mongo = async (id: number) => {
+      const inside = { ...retryableWriteFields(id, 1), autocommit: false };
+      await db.run({ insert: "a", documents: [{}], startTransaction: true, ...inside }, id);
+      await db.run({ insert: "b", documents: [{}], ...inside }, id);
+      await db.run({ commitTransaction: 1, $db: "admin", ...inside }, id);
+    };
+    const inserts = ["BUCKET.INSERT a DOCS {}", "BUCKET.INSERT b DOCS {}"];
+    const commands = ["BEGIN", `MSET ${second} 1 ${third} 1`, ...inserts, "COMMIT"];
+    for (const process of [1, 2]) {
+      const since = all.time.monotonic();
+      await all.until(library(process));
+      assert.ok(all.time.monotonic() - since < 100);
+      await mongo(process);
+      assert.equal((await all.until(all.connect(process).pipeline(...commands))).at(-1), "OK");
+      assert.ok(all.time.monotonic() - since < (outage === "frozen" ? 1_200 : 200));
+    }
+    await all.restart(0);
+    assert.deepEqual(db.stored(), [1, 6, 7]);
+  });
+}

@@ -38,7 +38,8 @@ export class BucketRouter {
   routeOf(routingContext: RoutingContext, command: ParsedCommand): BucketRoute {
     const { session, server } = routingContext.client;
     const { spec, args } = command;
-    if (routingContext.coordinator.isOpen || !onOneBucket.test(spec.name)) {
+    const { coordinator, links } = routingContext;
+    if ((coordinator.isOpen && !coordinator.avoidsMeta) || !onOneBucket.test(spec.name)) {
       return {
         shard: shardOfCursorCommand(routingContext, command),
         isNarrow: spec.name === "BUCKET.CLOSE",
@@ -48,6 +49,9 @@ export class BucketRouter {
     const found = tryOrUndefined(() => server.engine.documents.findBucket(session.context, bucket));
     const [first = META_SHARD, other] = found?.layout.shards ?? [];
     const shard = other === undefined ? first : META_SHARD;
+    // Only the coordinator's process and the meta shard can route the calls of a transaction.
+    if (coordinator.isOpen)
+      return { shard: shard === META_SHARD ? shard : links.own, isNarrow: false };
     const isWrite = spec.flags.includes("write");
     const mayCreate = found === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META_SHARD;
     // A read on the meta shard may target a view, which reads other buckets.

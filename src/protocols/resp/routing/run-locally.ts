@@ -123,7 +123,8 @@ export function runWhenKeysUnlocked(
     return usesNonKeyData || willFail ? checked() : branch.admission.admit(need, checked);
   };
   const { documents } = client.server.engine;
-  const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;
+  const defined =
+    command.spec.group === "document" ? documents.whenDefined(branch.isOptimistic) : undefined;
   const isInside = isExec || client.session.transaction !== undefined;
   const coming = defined ?? (isInside ? moveTopicsToMetaShard(client, commands) : undefined);
   return coming === undefined ? admit() : coming.then(admit);
