@@ -39,7 +39,7 @@ export function routingKeyOfCall(
   if (owner === undefined) return undefined;
   const { namespace = scope.namespace, arguments: [first, second] = [] } =
     request as Partial<DataRequest>;
-  if (owner === "topic") {
+  if (owner === "topic" || owner === "delivery") {
     const argument = first?.fields?.values["topic"] ?? first;
     const topic = scope.topic ?? argument?.text ?? readUnvalidatedField(request, "topic");
     return typeof topic === "string" ? ["topic", namespace, topic] : undefined;

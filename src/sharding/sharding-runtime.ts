@@ -63,6 +63,7 @@ import { CrossShardBlockingCommands } from "./keys/cross-shard-waits.ts";
 import type { LoadBalancer } from "./placement/load-balancer.ts";
 import { createPlacementServices } from "./placement/placement-services.ts";
 import type { Placer } from "./placement/placer.ts";
+import { PlacementMap } from "./placement-map.ts";
 import { createShardLocator } from "./locator.ts";
 import { isOutdatedSlotMapError, SlotRoutingTable } from "./routing/routes.ts";
 import { slotMapKey, decodePlacement } from "../engine/layout/rows.ts";
@@ -148,6 +149,7 @@ interface Calls {
 
 export class ShardingRuntime implements CrossShardServices {
   readonly links: ShardLinkManager;
+  readonly map: PlacementMap;
   readonly routes: SlotRoutingTable;
   readonly branches: TransactionBranchServer;
   readonly changes: CrossProcessKeyTracking;
@@ -190,6 +192,7 @@ export class ShardingRuntime implements CrossShardServices {
     const feed = new CatalogFeed({ links, clock, shard });
     const own = { ...engine.shardParts, links, feed, routes, locks, held, tasks };
     const { documents } = engine;
+    const buckets = documents.shardParts.parts.buckets.catalog;
     const maps = new OrderedMapMover(own);
     const run = Buffer.from(random.bytes(9)).toString("base64");
     const { prepared, branches, snapshots, outcomes } = (this.#host = createTransactionsHost(own, {
@@ -198,10 +201,7 @@ export class ShardingRuntime implements CrossShardServices {
       fetch: (namespaceId, keys) => mover.fetch(namespaceId, keys),
       finishers: documents.finishers,
       onRecovered: () => documents.rowsChanged(),
-      documentShardsOf: createNamespaceShardLookup(
-        documents.shardParts.parts.buckets.catalog,
-        shard.tip,
-      ),
+      documentShardsOf: createNamespaceShardLookup(buckets, shard.tip),
     }));
     const mover: KeyMover = new KeyMover(this.#host, new MovingKeyElementStager(own));
     this.#own = own;
@@ -225,14 +225,13 @@ export class ShardingRuntime implements CrossShardServices {
     };
     this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, outcomes, ...placers });
     const self = { token: run, address: options.grpcAddress };
-    this.locator = createShardLocator({
+    const map = (this.map = new PlacementMap({
       ...own,
-      self,
-      topics,
-      documents,
-      checkCurrent,
+      buckets,
+      topics: topics.places,
       loadBalancer,
-    });
+    }));
+    this.locator = createShardLocator({ ...own, self, map, checkCurrent });
     const meta = (this.#meta = new MetaRowReplicator(own, engine));
     this.#ends = options.isNode === true ? undefined : new ShardRollbackDetector(own);
     this.changes = new CrossProcessKeyTracking(links, engine.keyspaceEvents.tracking, branches);

@@ -91,6 +91,7 @@ export function defineDeliveryOperation(rule: RequestedCommand): EventOperation 
   return {
     ...defineEventOperation(rule, extractNoTopics, { takes, at: "any" }),
     needs,
+    owner: "delivery",
     isUnlimited: true,
   };
 }

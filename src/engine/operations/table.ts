@@ -1,7 +1,7 @@
 /** Combines the operation tables of all data models. */
 import type { RequestedCommand } from "../auth/access-request.ts";
 import { documentOperations } from "./document-operations.ts";
-import { eventOperations } from "./event-operations.ts";
+import { deliveryOperations, eventOperations } from "./event-operations.ts";
 import { keyOperations, orderedMapOperations, namespaceOperations } from "./key-operations.ts";
 import { flattenOperations } from "./operation.ts";
 import type { OperationDefinition } from "./operation.ts";
@@ -20,4 +20,11 @@ export const operationsByName: ReadonlyMap<string, OperationDefinition> = new Ma
 /** The ACL description of each operation, keyed by its lower-case command name. */
 export const aclRulesByCommand: ReadonlyMap<string, RequestedCommand> = new Map(
   Array.from(operationsByName.values(), ({ rule }) => [rule.command, rule]),
+);
+
+/** The operations that have an `owner`, keyed by their upper-case command names. */
+export const ownedOperationsByCommand: ReadonlyMap<string, OperationDefinition> = new Map(
+  [...operationsByName.values(), ...Object.values(deliveryOperations)]
+    .filter(({ owner }) => owner !== undefined)
+    .map((operation) => [operation.rule.command.toUpperCase(), operation]),
 );

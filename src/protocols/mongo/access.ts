@@ -7,6 +7,7 @@ import type { OperationDefinition, OperationScope } from "../../engine/operation
 import { mqlError } from "../../mql/mql-error.ts";
 import type {
   CommandCall,
+  CommandDefinition,
   CommandOperationsResolver,
   MongoCommand,
   ScopedOperation,
@@ -24,8 +25,13 @@ export function commandTargetScope({ args }: CommandCall): OperationScope {
 
 export function declareCollectionOperation(
   operation: OperationDefinition,
+  resolve: CommandOperationsResolver = (call) => [{ ...commandTargetScope(call), operation }],
 ): CommandOperationsResolver {
-  return (call) => [{ ...commandTargetScope(call), operation }];
+  return Object.assign(resolve, { row: operation });
+}
+
+export function rowOfCommand({ operations }: CommandDefinition): OperationDefinition | undefined {
+  return typeof operations === "string" ? undefined : operations.row;
 }
 
 export function declareDatabaseOperation(

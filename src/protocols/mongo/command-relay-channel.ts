@@ -7,6 +7,7 @@ import type {
   ShardLinkManager,
   ShardRpcClient,
 } from "../../cluster/shard-link-manager.ts";
+import type { PlacementMap } from "../../sharding/placement-map.ts";
 import type { TransactionAddress } from "../../engine/documents/document-calls.ts";
 import type { SessionSelection, SessionTransaction } from "./sessions/session-id.ts";
 import type { ProcessTrafficStatistics } from "./traffic.ts";
@@ -37,16 +38,18 @@ export interface CommandRelayRpcMethods {
 
 export class CommandRelayChannel {
   readonly links: ShardLinkManager;
+  readonly map: PlacementMap;
   readonly service: ShardRpcClient<CommandRelayRpcMethods>;
   /** Installs the handlers. Incoming calls wait until the listener has called this. */
   serve: (handlers: ShardRpcHandlers<CommandRelayRpcMethods>) => void = () => {};
   readonly #running = new Map<Promise<Buffer>, readonly [process: number, client: number]>();
 
-  constructor(links: ShardLinkManager) {
+  constructor({ links, map }: Pick<CommandRelayChannel, "links" | "map">) {
     const served = new Promise<ShardRpcHandlers<CommandRelayRpcMethods>>(
       (resolve) => (this.serve = resolve),
     );
     this.links = links;
+    this.map = map;
     this.service = links.offer<CommandRelayRpcMethods>("mongo", {
       run: async (from, command) => (await served).run(from, command),
       cancel: async (from, client) => (await served).cancel(from, client),

@@ -43,7 +43,11 @@ export interface ScopedOperation extends OperationScope {
   readonly args?: OperationArguments;
 }
 
-export type CommandOperationsResolver = (call: CommandCall) => readonly ScopedOperation[];
+export interface CommandOperationsResolver {
+  (call: CommandCall): readonly ScopedOperation[];
+  /** The operation on the collection that the command names. It decides where the command runs. */
+  readonly row?: OperationDefinition;
+}
 
 export interface MongoCommand {
   readonly name: string;

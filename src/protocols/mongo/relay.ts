@@ -10,7 +10,7 @@
  *   change streams, schema changes, all others                     the meta shard's process
  */
 import { must } from "../../base/assert.ts";
-import { getOrCreate, memoize } from "../../base/maps.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { readDocument } from "../../bson/read.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -20,9 +20,9 @@ import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
-import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { openNamespaceContext } from "../../sharding/documents/document-shard-dependencies.ts";
+import type { Route } from "../../sharding/placement-map.ts";
+import { rowOfCommand } from "./access.ts";
 import { isExemptFromLimits } from "./enforce-command-limits.ts";
 import { MongoClient } from "./client.ts";
 import type { CommandCall, MongoCommand } from "./command.ts";
@@ -33,19 +33,14 @@ import type { MongoServer } from "./mongo-server.ts";
 import type { RelayedCommand, CommandRelayChannel } from "./command-relay-channel.ts";
 import type { CommandArguments } from "./request/arguments.ts";
 import { targetCollectionName } from "./request/arguments.ts";
-import { checkDatabaseName } from "./request/names.ts";
 import { readTransactionNumber, sessionIdOf } from "./sessions/session-id.ts";
 import { TransactionLocator } from "./sessions/transaction-locator.ts";
 import type { RequestMessage } from "./wire/message.ts";
 
-const onDocuments: ReadonlySet<string> = new Set(
-  "insert find update delete findAndModify count distinct aggregate".split(" "),
-);
 const onlyReads: ReadonlySet<string> = new Set(["find", "count", "distinct", "getMore"]);
 const changesDefinitions: ReadonlySet<string> = new Set(["create", "createIndexes"]);
 const inEveryReply: ReadonlySet<string> = new Set(["ok", "$clusterTime", "operationTime"]);
 const BULK_MIN = 20;
-const DATABASES_MAX = 1_000;
 const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
 
 type Dispatch = (client: MongoClient, message: RequestMessage) => Promise<Buffer>;
@@ -64,17 +59,12 @@ export class MongoCommandRelay {
   readonly #proxiedClients = createPerShardArray(() => new Map<number, MongoClient>());
   readonly #transactions: TransactionLocator;
   readonly #mover: ConnectionMover;
-  readonly #contextIn: (database: string) => SessionCallContext;
 
   constructor(server: MongoServer, link: CommandRelayChannel, dispatch: Dispatch) {
     this.#link = link;
     this.#transactions = new TransactionLocator(server, link);
     this.#mover = new ConnectionMover(link);
     relays.set(server, this);
-    this.#contextIn = memoize(DATABASES_MAX, (database) => {
-      checkDatabaseName(database);
-      return openNamespaceContext(server.engine, database);
-    });
     link.serve({
       run: (from, command) =>
         dispatch(this.#proxiedClientFor(server, from, command), command.message),
@@ -140,40 +130,32 @@ export class MongoCommandRelay {
     const transaction = { session, number: readTransactionNumber(args) };
     const known = this.#transactions.known(transaction);
     if (known !== undefined || !links.supports("lazyTransactions")) return known ?? META_SHARD;
-    const home = command.endsTransaction ? links.own : this.#homeOf(clientCommand, command);
+    const home = command.endsTransaction ? links.own : this.#route(args, command).shard;
     if (args.flag("startTransaction") !== true)
       return this.#transactions.search(transaction, home).then((found) => found ?? home);
     this.#transactions.remember(transaction, home);
     return home;
   }
 
-  /** Returns the shard of the collection, which is the home of its database unless it was moved. */
-  #homeOf(clientCommand: ClientCommand, { name }: MongoCommand): number {
-    const shards = onDocuments.has(name) ? this.#shardsOf(clientCommand) : undefined;
-    return shards?.length === 1 ? must(shards[0]) : META_SHARD;
-  }
-
-  #shardsOf({ client, args }: ClientCommand): readonly number[] | undefined {
+  #route(args: CommandArguments, command: MongoCommand): Route {
     const bucket = args.value(args.name);
-    const context = this.#contextIn(args.database);
-    if (typeof bucket !== "string") return undefined;
-    return client.server.documents.findBucket(context, bucket)?.layout.shards;
+    const row = typeof bucket === "string" ? rowOfCommand(command) : undefined;
+    return this.#link.map.route(row, args.database, String(bucket));
   }
 
-  #processOf({ client, args }: ClientCommand, { name }: MongoCommand): number {
+  #processOf({ args }: ClientCommand, command: MongoCommand): number {
+    const { name } = command;
     const { links } = this.#link;
     const named = namedProcess(name, args);
     // If the cursor's process has exited, run the command locally, which reports that the cursor
     // was not found.
     if (named !== undefined) return links.linkToken(named) === undefined ? links.own : named;
-    if (!onDocuments.has(name) || needsMeta(args)) return META_SHARD;
-    const shards = this.#shardsOf({ client, args });
-    if (shards === undefined) return META_SHARD;
-    const [shard = META_SHARD, other] = shards;
+    const { shard, layout } = this.#route(args, command);
+    if (layout === undefined || needsMeta(args)) return META_SHARD;
     // Relay a large batch to its shard, because running it here would cost a round trip per
     // statement.
     const count = name === "update" || name === "delete" ? args.documents(`${name}s`).length : 1;
-    return count >= BULK_MIN && other === undefined ? shard : links.own;
+    return count >= BULK_MIN && layout.shards.length === 1 ? shard : links.own;
   }
 
   async #send(

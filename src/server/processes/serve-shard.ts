@@ -45,7 +45,7 @@ export async function serveShard(
   const routing = new RespShardRoutingService(shards, resp);
   const reports = new GatewayMetricsReporter(shards.links, resp.clock);
   reports.memory = resp.memoryBudget;
-  const relayLink = new CommandRelayChannel(shards.links);
+  const relayLink = new CommandRelayChannel(shards);
   shards.onLeaving = (shard) => relayLink.finish(shard);
   await shards.start();
   const listener =

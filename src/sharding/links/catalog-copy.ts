@@ -45,6 +45,7 @@ export interface ChangeAudience {
 }
 
 interface Feed {
+  version: number;
   readonly isSource: boolean;
   readonly isOnLease: boolean;
   confirmed(replies: ReadonlyMap<number, Promise<void>>, audience: ChangeAudience): Promise<void>;
@@ -53,8 +54,6 @@ interface Feed {
 type Calls = Record<string, (...args: unknown[]) => void>;
 
 export class CatalogCopy<Messages> {
-  /** Grows with every change of this process's copy. It is not comparable between processes. */
-  version = 0;
   readonly #catalog: Catalog<Messages>;
   readonly #feed: Feed;
   readonly #links: ShardLinkManager;
@@ -70,7 +69,7 @@ export class CatalogCopy<Messages> {
     const handlers = Object.entries(catalog.apply as Calls).map(([name, apply]) => {
       const receive = (_from: number, ...args: unknown[]): void => {
         this.#isComplete ||= catalog.isSnapshot?.([name, ...args] as never) ?? name === "all";
-        this.version++;
+        this.#feed.version++;
         apply(...args);
       };
       return [name, receive] as const;
@@ -88,7 +87,7 @@ export class CatalogCopy<Messages> {
     });
     links.onDown((other) => {
       if (other !== META_SHARD) return;
-      this.version++;
+      this.#feed.version++;
       catalog.onUnlinked?.();
     });
   }
@@ -107,14 +106,14 @@ export class CatalogCopy<Messages> {
   publish(message: CatalogMessage<Messages>, audience: ChangeAudience = {}): Promise<void> {
     const [name, ...args]: readonly [string, ...unknown[]] = message;
     const send = (shard: number) => [shard, this.#service.call(shard, name, ...args)] as const;
-    this.version++;
+    this.#feed.version++;
     return this.#feed.confirmed(new Map(this.#receivers().map(send)), audience);
   }
 
   /** Sends a change that needs no confirmation, by default to all linked shards. */
   announce(message: CatalogMessage<Messages>, shards?: readonly number[]): void {
     const [name, ...args]: readonly [string, ...unknown[]] = message;
-    this.version++;
+    this.#feed.version++;
     for (const shard of this.#receivers(shards)) this.#service.notify(shard, name, ...args);
   }
 

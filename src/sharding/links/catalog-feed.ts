@@ -51,6 +51,8 @@ interface Calls {
 }
 
 export class CatalogFeed {
+  /** Grows with every change of this process's copies. */
+  version = 0;
   /** Whether this is the meta shard, which has the original of every catalog. */
   readonly isSource: boolean;
   readonly #deps: CatalogFeedDependencies;

@@ -36,11 +36,7 @@ import { EventStatisticsAggregator } from "./event-statistics-aggregator.ts";
 import { countTopicLoads } from "./moves/topic-units.ts";
 import { TopicMover } from "./moves/topic-mover.ts";
 import type { TopicRoutingDependencies } from "./routing/topic-dependencies.ts";
-import {
-  isUnassignedTopic,
-  copyTopicLocation,
-  shardOfPartition,
-} from "./routing/topic-location.ts";
+import { isUnassignedTopic, copyTopicLocation } from "./routing/topic-location.ts";
 import { MovableTopics } from "./moves/movable-topics.ts";
 import type { TopicPlacerCalls } from "./moves/movable-topics.ts";
 import { TopicCallGate } from "./routing/topic-call-gate.ts";
@@ -175,19 +171,6 @@ export class ShardedTopicService {
     const topic = this.places.byId(decodeUnverifiedTopicPartition(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.#deps.links.own !== META_SHARD;
     return this.isAway(topicRef(topic.namespaceId, topic.name));
-  }
-
-  /** Returns the topic's shard, or the meta shard if the topic is divided or unknown. */
-  ownerOf(namespaceId: number, name: string): number {
-    const topic = this.places.find(namespaceId, name);
-    const isDirect =
-      topic?.homes === undefined && this.#deps.links.shardSupports(META_SHARD, "topicRouting");
-    return isDirect ? shardOfPartition(topic) : META_SHARD;
-  }
-
-  ownerOfDelivery(deliveryId: string): number {
-    const { topicId = 0, partition } = decodeUnverifiedTopicPartition(deliveryId) ?? {};
-    return shardOfPartition(this.places.byId(topicId), partition);
   }
 
   /** Keeps the balancer from separating a topic that a transaction uses from its namespace. */

@@ -9,7 +9,11 @@ import type { AggregateRequest, MaybePromise } from "../../../engine/documents/d
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
-import { commandTargetScope, extendFirstAccessRequest } from "../access.ts";
+import {
+  commandTargetScope,
+  declareCollectionOperation,
+  extendFirstAccessRequest,
+} from "../access.ts";
 import type { CommandCall, CommandDefinitions, ScopedOperation } from "../command.ts";
 import { replyWithCursor } from "../cursors/reply-with-cursor.ts";
 import { QueryBatchSource } from "../cursors/batch-source.ts";
@@ -98,7 +102,7 @@ function operationsIn(call: CommandCall): readonly ScopedOperation[] {
 export const aggregateCommands: CommandDefinitions = {
   aggregate: {
     takes: aggregateArgumentNames,
-    operations: operationsIn,
+    operations: declareCollectionOperation(documentOperations.aggregate, operationsIn),
     inTransaction: true,
     readsSnapshots: true,
     run: aggregate,

@@ -3,6 +3,7 @@
  * mongorestore copy a time series collection. No such collection is stored: its buckets are packed
  * from the documents of <name>, and unpacked into them.
  */
+import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bsonDocumentFromFields, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -21,7 +22,7 @@ import { toBsonInt32OrInt64 } from "../request/reply.ts";
 import type { CommandReply } from "../request/reply.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
 import { checkStatementCount } from "../request/statements.ts";
-import { resolveCommandOperations } from "../access.ts";
+import { declareCollectionOperation, resolveCommandOperations, rowOfCommand } from "../access.ts";
 import { packBuckets } from "./pack-buckets.ts";
 import { timeseriesNameOf, timeseriesOptionsOf } from "./timeseries-options.ts";
 import type { TimeseriesOptions } from "./timeseries-options.ts";
@@ -46,11 +47,11 @@ export function withTimeseriesBuckets(
 ): CommandDefinition {
   return {
     ...command,
-    operations(call) {
+    operations: declareCollectionOperation(must(rowOfCommand(command)), (call) => {
       const operations = resolveCommandOperations(call, command);
       const bucket = timeseriesNameOf(call.args.value(call.args.name));
       return bucket === undefined ? operations : operations.map((each) => ({ ...each, bucket }));
-    },
+    }),
     run(call) {
       const { args, client, context } = call;
       const name = timeseriesNameOf(args.value(args.name));

@@ -3,15 +3,14 @@
  * shard, so that pipelined commands share that shard's syncs. All other commands go through the
  * meta shard.
  */
-import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
+import { ownedOperationsByCommand } from "../../../engine/operations/table.ts";
 import type { ParsedCommand } from "../command.ts";
 import { shardOfCursor } from "../documents/bucket-cursors.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { findFirstErrorReply, splitReplyElements } from "./read-reply.ts";
 
-const onOneBucket = /^BUCKET\.(?:INSERT|QUERY|UPDATE|DELETE|COUNT|DISTINCT|FINDANDMODIFY|VECTOR)$/;
 const withCursor = /^BUCKET\.(?:QUERY|UPDATE|DELETE|AGGREGATE)$/;
 const REMEMBERED_MAX = 1_000;
 /** The placeholder shard number after a write that may create the bucket on any shard. */
@@ -36,24 +35,26 @@ export class BucketRouter {
   readonly #used = new Set([META_SHARD]);
 
   routeOf(routingContext: RoutingContext, command: ParsedCommand): BucketRoute {
-    const { session, server } = routingContext.client;
     const { spec, args } = command;
-    const { coordinator, links } = routingContext;
-    if ((coordinator.isOpen && !coordinator.avoidsMeta) || !onOneBucket.test(spec.name)) {
+    const { client, coordinator, links, shards } = routingContext;
+    // A pipeline may use other buckets, so it must stay in order with all commands on them.
+    const row =
+      spec.name === "BUCKET.AGGREGATE" && !coordinator.isOpen
+        ? undefined
+        : ownedOperationsByCommand.get(spec.name);
+    if ((coordinator.isOpen && !coordinator.avoidsMeta) || row === undefined) {
       return {
         shard: shardOfCursorCommand(routingContext, command),
         isNarrow: spec.name === "BUCKET.CLOSE",
       };
     }
     const bucket = String(args[0]);
-    const found = tryOrUndefined(() => server.engine.documents.findBucket(session.context, bucket));
-    const [first = META_SHARD, other] = found?.layout.shards ?? [];
-    const shard = other === undefined ? first : META_SHARD;
+    const { shard, layout } = shards.map.route(row, client.session.namespaceName, bucket);
     // Only the coordinator's process and the meta shard can route the calls of a transaction.
     if (coordinator.isOpen)
       return { shard: shard === META_SHARD ? shard : links.own, isNarrow: false };
     const isWrite = spec.flags.includes("write");
-    const mayCreate = found === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META_SHARD;
+    const mayCreate = layout === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META_SHARD;
     // A read on the meta shard may target a view, which reads other buckets.
     const isNarrow = shard !== META_SHARD || isWrite;
     return { shard, isNarrow, bucket, last: mayCreate ? UNKNOWN : shard };

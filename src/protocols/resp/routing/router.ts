@@ -55,7 +55,7 @@ import { parseHashSlotArgument } from "../commands/cluster.ts";
 
 export type ShardCommandRouterDependencies = RoutingDependencies;
 
-type DataRoute = CommandRoute | "topic" | "bucket" | "cursor";
+type DataRoute = CommandRoute | "topic" | "topic read" | "bucket" | "cursor";
 type Done = void | Promise<void>;
 
 /**
@@ -70,7 +70,7 @@ export class ShardCommandRouter implements CommandRouter {
   readonly #executor: CommandExecutor;
   #lastRoute: DataRoute = "keys";
   #buckets: BucketRouter | undefined;
-  /** The version of the topic locations with which the in-flight commands were routed. */
+  /** The version of the placement map with which the in-flight commands were routed. */
   #topicsVersion = 0;
   /** Whether an in-flight script may use undeclared keys. */
   #awaitsScript = false;
@@ -211,14 +211,16 @@ export class ShardCommandRouter implements CommandRouter {
 
   #onEvents(command: CommandWithStats, reply: ReplyWriter): Done {
     const { parts } = this.#executor.state;
-    const { routes, topics } = this.#dependencies.shards;
-    const owner = shardOfTopic(parts, command);
+    const { routes, map } = this.#dependencies.shards;
     const isHere = isLocalConsumerCommand(parts, command);
+    const owner = isHere ? undefined : shardOfTopic(parts, command);
+    // A read waits for earlier writes, which may be in flight to other shards of its topic.
+    const route = command.spec.flags.includes("readonly") ? "topic read" : "topic";
     // If a topic has moved, wait for the forwarded commands, so that this command cannot overtake
     // one that is in flight to the topic's former shard.
-    const { version } = topics.places;
+    const { version } = map;
     const idle = isHere || version !== this.#topicsVersion ? parts.forwarder.idle() : undefined;
-    const ready = idle ?? this.#waitForRoute(owner === undefined ? "meta" : "topic") ?? routes.held;
+    const ready = idle ?? this.#waitForRoute(owner === undefined ? "meta" : route) ?? routes.held;
     if (ready !== undefined) return this.#retryAfter(ready, command, reply);
     this.#topicsVersion = version;
     if (parts.coordinator.isOpen && isDeferredToCommit(parts, command)) {

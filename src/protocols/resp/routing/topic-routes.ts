@@ -1,7 +1,9 @@
-/** Routes the frequently used event commands directly to the shard of their topic. */
+/** Routes event commands directly to the shard of their topic. */
 import { must } from "../../../base/assert.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
+import type { OperationDefinition } from "../../../engine/operations/operation.ts";
+import { ownedOperationsByCommand } from "../../../engine/operations/table.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { ShardingRuntime } from "../../../sharding/sharding-runtime.ts";
@@ -45,27 +47,20 @@ export function shardOfTopic(
   { spec, args }: ParsedCommand,
 ): number | undefined {
   const { shards, coordinator, client } = routingContext;
-  if (coordinator.isOpen) return undefined;
-  const topicShard = (): number => {
-    const namespaceId = coordinator.namespaceIdOf(client.session.namespaceName);
-    return namespaceId === undefined
-      ? META_SHARD
-      : shards.topics.ownerOf(namespaceId, String(args[0]));
-  };
-  switch (spec.name) {
-    case "EVENT.PUBLISH":
-    case "EVENT.CANCEL":
-    case "EVENT.RESCHEDULE":
-      return mayBeAudited({ spec, args }) ? undefined : topicShard();
-    case "EVENT.ACK":
-    case "EVENT.NACK":
-    case "EVENT.POSTPONE":
-    case "EVENT.EXTEND":
-    case "EVENT.PROGRESS":
-      return shards.topics.ownerOfDelivery(String(args[0]));
-    default:
-      return undefined;
-  }
+  // Workflow commands may have to use the buckets in which release 0.2.0 keeps runs.
+  if (coordinator.isOpen || !spec.name.startsWith("EVENT.") || mayBeAudited({ spec, args }))
+    return undefined;
+  const row = rowOf(spec.name);
+  // Release 0.2.0 reads events only through the meta shard.
+  if (!row || (spec.flags.includes("readonly") && !shards.links.supports("directCalls")))
+    return undefined;
+  return shards.map.route(row, client.session.namespaceName, String(args[0])).shard;
+}
+
+/** The commands that a transaction can contain have an owner, unless mayBeAudited() is true. */
+function rowOf(name: string): Pick<OperationDefinition, "owner"> | undefined {
+  if (deliveryCommands.has(name)) return { owner: "delivery" };
+  return topicCommands.has(name) ? { owner: "topic" } : ownedOperationsByCommand.get(name);
 }
 
 /**
@@ -91,15 +86,12 @@ export function isEventMutationCommand({ spec: { name } }: ParsedCommand): boole
 
 /** Returns the shard on which an event change could run as part of a single operation. */
 export function shardOfEventMutation(
-  { topics, links }: ShardingRuntime,
+  { map, links }: ShardingRuntime,
   { spec, args }: ParsedCommand,
   namespaceId: number | undefined,
 ): number {
   if (!links.supports("topicRouting")) return META_SHARD;
-  if (deliveryCommands.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
-  return namespaceId === undefined
-    ? META_SHARD
-    : topics.ownerOf(namespaceId, topicOf({ spec, args }));
+  return map.route(rowOf(spec.name), namespaceId, topicOf({ spec, args })).shard;
 }
 
 /** Whether an event change can run in a single operation on this shard now. */

@@ -124,7 +124,7 @@ export class TopicLocationDirectory {
 
   /** Grows whenever a topic is added, moved or removed. */
   get version(): number {
-    return this.#copy?.version ?? 0;
+    return this.#deps.feed?.version ?? 0;
   }
 
   find(namespaceId: number, name: unknown): TopicLocation | undefined {
