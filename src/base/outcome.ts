@@ -18,9 +18,9 @@ type Details = CronosError["details"];
 
 export function outcomeOfFailedCall(error: unknown): FailedCallOutcome {
   if (!isCronosError(error)) return "done";
-  const { isAnswerLost, isMoving, wasRun } = error.details;
+  const { isAnswerLost, isMoving, isMapOutdated, wasRun } = error.details;
   if (isAnswerLost === true) return "unknown";
-  if (isMoving === true) return "moved";
+  if (isMoving === true || isMapOutdated === true) return "moved";
   return wasRun === false ? "not run" : "done";
 }
 

@@ -65,6 +65,7 @@ import { createPlacementServices } from "./placement/placement-services.ts";
 import type { Placer } from "./placement/placer.ts";
 import { PlacementMap } from "./placement-map.ts";
 import { createShardLocator } from "./locator.ts";
+import { repeatCall } from "./routing/repeat-call.ts";
 import { isOutdatedSlotMapError, SlotRoutingTable } from "./routing/routes.ts";
 import { slotMapKey, decodePlacement } from "../engine/layout/rows.ts";
 import { ShardHealthMonitor } from "./links/shard-health.ts";
@@ -427,21 +428,21 @@ export class ShardingRuntime implements CrossShardServices {
   }
 
   /** Runs a library call, and routes it again if it was refused because its keys have moved. */
-  readonly #withCoordinator: CoordinatorRunner = async (work) => {
-    const { version } = this.routes.map;
-    try {
-      return await this.routes.runRouted(async () => {
-        const coordinator = this.coordinate(this.#own.openSession());
-        try {
-          return await work(coordinator);
-        } finally {
-          coordinator.close();
-        }
-      });
-    } catch (error) {
-      if (!isOutdatedSlotMapError(error) || this.routes.map.version === version) throw error;
-      return this.#withCoordinator(work);
-    }
+  readonly #withCoordinator: CoordinatorRunner = (work) => {
+    const { routes } = this;
+    let { version } = routes.map;
+    const attempt = async () => {
+      ({ version } = routes.map);
+      const coordinator = this.coordinate(this.#own.openSession());
+      try {
+        return await work(coordinator);
+      } finally {
+        coordinator.close();
+      }
+    };
+    const afterMove = (error: unknown) =>
+      isOutdatedSlotMapError(error) && routes.map.version !== version;
+    return repeatCall(this.#own, () => routes.runRouted(attempt), { afterMove });
   };
 }
 

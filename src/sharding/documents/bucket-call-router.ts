@@ -7,7 +7,6 @@ import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { lostResponseError } from "../../cluster/shard-link.ts";
-import { SHARD_RESTART_WAIT_MS_MAX } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
@@ -27,7 +26,6 @@ import { bucketDefinitionKey } from "../../models/documents/rows.ts";
 import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
 import {
   abortReasonBucketMoved,
-  isOutcomeUnknown,
   convertUnknownOutcomeToAbort,
   transactionAbortedError,
 } from "../links/local-shard.ts";
@@ -37,6 +35,7 @@ import {
   openNamespaceContext,
 } from "./document-shard-dependencies.ts";
 import type { DocumentCallName, DocumentResultOf } from "./document-shard-dependencies.ts";
+import { REPEAT_MS, repeatCall } from "../routing/repeat-call.ts";
 import type { TransactionBranch } from "../transactions/branch.ts";
 import { runBucketCallOnLocalShard } from "./bucket-shard-call.ts";
 import type { BucketShardCall } from "./bucket-shard-call.ts";
@@ -48,7 +47,6 @@ import {
 } from "./bucket-shard-server.ts";
 import type { RoutedBucketCall, BucketShardDependencies } from "./bucket-shard-server.ts";
 
-const RETRY_MS = 5;
 /**
  * The longest time that a transaction waits for a bucket move to end before it reports the conflict
  * that the move caused. Without the wait, the client would use up its retries during the move.
@@ -224,18 +222,17 @@ export class BucketCallRouter {
     // the bucket definition that the session saw.
     if (context.pending) await context.settled();
     if (batch !== undefined) await batches.switchTo(batch, shard);
-    for (const since = clock.monotonic(); ; await sleep(clock, RETRY_MS)) {
+    const attempt = async (): Promise<DocumentResultOf<Name>> => {
       const starting = links.whenUp(shard);
       if (starting !== undefined) await starting;
       if (batch !== undefined) batches.use(batch, shard);
-      try {
-        return await this.#server.call(shard, call, context);
-      } catch (error) {
-        const isLostRead = isOutcomeUnknown(error) && !isWriteCall(name) && mode === undefined;
-        const isBehind = isBucketMovedError(error) && this.#isCurrent(bucket);
-        if (!(isLostRead || isBehind) || this.#hasTimedOut(since)) throw error;
-      }
-    }
+      return this.#server.call(shard, call, context);
+    };
+    return repeatCall<DocumentResultOf<Name>>(this.host, attempt, {
+      isRead: !isWriteCall(name) && mode === undefined,
+      // If this process has the current definition, the shard has yet to receive it.
+      afterMove: () => this.#isCurrent(bucket) && sleep(clock, REPEAT_MS).then(() => true),
+    });
   }
 
   /**
@@ -306,7 +303,7 @@ export class BucketCallRouter {
     const { clock, parts, traffic } = this.host;
     const namespace = parts.buckets.namespaceOf(context);
     const held = namespace && traffic.gate.held(bucketDefinitionKey(namespace.id, name));
-    return held ? awaitWithTimeout(clock, CONFLICT_MS_MAX, held) : sleep(clock, RETRY_MS);
+    return held ? awaitWithTimeout(clock, CONFLICT_MS_MAX, held) : sleep(clock, REPEAT_MS);
   }
 
   async #repeat<T>(
@@ -314,16 +311,15 @@ export class BucketCallRouter {
     name: string,
     attempt: () => MaybePromise<T>,
   ): Promise<T> {
-    const { clock } = this.host;
-    for (const since = clock.monotonic(); ;) {
+    const afterMove = async (): Promise<boolean> => {
       await this.#awaitMove(context, name);
       if (context.isAbandoned) throw connectionClosedError();
-      try {
-        return await attempt();
-      } catch (error) {
-        if (!isBucketMovedError(error) || this.#hasTimedOut(since)) throw error;
-      }
-    }
+      return true;
+    };
+    await afterMove();
+    return repeatCall(this.host, attempt, {
+      afterMove: (error) => isBucketMovedError(error) && afterMove(),
+    });
   }
 
   async #conflict(context: SessionCallContext, name: string): Promise<never> {
@@ -355,12 +351,6 @@ export class BucketCallRouter {
     if (!this.host.catalog.isCurrent) return true;
     const now = this.host.parts.buckets.catalog.find(this.host.shard.tip, namespaceId, name);
     return now?.id === id && String(now.placement?.shards) === String(placement?.shards);
-  }
-
-  #hasTimedOut(since: number): boolean {
-    return (
-      this.host.links.isClosed || this.host.clock.monotonic() - since > SHARD_RESTART_WAIT_MS_MAX
-    );
   }
 }
 
