@@ -191,7 +191,16 @@ export class ShardingRuntime implements CrossShardServices {
     const held = new RowLockTable(clock);
     const tasks = new RetryingTaskRunner({ ...engine.shardParts, links, onFault: options.onFault });
     const feed = new CatalogFeed({ links, clock, shard });
-    const own = { ...engine.shardParts, links, feed, routes, locks, held, tasks };
+    const own = {
+      ...engine.shardParts,
+      links,
+      feed,
+      gate: routes.gate,
+      routes,
+      locks,
+      held,
+      tasks,
+    };
     const { documents } = engine;
     const buckets = documents.shardParts.parts.buckets.catalog;
     const maps = new OrderedMapMover(own);
@@ -248,8 +257,7 @@ export class ShardingRuntime implements CrossShardServices {
         // Calls under the lease would overtake the calls that now wait for the next leader.
         if (from === META_SHARD) feed.endLease();
         const writes = [series.models.spread.directWritesDone(), this.writes.done()];
-        const calls = [topics.callsDone(), this.documents.writesDone(), this.onLeaving(from)];
-        await Promise.all([...writes, ...calls]);
+        await Promise.all([...writes, own.gate.drained(), this.onLeaving(from)]);
       },
       compaction: (_from, request) => engine.admin.ownCompaction(request),
       flush: () => engine.admin.flushOwnForBackup(),

@@ -302,7 +302,7 @@ export class BucketCallRouter {
   #awaitMove(context: SessionCallContext, name: string): Promise<void> {
     const { clock, parts, traffic } = this.host;
     const namespace = parts.buckets.namespaceOf(context);
-    const held = namespace && traffic.gate.held(bucketDefinitionKey(namespace.id, name));
+    const held = namespace && traffic.gate.held("bucket", bucketDefinitionKey(namespace.id, name));
     return held ? awaitWithTimeout(clock, CONFLICT_MS_MAX, held) : sleep(clock, REPEAT_MS);
   }
 

@@ -16,17 +16,18 @@ export class BucketTrafficTracker {
    * Holds are keyed by definition key. Writes are tracked by bucket name alone, so a move may also
    * wait for a bucket of the same name in another namespace, which is harmless.
    */
-  readonly gate = new MoveGate<string>();
+  readonly gate: MoveGate;
   #isOneCommand = false;
   readonly #loads: LoadCollector | undefined;
 
-  /** A replica that serves stale reads has no `loads`. */
-  constructor(loads?: LoadCollector) {
+  /** A replica that serves stale reads has no `loads`, and no move pauses it. */
+  constructor(loads?: LoadCollector, gate = new MoveGate()) {
+    this.gate = gate;
     this.#loads = loads;
   }
 
   trackWrite<T>(bucket: string, write: MaybePromise<T>): MaybePromise<T> {
-    return write instanceof Promise ? this.gate.track(write, bucket) : write;
+    return write instanceof Promise ? this.gate.track(write, "bucket", bucket) : write;
   }
 
   announce(durable: Promise<void>): void {
@@ -34,8 +35,8 @@ export class BucketTrafficTracker {
     const seen = (this.announced = durable.then(end, end));
   }
 
-  writesDone(bucket?: string): Promise<void> {
-    return this.gate.drained(bucket);
+  writesDone(bucket: string): Promise<void> {
+    return this.gate.drained("bucket", bucket);
   }
 
   count(bucketId: number): void {

@@ -215,10 +215,10 @@ export class CatalogReplicator {
 
   #updateGate({ rows, isAll }: Update): void {
     const { gate } = this.#host.traffic;
-    if (isAll) gate.releaseAll();
+    if (isAll) gate.release("bucket");
     for (const [key, row] of rows) {
-      if (isBlockedByMove(decodeRow(key, row) ?? {})) gate.hold(key);
-      else gate.release(key);
+      if (isBlockedByMove(decodeRow(key, row) ?? {})) gate.hold("bucket", key);
+      else gate.release("bucket", key);
     }
   }
 

@@ -85,7 +85,7 @@ export class ShardedDocumentService implements DocumentRouter {
     const own = {
       ...given,
       ...given.documents.shardParts,
-      traffic: new BucketTrafficTracker(given.loads),
+      traffic: new BucketTrafficTracker(given.loads, given.gate),
     };
     const host = {
       ...own,
@@ -142,10 +142,6 @@ export class ShardedDocumentService implements DocumentRouter {
     const moved =
       "key" in wanted ? placer.divide(name, wanted.key) : placer.place(name, wanted.shard);
     moved.catch(() => {});
-  }
-
-  writesDone(): Promise<void> {
-    return this.#host.traffic.writesDone();
   }
 
   /**

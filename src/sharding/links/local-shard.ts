@@ -16,6 +16,7 @@ import type { ZMapWatchRegistry } from "../../engine/keys/zmap-watch-registry.ts
 import type { Session } from "../../engine/sessions/session.ts";
 import type { RowLockTable } from "../locks/row-locks.ts";
 import type { KeyLockTable } from "../locks/key-locks.ts";
+import type { MoveGate } from "../routing/move-gate.ts";
 import type { SlotRoutingTable } from "../routing/routes.ts";
 import type { RetryingTaskRunner } from "./retrying-task-runner.ts";
 import type { CatalogFeed } from "./catalog-feed.ts";
@@ -35,6 +36,7 @@ export interface LocalShardDependencies {
 export interface LocalShardServices extends LocalShardDependencies {
   readonly links: ShardLinkManager;
   readonly feed: CatalogFeed;
+  readonly gate: MoveGate;
   readonly locks: KeyLockTable;
   readonly held: RowLockTable;
   readonly routes: SlotRoutingTable;

@@ -10,7 +10,6 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
-import { MoveGate } from "../routing/move-gate.ts";
 
 /** How long a pause waits for open transactions. */
 const DRAIN_MS_MAX = 1_000;
@@ -29,16 +28,16 @@ interface Calls {
 }
 
 interface Pause {
+  readonly id: number;
   readonly paths: ReadonlySet<string>;
   readonly timer: Timer;
 }
 
-type Dependencies = Pick<LocalShardServices, "links" | "clock">;
+type Dependencies = Pick<LocalShardServices, "links" | "clock" | "gate">;
 
 export class TransactionPauser {
   readonly #deps: Dependencies;
   readonly #service: ShardRpcClient<Calls>;
-  readonly #gate = new MoveGate<Pause>();
   readonly #pauses = new Map<number, Pause>();
   /** The latest transaction of each client. Those that have ended are removed in batches. */
   readonly #tracked = new Map<object, { readonly scope: Scope; readonly isOpen: () => boolean }>();
@@ -67,7 +66,7 @@ export class TransactionPauser {
     begin: () => Promise<void>,
   ): Promise<void> {
     for (let pause = this.#pauseOf(scope); pause !== undefined; pause = this.#pauseOf(scope)) {
-      await this.#gate.held(pause);
+      await this.#deps.gate.held("transactions", pause.id);
     }
     let isBeginning = true;
     this.track(client, scope, () => isBeginning || (client.isOpen && client.failure === undefined));
@@ -106,8 +105,8 @@ export class TransactionPauser {
   async #pauseHere(id: number, paths: ReadonlySet<string>): Promise<boolean> {
     const { clock } = this.#deps;
     const timer = clock.after(PAUSE_MS_MAX, () => this.#resume(id));
-    const pause = { paths, timer };
-    this.#gate.hold(pause);
+    const pause = { id, paths, timer };
+    this.#deps.gate.hold("transactions", id);
     this.#pauses.set(id, pause);
     for (; this.#pauses.get(id) === pause; await sleep(clock, POLL_MS)) {
       this.#sweep();
@@ -120,7 +119,7 @@ export class TransactionPauser {
     const pause = this.#pauses.get(id);
     if (pause === undefined) return;
     pause.timer.cancel();
-    this.#gate.release(pause);
+    this.#deps.gate.release("transactions", id);
     this.#pauses.delete(id);
   }
 

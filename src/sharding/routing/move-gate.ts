@@ -1,8 +1,8 @@
 /**
  * Pauses one process's new calls on data that is moving, and lets the move wait for the running
- * calls. Slots, topics and buckets each have a gate, with their own kind of unit.
+ * calls. A process has one gate for all models.
  *
- * A gate only hides a move from clients. Safety never depends on it, because a shard refuses calls
+ * The gate only hides a move from clients. Safety never depends on it, because a shard refuses calls
  * on data that it no longer owns.
  */
 interface Hold {
@@ -10,43 +10,53 @@ interface Hold {
   readonly end: () => void;
 }
 
-export class MoveGate<Unit> {
-  readonly #holds = new Map<Unit, Hold>();
-  /** The running calls. A call without a unit may use any. */
-  readonly #running = new Map<Promise<unknown>, Unit | undefined>();
+/** A unit is a topic's id, a bucket's key or name, or the id of a pause. All slots are one unit. */
+type Kind = "slots" | "topic" | "bucket" | "transactions";
+type Unit = string | number | undefined;
+
+export class MoveGate {
+  readonly #holds: Readonly<Record<Kind, Map<Unit, Hold>>> = {
+    slots: new Map(),
+    topic: new Map(),
+    bucket: new Map(),
+    transactions: new Map(),
+  };
+  /** The running calls. A call without a unit may use any of its kind. */
+  readonly #running = new Map<Promise<unknown>, readonly [Kind, Unit]>();
 
   /** Returns the promise that a new call must await, or undefined if the unit is not paused. */
-  held(unit: Unit): Promise<void> | undefined {
-    return this.#holds.get(unit)?.over;
+  held(kind: Kind, unit?: Unit): Promise<void> | undefined {
+    return this.#holds[kind].get(unit)?.over;
   }
 
-  hold(unit: Unit): void {
-    if (this.#holds.has(unit)) return;
+  hold(kind: Kind, unit?: Unit): void {
+    if (this.#holds[kind].has(unit)) return;
     let end = (): void => {};
     const over = new Promise<void>((resolve) => (end = resolve));
-    this.#holds.set(unit, { over, end });
+    this.#holds[kind].set(unit, { over, end });
   }
 
-  /** Resumes the waiting calls, in the order of their arrival. */
-  release(unit: Unit): void {
-    this.#holds.get(unit)?.end();
-    this.#holds.delete(unit);
+  /** Resumes the calls on the unit, or on all of its kind, in the order of their arrival. */
+  release(kind: Kind, unit?: Unit): void {
+    const holds = this.#holds[kind];
+    for (const each of unit === undefined ? holds.keys() : [unit]) {
+      holds.get(each)?.end();
+      holds.delete(each);
+    }
   }
 
-  releaseAll(): void {
-    for (const unit of this.#holds.keys()) this.release(unit);
-  }
-
-  track<T>(call: Promise<T>, unit?: Unit): Promise<T> {
+  track<T>(call: Promise<T>, kind: Kind, unit?: Unit): Promise<T> {
     const end = (): void => void this.#running.delete(call);
-    this.#running.set(call, unit);
+    this.#running.set(call, [kind, unit]);
     call.then(end, end);
     return call;
   }
 
-  /** Waits for the calls that are running now, and may use the unit if one is given. */
-  async drained(unit?: Unit): Promise<void> {
-    const calls = [...this.#running].filter(([, own]) => (own ?? unit) === (unit ?? own));
+  /** Waits for the calls that are running now, and may use the kind and unit if these are given. */
+  async drained(kind?: Kind, unit?: Unit): Promise<void> {
+    const calls = [...this.#running].filter(([, [ownKind, own]]) => {
+      return ownKind === (kind ?? ownKind) && (own ?? unit) === (unit ?? own);
+    });
     await Promise.allSettled(calls.map(([call]) => call));
   }
 }

@@ -30,7 +30,7 @@ export const outdatedSlotMapMessage =
 
 export class SlotRoutingTable {
   map: ShardPlacement;
-  readonly #gate = new MoveGate<"slots">();
+  readonly gate = new MoveGate();
   #holds = 0;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
@@ -50,7 +50,7 @@ export class SlotRoutingTable {
 
   /** The promise that new key commands must await while they are paused for a change of the map. */
   get held(): Promise<void> | undefined {
-    return this.#gate.held("slots");
+    return this.gate.held("slots");
   }
 
   /** Counts a routed command as in flight. The caller must call leave() when it has finished. */
@@ -94,8 +94,8 @@ export class SlotRoutingTable {
 
   #holdUntil(end: Promise<void>): void {
     this.#holds++;
-    this.#gate.hold("slots");
-    void end.then(() => --this.#holds === 0 && this.#gate.release("slots"));
+    this.gate.hold("slots");
+    void end.then(() => --this.#holds === 0 && this.gate.release("slots"));
   }
 
   async #drain(): Promise<void> {

@@ -44,7 +44,7 @@ import { routeChildReservations } from "./transactions/routed-reservations.ts";
 import type { ChildReservationCalls } from "../../engine/library/reserved-batch.ts";
 
 type ShardedTopicsDependencies = EventParticipantDependencies &
-  Pick<LocalShardServices, "held" | "tasks"> &
+  Pick<LocalShardServices, "gate" | "held" | "tasks"> &
   PlacementServices &
   Pick<DirectEventCallDependencies, "checkCurrent">;
 
@@ -69,7 +69,7 @@ export class ShardedTopicService {
 
   constructor(given: ShardedTopicsDependencies) {
     const parts = { ...given, heldTopics: new TopicLocks(given.held) };
-    const routes = new TopicCallGate(parts);
+    const routes = new TopicCallGate(parts, parts.gate);
     const calls = new TopicCallDispatcher(parts);
     const copies = new TopicCopier(parts);
     const streams = new TopicStreamService(parts);
@@ -186,11 +186,6 @@ export class ShardedTopicService {
   /** Returns the number of topics on a shard. Runs on the meta shard. */
   countOn(shard: number): number {
     return this.placer?.countOn(shard) ?? 0;
-  }
-
-  /** Resolves when the calls that are now running have finished. */
-  callsDone(): Promise<void> {
-    return this.#routes.drained();
   }
 
   close(): void {

@@ -43,10 +43,11 @@ export class TopicCallGate {
   /** The number of open replays, by topic id. */
   readonly readers = new Map<number, number>();
   readonly #deps: Pick<TopicRoutingDependencies, "links" | "feed">;
-  readonly #gate = new MoveGate<number>();
+  readonly #gate: MoveGate;
   #hold: Hold | undefined;
 
-  constructor(deps: Pick<TopicRoutingDependencies, "links" | "feed">) {
+  constructor(deps: Pick<TopicRoutingDependencies, "links" | "feed">, gate = new MoveGate()) {
+    this.#gate = gate;
     this.#deps = deps;
   }
 
@@ -69,7 +70,7 @@ export class TopicCallGate {
     }
     const done = work();
     if (scope.isWait === true) return done;
-    return await this.#gate.track(done, topics?.length === 1 ? topics[0]?.id : undefined);
+    return await this.#gate.track(done, "topic", topics?.length === 1 ? topics[0]?.id : undefined);
   }
 
   /** Calls run() for a single topic, which may not exist. */
@@ -86,7 +87,7 @@ export class TopicCallGate {
 
   hold(topicId: number, what: PausedCallKind): void {
     this.#hold ??= { topicId, isForAll: false, first: [] };
-    this.#gate.hold(this.#hold.topicId);
+    this.#gate.hold("topic", this.#hold.topicId);
     this.#hold.isForAll = what === "all";
   }
 
@@ -110,7 +111,7 @@ export class TopicCallGate {
 
   release(): void {
     void this.runAhead();
-    this.#gate.releaseAll();
+    this.#gate.release("topic");
     this.#hold = undefined;
   }
 
@@ -119,7 +120,7 @@ export class TopicCallGate {
    * are not paused.
    */
   held(topicId: number): Promise<void> | undefined {
-    return this.#gate.held(topicId);
+    return this.#gate.held("topic", topicId);
   }
 
   /**
@@ -127,7 +128,7 @@ export class TopicCallGate {
    * given.
    */
   drained(topicId?: number): Promise<void> {
-    return this.#gate.drained(topicId);
+    return this.#gate.drained("topic", topicId);
   }
 
   #wait(
