@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
+import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
 
 test("all processes have a change to users or namespaces when it is acknowledged", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -42,4 +43,16 @@ test("a shard with an empty or foreign directory refuses to serve", async (t) =>
   all.storages.splice(1, 2, all.newStorage(), must(all.storages[1]));
   await assert.rejects(all.until(all.open(1)), /shards\/1 is empty, but should have keys/);
   await assert.rejects(all.until(all.open(2)), /shards\/2 does not belong/);
+});
+
+test("a process catches up on few rows that exceed one operation", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const { shard } = all.engine(0).shardParts;
+  const row = Buffer.alloc(shard.operationBytesMax / 2);
+  const keys = ["a", "b"].map((name) => loadedScriptsPrefix + name.repeat(40));
+  all.kill(1);
+  for (const key of keys) await all.until(shard.execute((tx) => tx.put(key, row)));
+  await all.restart(1);
+  const { tip } = all.engine(1).shardParts.shard;
+  for (const key of keys) assert.equal(tip.get(key)?.length, row.length);
 });

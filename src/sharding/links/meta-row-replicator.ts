@@ -43,7 +43,8 @@ import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { dropPurgedOrderedMaps } from "./drop-maps.ts";
 import type { CatalogCopy } from "./catalog-copy.ts";
 
-const STEP_ROWS = 1_000;
+/** An upper bound for the bytes that a mutation adds to its key and value. */
+const ROW_OVERHEAD_BYTES = 32;
 
 const prefixes: readonly Key[] = [
   usersPrefix,
@@ -205,11 +206,11 @@ export class MetaRowReplicator {
       return stored === undefined || value === undefined || Buffer.compare(stored, value) !== 0;
     });
     try {
-      for (let at = 0; at < writes.length; at += STEP_ROWS) {
+      for (const step of inSteps(writes, shard.operationBytesMax)) {
         withoutQuotas(shard, () =>
           shard.run((tx) => {
             tx.useReserve();
-            for (const [key, value] of writes.slice(at, at + STEP_ROWS)) {
+            for (const [key, value] of step) {
               if (value === undefined) tx.delete(key);
               else tx.put(key, value);
             }
@@ -272,6 +273,21 @@ export class MetaRowReplicator {
       });
     });
   }
+}
+
+/** Divides changes into operations. A single row fits, because the meta shard has written it. */
+function* inSteps(changes: readonly Change[], bytesMax: number): Generator<readonly Change[]> {
+  let start = 0;
+  let total = 0;
+  for (const [at, [key, value]] of changes.entries()) {
+    const bytes = key.length + (value?.length ?? 0) + ROW_OVERHEAD_BYTES;
+    total += bytes;
+    if (total <= bytesMax || at === start) continue;
+    yield changes.slice(start, at);
+    start = at;
+    total = bytes;
+  }
+  if (start < changes.length) yield changes.slice(start);
 }
 
 function isCopied(key: Key): boolean {
