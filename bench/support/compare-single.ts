@@ -6,8 +6,9 @@ import { measureSingleJobs } from "./single-jobs.ts";
 import type { SingleJobLoad, SingleJobSystem } from "./single-jobs.ts";
 
 const titles: Readonly<Record<SingleJobLoad, string>> = {
-  publish1: "`await publish()`, 1 caller, jobs/s",
-  publish50: "`await publish()`, 50 callers, jobs/s",
+  cold: "`await jobs.add()`, the first calls on a new server, jobs/s",
+  publish1: "`await jobs.add()`, 1 caller, jobs/s",
+  publish50: "`await jobs.add()`, 50 callers, jobs/s",
   work1: "`work()`, concurrency 1, jobs/s",
   work50: "`work()`, concurrency 50, jobs/s",
   idle: "publish to handler, idle, median ms",

@@ -1,7 +1,7 @@
 /**
  * Measures one job per call, as applications typically use a queue, on CronosDB over connect() and
  * on BullMQ. `measureSingleJobs` runs this file in a child process for each workload, against a
- * fresh server. Every workload first runs a fifth of its size unmeasured to warm up the JIT.
+ * fresh server. Every workload but "cold" first runs a fifth of its size to warm up the JIT.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
@@ -14,6 +14,7 @@ import { cpuMs } from "./process-usage.ts";
 import { withRedisProcess } from "./redis.ts";
 
 export const singleJobLoads = {
+  cold: { kind: "publish", concurrency: 1, jobs: 1_000 },
   publish1: { kind: "publish", concurrency: 1, jobs: 15_000 },
   publish50: { kind: "publish", concurrency: 50, jobs: 60_000 },
   work1: { kind: "work", concurrency: 1, jobs: 15_000 },
@@ -63,11 +64,12 @@ export function measureSingleJobs(
 }
 
 async function cronosQueue(address: string, checkout: Checkout): Promise<JobQueue> {
-  const { connect } = await libraryOf(checkout);
-  const { events } = await connect(address);
+  const { connect, defineJob } = await libraryOf(checkout);
+  const { events, jobs } = await connect(address);
+  const job = defineJob<string>(topic);
   const workers = await connect(address);
   return {
-    publish: (id) => events.publish({ topic, id, payload }),
+    publish: (id) => jobs.add(job, payload, { id }),
     fill: (ids) => events.publishBatch(ids.map((id) => ({ topic, id, payload }))),
     async work(concurrency, handle) {
       const options = { topic, group: "workers", concurrency };
@@ -179,7 +181,7 @@ async function measure({ server, checkout, load, scale }: LoadOptions): Promise<
     };
     return { publish, work, idle }[kind]({ queue, ids, concurrency, timed });
   };
-  await run("warm", (jobs * scale) / 5);
+  if (load !== "cold") await run("warm", (jobs * scale) / 5);
   return run("job", jobs * scale);
 }
 
