@@ -109,3 +109,16 @@ test("CommitHistory reports exactly the keys that were written since a reader be
   );
   fc.assert(property, { numRuns: 500 });
 });
+
+test("a write to any one of many read keys is a conflict", () => {
+  const keys = Array.from({ length: 600 }, (_, n) => `k${(n * 7) % 600}`);
+  for (const [n, key] of keys.entries()) {
+    const history = new CommitHistory();
+    const reader = history.open(0);
+    history.sinkFor(1).put("other", Buffer.of());
+    assert.equal(reader.conflict({ keys, ranges: [] }), undefined);
+    if (n % 2 === 0) history.sinkFor(2).delete(key);
+    else history.sinkFor(2).deleteRange(key, `${key}\0`);
+    assert.deepEqual(reader.conflict({ keys, ranges: [] }), { key });
+  }
+});

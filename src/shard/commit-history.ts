@@ -145,7 +145,7 @@ export class CommitHistory implements WriteSink {
     if (seen < this.#floor) return "too-old";
     for (const generation of [this.#older, this.#newer]) {
       for (const part of generation.partsAfter(seen)) {
-        for (const key of reads.keys)
+        for (const key of doubtfulKeys(reads.keys, part, seen))
           if (part.isWritten(key, seen) && isConflict(key)) return { key };
         for (const range of mergeRanges(doubtfulRanges(reads.ranges, part, seen))) {
           const key = part.writtenIn(range, seen, isConflict);
@@ -165,6 +165,24 @@ export interface HistoryPart {
   writtenIn(range: KeyRange, seen: number, isConflict: ConflictFilter): Key | undefined;
   /** A quick test, which may return true wrongly. */
   mayBeWrittenIn(range: KeyRange, seen: number): boolean;
+}
+
+/** Rules out many keys in groups. Finding a group's bounds costs less than looking up its keys. */
+function doubtfulKeys(keys: Iterable<Key>, part: HistoryPart, seen: number): readonly Key[] {
+  const doubtful: Key[] = [];
+  let count = 0;
+  let first = "";
+  let last = "";
+  for (const key of keys) {
+    if (count === 0) first = last = key;
+    else if (key > last) last = key;
+    else if (key < first) first = key;
+    doubtful.push(key);
+    if (++count < GROUP_RANGES) continue;
+    if (!part.mayBeWrittenIn({ start: first, end: `${last}\0` }, seen)) doubtful.length -= count;
+    count = 0;
+  }
+  return doubtful;
 }
 
 /** Rules out many ranges in groups, because ranges that are read in a row tend to be close. */
