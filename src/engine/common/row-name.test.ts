@@ -5,7 +5,6 @@ import {
   bucketDefinitionKey,
   documentRowPrefix,
   indexEntryPrefix,
-  nextCatalogIdKey,
   watchedScopesKey,
 } from "../../models/documents/rows.ts";
 import {
@@ -46,7 +45,6 @@ const cases: readonly (readonly [row: string, name: string])[] = [
   [bucketDefinitionKey(7, "café"), "bucket café in namespace shop"],
   [`${documentRowPrefix(1)}a`, "a document"],
   [`${indexEntryPrefix(1)}a`, "a value in an index of documents"],
-  [nextCatalogIdKey, "the counter from which new buckets and indexes take their ids"],
   [watchedScopesKey, "shared data of all buckets"],
   [childNamespaceKey(3, "orders"), "namespace orders"],
   [nextNamespaceIdKey, "namespaces"],

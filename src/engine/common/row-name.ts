@@ -115,7 +115,6 @@ function eventsRowName(
 
 /** Descriptions of document rows, keyed by the row kinds of models/documents/rows.ts. */
 const documentsRows = new Map([
-  [0, "the counter from which new buckets and indexes take their ids"],
   [2, "a document"],
   [3, "a value in an index of documents"],
   [4, "the number of documents"],

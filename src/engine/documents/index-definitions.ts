@@ -19,7 +19,7 @@ import {
   withIndex,
 } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import { dropIndexEntries, allocateCatalogId } from "../../models/documents/catalog.ts";
+import { dropIndexEntries } from "../../models/documents/catalog.ts";
 import { isCollectionExpiryIndex } from "../../models/documents/collection-expiry-index.ts";
 import {
   defaultIndexName,
@@ -229,7 +229,7 @@ function addIndexes(
       const there = now.indexes.find(({ name: known }) => known === nameOf(request));
       // A failed index is dropped so that it is built again.
       if (there?.state === "failed") now = withoutIndex(now, there.id);
-      const index = define(tx, now, request);
+      const index = define(now, request, () => buckets.catalog.allocateId(tx));
       if (index === undefined) {
         // Do not wait for a text or geo index that is being rebuilt, because its queries still work
         // during the rebuild.
@@ -278,14 +278,14 @@ function readsDocuments(index: Index): boolean {
   return indexStoresEntryRows(index) || vectorIndexDefinitionOf(index) !== undefined;
 }
 
-function define(tx: Transaction, bucket: Bucket, request: IndexRequest): Index | undefined {
+function define(bucket: Bucket, request: IndexRequest, newId: () => number): Index | undefined {
   const index = newIndexFromDefinition(bucket, request);
   if (index === undefined) return undefined;
   if (explicitIndexesOf(bucket).length + 1 >= INDEXES_PER_BUCKET_MAX) {
     const text = `Add index fails, too many indexes for ${bucket.name}: ${INDEXES_PER_BUCKET_MAX} at most`;
     throw mqlError("CannotCreateIndex", text);
   }
-  return { ...index, id: allocateCatalogId(tx) };
+  return { ...index, id: newId() };
 }
 
 function tooLargeForTransaction(name: string): Error {

@@ -23,7 +23,7 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
-import { defaultBucketSettings, allocateCatalogId } from "../../models/documents/catalog.ts";
+import { defaultBucketSettings } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -179,7 +179,7 @@ class OutWriter implements ResultWriter {
       if (old?.placement?.key !== undefined) {
         throw mqlError(28769, `$out cannot replace the divided bucket '${old.name}': use $merge`);
       }
-      const name = `${temporaryName}${allocateCatalogId(tx)}`;
+      const name = `${temporaryName}${buckets.catalog.allocateId(tx)}`;
       this.#filled = name;
       this.#settings = old?.settings ?? defaultBucketSettings;
       // Keep the target's other options, so that a capped bucket is also capped while it is filled.
@@ -190,7 +190,7 @@ class OutWriter implements ResultWriter {
       const indexes = old?.indexes.map((index) => {
         return {
           ...(index.state === "failed" ? index : withIndexBuildOutcome(index, "ready")),
-          id: allocateCatalogId(tx),
+          id: buckets.catalog.allocateId(tx),
         };
       });
       buckets.catalog.save(tx, { ...bucket, indexes: indexes ?? [] });

@@ -7,7 +7,7 @@ import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { BucketWriter, readDocumentByIdKey, documentIdKey, withIdFirst } from "./bucket-writer.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
 import { withIndex } from "./bucket.ts";
-import { BucketCatalog, allocateCatalogId } from "./catalog.ts";
+import { BucketCatalog } from "./catalog.ts";
 import { newIndexFromDefinition } from "./define-index.ts";
 
 async function fixture() {
@@ -18,7 +18,7 @@ async function fixture() {
     const bucket = catalog.create(tx, place);
     const index = newIndexFromDefinition(bucket, { key: documentOf({ a: 1 }), isUnique: true });
     assert.ok(index);
-    catalog.save(tx, withIndex(bucket, { ...index, state: "ready", id: allocateCatalogId(tx) }));
+    catalog.save(tx, withIndex(bucket, { ...index, state: "ready", id: catalog.allocateId(tx) }));
   });
   const written: WrittenDocument[] = [];
   const write = (work: (writer: BucketWriter) => void): void => {

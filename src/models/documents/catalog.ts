@@ -8,7 +8,7 @@ import { unpooledCopy } from "../../base/unpooled-copy.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
-import type { Transaction } from "../../shard/transaction.ts";
+import type { TrackedQuery, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket, mergeMultikeyAndLongKeyFlags } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
@@ -48,6 +48,8 @@ export const defaultBucketSettings: BucketSettings = {
   others: undefined,
 };
 
+const neverConflicts: TrackedQuery = { affects: () => false };
+
 interface CachedDefinition {
   readonly bytes: Buffer;
   readonly bucket: Bucket;
@@ -59,6 +61,8 @@ export class BucketCatalog {
   readonly #cache = new Map<Key, CachedDefinition>();
   readonly #onChanged: (definitionKey: Key) => void;
   readonly #onRemoved: () => void;
+  /** Unlike the stored counter, this is also past the ids of uncommitted transactions. */
+  #nextId = FIRST_ID;
 
   /**
    * `onChanged` is called when a definition was created or changed, and `onRemoved` when a bucket was
@@ -102,6 +106,22 @@ export class BucketCatalog {
     return bucket;
   }
 
+  /**
+   * Allocates an id for a bucket or an index, or `count` consecutive ones, and returns the first.
+   * Like a sequence in SQL, it causes no conflicts, and a rollback leaves the ids unused.
+   */
+  allocateId(tx: Transaction, count = 1): number {
+    const stored = (tx.forQuery?.(neverConflicts) ?? tx).get(nextCatalogIdKey);
+    const id = Math.max(this.#nextId, decodeNextId(stored));
+    this.#nextId = id + count;
+    tx.modify(nextCatalogIdKey, (before) => {
+      const row = Buffer.alloc(4);
+      row.writeUInt32LE(Math.max(decodeNextId(before), id + count));
+      return row;
+    });
+    return id;
+  }
+
   /** Creates a bucket. The caller must ensure that the name is unused. */
   create(
     tx: Transaction,
@@ -109,9 +129,9 @@ export class BucketCatalog {
     settings: BucketSettings = defaultBucketSettings,
   ): Bucket {
     checkName(identity.name);
-    const id = allocateCatalogId(tx);
+    const id = this.allocateId(tx);
     const collation = idCollationOf(settings);
-    const indexes = collation ? [collatedIdIndex(allocateCatalogId(tx), collation)] : [];
+    const indexes = collation ? [collatedIdIndex(this.allocateId(tx), collation)] : [];
     const bucket = { id, ...identity, settings, indexes, isRemoved: false, hasLongIds: false };
     this.save(tx, bucket);
     return bucket;
@@ -208,12 +228,8 @@ function deleteAll(tx: Transaction, head: Key): void {
   if (some !== undefined) tx.deleteRange(start, end);
 }
 
-/** Allocates an id for a bucket or an index, or `count` consecutive ones. Returns the first. */
-export function allocateCatalogId(tx: Transaction, count = 1): number {
-  const bytes = tx.get(nextCatalogIdKey);
-  const id = bytes === undefined ? FIRST_ID : asBuffer(bytes).readUInt32LE(0);
-  tx.reserve(nextCatalogIdKey, 4).writeUInt32LE(id + count, 0);
-  return id;
+function decodeNextId(row: Uint8Array | undefined): number {
+  return row === undefined ? FIRST_ID : asBuffer(row).readUInt32LE(0);
 }
 
 /** Returns a UUID of version 4 for a new bucket. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Binary } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { allocateCatalogId } from "./catalog.ts";
+import { BucketCatalog } from "./catalog.ts";
 import { ChangeLog, CHANGE_RETENTION_MS } from "./change-log.ts";
 import { encodeWatchedScope } from "./change-scope.ts";
 import { nextChangeNumber, firstChangeNumberSince, oldestChangeNumber } from "./changes.ts";
@@ -78,7 +78,7 @@ test("after a restart only the buckets that were changed have lost history", asy
   const began = clock.now();
   shard.run((tx) => log.note(tx, { kind: "drop", ...place }));
   await clock.advance(1000);
-  shard.run((tx) => allocateCatalogId(tx));
+  shard.run((tx) => new BucketCatalog().allocateId(tx));
   log.rebuild(shard.tip, shard.now);
   const scopes = [
     encodeWatchedScope("n", "b"),

@@ -4,7 +4,7 @@ import { documentOf, encodeObject } from "../../../test/support/documents-fixtur
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import { withIndex } from "./bucket.ts";
-import { BucketCatalog, allocateCatalogId } from "./catalog.ts";
+import { BucketCatalog } from "./catalog.ts";
 import { checkBucketIntegrity } from "./check-bucket.ts";
 import { newIndexFromDefinition } from "./define-index.ts";
 import { documentRowPrefix, indexEntryPrefix, rowRangeOfPrefix } from "./rows.ts";
@@ -19,7 +19,7 @@ test("checkBucketIntegrity() reports missing and extra index entries and wrong s
     for (const name of ["a", "b"]) {
       const index =
         newIndexFromDefinition(bucket, { key: documentOf({ [name]: 1 }) }) ?? assert.fail();
-      bucket = withIndex(bucket, { ...index, state: "ready", id: allocateCatalogId(tx) });
+      bucket = withIndex(bucket, { ...index, state: "ready", id: catalog.allocateId(tx) });
     }
     catalog.save(tx, bucket);
     const writer = new BucketWriter({ tx, catalog, bucket, fullName: "global.b" });

@@ -14,7 +14,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { allocateCatalogId, dropIndexEntries } from "./catalog.ts";
+import { dropIndexEntries } from "./catalog.ts";
 import type { BucketCatalog } from "./catalog.ts";
 import { collatedIdIndex } from "./collated-id-index.ts";
 import { indexBuildPositionKey, UNIQUE_CHECK_POSITION_PREFIX } from "./rows.ts";
@@ -36,7 +36,7 @@ export function dropStaleIndexEntries(
 
 /** Defines the index on collated ids for a bucket that lacks it. The caller must build it. */
 export function addCollatedIdIndex(tx: Transaction, catalog: BucketCatalog, bucket: Bucket): Index {
-  const ready = collatedIdIndex(allocateCatalogId(tx), must(bucket.settings.collation));
+  const ready = collatedIdIndex(catalog.allocateId(tx), must(bucket.settings.collation));
   const index: Index = { ...ready, state: "building", isRebuilding: true };
   catalog.save(tx, withIndex(bucket, index));
   return index;

@@ -71,7 +71,6 @@ export class MovableBuckets implements PlacedModel {
     if (bucket?.id !== created.id || bucket.placement || !canBucketChangeShards(bucket)) return;
     const shard = itemPlacer.shardForNew(bucket.namespaceId);
     if (shard === META_SHARD) return;
-    this.#host.copyIds.reserve(this.#host.shard);
     void itemPlacer.moveNew(itemOf(bucket), shard);
   }
 

@@ -35,7 +35,6 @@ import type { DataMoveSteps } from "../moves/run-move.ts";
 import type { MoveOptions } from "../placement/placed-model.ts";
 import { moveInterruptedError } from "./bucket-copier.ts";
 import type { BucketCopyCalls, BucketMoveId } from "./bucket-copier.ts";
-import type { CopyIds } from "./copy-ids.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
@@ -53,7 +52,6 @@ const DRAINS_MAX = 30;
 const THROTTLE_MS_MAX = 100;
 
 export interface BucketMoveDependencies extends BucketShardDependencies {
-  readonly copyIds: CopyIds;
   readonly copies: ShardRpcClient<BucketCopyCalls>;
 }
 
@@ -115,8 +113,7 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
   }
 
   async begin(): Promise<void> {
-    const { shard, links, copies, copyIds } = this.#host;
-    await copyIds.reserving;
+    const { shard, links, copies, parts } = this.#host;
     for (const each of this.#shards) await links.whenUp(each);
     checkNoIndexBuild(this.#bucket);
     if (!(await this.#pauseTransactions())) {
@@ -127,7 +124,7 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
       if (bucket?.id !== this.#bucket.id) throw moveInterruptedError();
       checkNoIndexBuild(bucket);
       const indexIds = bucket.indexes.map((index) => index.id);
-      const id = copyIds.take(tx, 1 + indexIds.length);
+      const id = parts.buckets.catalog.allocateId(tx, 1 + indexIds.length);
       this.#name = { ...this.#name, id };
       const move = { ...this.#layout, id, indexIds, phase: this.#phase };
       replace(this.#host, tx, withMove(bucket, move));

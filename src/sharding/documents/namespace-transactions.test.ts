@@ -108,3 +108,24 @@ for (const isolation of isolations) {
     assert.deepEqual(await db.find("d"), [{ _id: 1 }]);
   });
 }
+
+for (const count of [1, 3]) {
+  for (const isolation of ["serializable", "snapshot"] as const) {
+    test(`${isolation} transactions on ${count} shards create collections and indexes concurrently`, async (t) => {
+      const db = await BucketShards.start(t, { count, isolation });
+      const creators = ["one", "one", "two"].map(($db, at) => {
+        return { $db, name: `c${at}`, tx: db.transaction(at + 1) };
+      });
+      for (const { $db, name, tx } of creators) {
+        await tx.ask({ createIndexes: name, indexes: [{ key: { name: 1 }, name: "i" }], $db });
+        await tx.ask({ insert: name, documents: [{ _id: 1, name }], $db });
+      }
+      await db.run({ create: "outside" });
+      for (const { tx } of creators.toReversed()) await tx.commit();
+      await db.all.restart(0);
+      for (const name of ["d", "e", "f"]) await db.run({ insert: name, documents: [{ _id: 1 }] });
+      for (const { $db, name } of creators)
+        assert.deepEqual(await db.find(name, { $db, hint: "i" }), [{ _id: 1, name }]);
+    });
+  }
+}

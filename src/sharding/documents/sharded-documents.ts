@@ -35,7 +35,6 @@ import { BucketCallRouter } from "./bucket-call-router.ts";
 import { BucketTrafficTracker } from "./bucket-traffic.ts";
 import { CatalogReplicator } from "./catalog-replicator.ts";
 import { ChangeStreamOutbox } from "./change-outbox.ts";
-import { CopyIds } from "./copy-ids.ts";
 import { sumOf } from "./divided-bucket-reader.ts";
 import { createCoordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
@@ -112,7 +111,7 @@ export class ShardedDocumentService implements DocumentRouter {
     const copies = new BucketCopier(host, this.#outbox).service;
     documents.routeThrough(this);
     if (links.own !== META_SHARD) return;
-    this.placer = new MovableBuckets({ ...host, copies, copyIds: new CopyIds() });
+    this.placer = new MovableBuckets({ ...host, copies });
     parts.changes.isSharded = (scope) => this.#hasPlacedBucket(scope);
   }
 
