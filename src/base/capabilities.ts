@@ -37,6 +37,8 @@ export const announcedCapabilities = [
   "groupedEvents",
   /** A hash can be stored under an id instead of its key. */
   "hashIds",
+  /** A namespace's change history is on its home shard. */
+  "homeHistories",
   /** A namespace has a home shard. */
   "homeShards",
   /** A namespace can be a cache that evicts keys. */

@@ -3,7 +3,7 @@
  * them, and leaving the loop cancels the call. After a lost connection, a watch resumes from its
  * last change.
  */
-import { CronosError } from "../base/errors.ts";
+import { CronosError, isCronosError } from "../base/errors.ts";
 import type {
   BucketCall,
   BucketCallName,
@@ -20,6 +20,7 @@ import type {
 } from "../protocols/grpc/messages/messages.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { createResumableStream } from "./resumable-stream.ts";
+import { readField } from "../bson/read.ts";
 
 /** The open watches of a connection, which are ended when the connection closes. */
 export type OpenChangeStreamSet = Set<{ return(): Promise<unknown> }>;
@@ -58,10 +59,14 @@ export class RemoteDocumentSource implements BucketCallExecutor {
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
     const retries = this.#calls.retries();
     let token = after;
+    const currentRoute = () => this.#calls.routeOf(["bucket", this.#namespace, bucket]);
+    let route: object | undefined;
+    let maySwitch = false;
     const watch = createResumableStream<ChangeBatch>({
       retries,
       open: () => {
         const request = requestOf(this.#namespace, bucket, token);
+        route = currentRoute();
         const stream = this.#calls.read("DataService", "WatchDocuments", request);
         const parts = stream[Symbol.asyncIterator]();
         return { next: () => parts.next(), cancel: () => stream.cancel() };
@@ -70,8 +75,15 @@ export class RemoteDocumentSource implements BucketCallExecutor {
         const message = part as DocumentsPartMessage;
         retries.reset();
         token = message.token;
-        return { token, changes: message.documents.map(bufferOf) };
+        const changes = message.documents.map(bufferOf);
+        const last = changes.at(-1);
+        // A call that resumed after a drop or a rename would not end.
+        maySwitch = last !== undefined && readField(last, "id") !== undefined;
+        return { token, changes };
       },
+      isOutdated: () => maySwitch && (currentRoute() ?? route) !== route,
+      canFallBack: (error) =>
+        isCronosError(error, "UNAVAILABLE") && route !== undefined && currentRoute() !== route,
       onEnd: (): void => void this.#watches.delete(watch),
     });
     this.#watches.add(watch);

@@ -14,6 +14,10 @@ interface Resumption<Item> {
   readonly open: () => StreamCall;
   readonly decode: (part: object) => Item;
   readonly canResume?: () => boolean;
+  /** Whether to replace the call before the next response, because it has a better route. */
+  readonly isOutdated?: () => boolean;
+  /** Whether to reopen at once after this error, because the next call takes another route. */
+  readonly canFallBack?: (error: unknown) => boolean;
   readonly onEnd?: () => void;
 }
 
@@ -22,7 +26,7 @@ interface Resumption<Item> {
  * call. return() also ends a pending next().
  */
 export function createResumableStream<Item>(resumption: Resumption<Item>, first?: StreamCall) {
-  const { retries, open, decode, canResume, onEnd } = resumption;
+  const { retries, open, decode, canResume, isOutdated, canFallBack, onEnd } = resumption;
   let call = first;
   let hasEnded = false;
   const end = async (): Promise<IteratorResult<Item, undefined>> => {
@@ -32,6 +36,10 @@ export function createResumableStream<Item>(resumption: Resumption<Item>, first?
     return { done: true, value: undefined };
   };
   const next = async (): Promise<IteratorResult<Item, undefined>> => {
+    if (call !== undefined && !hasEnded && isOutdated?.() === true) {
+      call.cancel();
+      call = undefined;
+    }
     for (;;) {
       if (hasEnded) return end();
       const currentCall = (call ??= open());
@@ -44,7 +52,7 @@ export function createResumableStream<Item>(resumption: Resumption<Item>, first?
         if (
           canResume?.() === false ||
           !isCronosError(error) ||
-          !(await retries.waitForRetry(error))
+          !(canFallBack?.(error) === true || (await retries.waitForRetry(error)))
         ) {
           onEnd?.();
           throw error;

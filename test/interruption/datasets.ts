@@ -9,6 +9,7 @@ import type { Dataset, Layout } from "./case.ts";
 import { connectResp } from "./clients/resp.ts";
 import { START_TIME } from "./world/process-clock.ts";
 import type { World } from "./world/world.ts";
+import { pushToMapList } from "../../src/base/maps.ts";
 
 type Facts = Awaited<ReturnType<Dataset["read"]>>;
 
@@ -165,6 +166,45 @@ async function bucketFacts(db: Database, name: string): Promise<Facts> {
 export const documents = bucketOf(6);
 /** Enough for a scan to pause, even on a third of them. */
 export const manyDocuments = bucketOf(450);
+
+/** The position after the marker with which a new log begins. */
+const FIRST_TOKEN = "00000000000100";
+
+/** A watched bucket whose change history is on shard 2. Its changes are facts too. */
+export const watchedDocuments: Dataset = {
+  name: "watched documents",
+  layouts: ["three shards", "divided"],
+  async create(world, layout) {
+    await documents.create(world, layout);
+    await moveHistory(world, 2);
+  },
+  async read(world) {
+    // Only a read of documents waits for a transaction that is in doubt.
+    const stored = await documents.read(world);
+    const feed = await openFeed(world, FIRST_TOKEN);
+    // After an outage, outboxes deliver the changes of acknowledged writes at their next attempt.
+    await world.stepper.sleep(500);
+    const changes = await feed.next(100, 0).finally(() => feed.close());
+    const kinds = new Map<string, string[]>();
+    for (const { id, kind } of changes) pushToMapList(kinds, `changes of ${String(id)}`, kind);
+    return [...stored, ...kinds];
+  },
+  move: (world) => moveHistory(world, world.random.below(2)),
+};
+
+async function openFeed({ meta: { engine } }: World, after?: string) {
+  return engine.documents.openFeed(engine.openSession().context, { bucket: "docs", after });
+}
+
+/** The balancer is off, so the home is pretended. A change of the catalog makes the history follow. */
+async function moveHistory(world: World, shard: number): Promise<void> {
+  const { shards, engine } = world.meta;
+  const { histories } = engine.documents.shardParts.parts.changes;
+  shards.loadBalancer.homeOf = () => shard;
+  if (histories.isEmpty) (await openFeed(world)).close();
+  else await change(world, { kind: "move bucket", namespace, bucket: "docs", shard });
+  while (histories.of(namespace)?.shard !== shard) await world.stepper.sleep(100);
+}
 
 export const removedBucket: Dataset = {
   ...documents,

@@ -85,6 +85,14 @@ class Clients {
     await sleep(time, random.below(100));
   }
 
+  /** Changes the home, which the change history follows. */
+  async moveHome(): Promise<void> {
+    const { random, time, processes } = this.#db.all;
+    // The move is refused if its target shard is drained.
+    processes[0]?.shards?.balancer.moveNamespace("global", random.below(3)).catch(() => {});
+    await sleep(time, random.below(1_000));
+  }
+
   /** Runs a command in a transaction, and returns its reply if the transaction commits. */
   async #transact(
     command: PlainDocument,
@@ -101,8 +109,11 @@ class Clients {
   }
 }
 
-for (const seed of seeds(1, 30)) {
-  test(`buckets lose nothing in faults during moves and transactions, seed ${seed}`, async (t) => {
+const runs = [...seeds(1, 30)].flatMap((seed) =>
+  [false, true].map((movesHome) => ({ seed, movesHome })),
+);
+for (const { seed, movesHome } of runs) {
+  test(`buckets lose nothing in faults during moves${movesHome ? " of homes" : ""} and transactions, seed ${seed}`, async (t) => {
     const db = await BucketShards.start(t, { seed, delayMsMax: 2 });
     const watch = ($changeStream: PlainDocument) => {
       return db.run({ aggregate: "log", pipeline: [{ $changeStream }], cursor: {} });
@@ -120,6 +131,7 @@ for (const seed of seeds(1, 30)) {
       clients.repeat((number) => clients.audit(retryableWriteFields(3, number))),
       clients.repeat((number) => clients.log(number)),
       clients.repeat((number) => clients.move(number)),
+      movesHome && clients.repeat(() => clients.moveHome()),
     ]);
     running.catch(() => {});
     for (let fault = 0; fault < FAULTS; fault++) await faults.disturb();

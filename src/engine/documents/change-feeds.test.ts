@@ -9,7 +9,7 @@ import {
 } from "../../../test/support/documents-database.ts";
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { readField } from "../../bson/read.ts";
-import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
+import { CHANGE_RETENTION_MS } from "../../models/documents/watched-scopes.ts";
 import { receiptSessionKey } from "../../models/documents/retryable-write-receipts.ts";
 import { RECENT_CHANGES_BUFFER_BYTES } from "../../models/documents/recent-changes.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";

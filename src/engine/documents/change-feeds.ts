@@ -18,6 +18,9 @@ import {
   oldestChangeNumber,
 } from "../../models/documents/changes.ts";
 import type { NumberedChange } from "../../models/documents/changes.ts";
+import { historyMovedError } from "../../models/documents/namespace-histories.ts";
+import type { ReadableLog } from "../../models/documents/namespace-histories.ts";
+import type { ChangeHistoryStart } from "../../models/documents/watched-scopes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
@@ -35,7 +38,7 @@ const STEP_CHANGES = 500;
 /** A read ends when it has seen this many bytes of documents. */
 const STEP_BYTES = 1024 * 1024;
 /** The interval at which an open feed extends the retention of the changes that it watches. */
-const RENEW_MS = 60 * 60 * 1000;
+export const RENEW_MS = 60 * 60 * 1000;
 
 export interface ChangeFeedDependencies {
   readonly shard: Shard;
@@ -43,6 +46,22 @@ export interface ChangeFeedDependencies {
   readonly changes: ChangeLog;
   readonly use: QueryResourceTracker;
   readonly isDiskFull: () => boolean;
+  /** Extends the retention in place of the feed, if other shards have to take part. */
+  readonly renew?: () => void;
+}
+
+/** The state from which a feed continues on another shard. */
+export interface FeedPosition {
+  readonly token: string;
+  readonly since: number;
+  readonly end: DocumentChange | undefined;
+  readonly isEnded: boolean;
+}
+
+export interface FeedRequest extends WatchRequest {
+  /** The number of the first change, unless the request has a start. */
+  readonly first?: number | undefined;
+  readonly position?: FeedPosition | undefined;
 }
 
 type WantedChange = NumberedChange & { readonly kind: DocumentChange["kind"] };
@@ -77,18 +96,22 @@ export class ChangeFeedNotifier {
 
 /**
  * Returns a resume token: the change number as 12 hexadecimal digits, followed by "00", or by "01"
- * for the invalidate event after that change.
+ * for the invalidate event after that change. A number that a namespace's own history has assigned
+ * means nothing in another log, so its token ends with the history's id.
  */
-function tokenOf(number: number, isEnd = false): string {
-  return `${number.toString(16).padStart(12, "0")}${isEnd ? "01" : "00"}`;
+function tokenOf(log: ReadableLog, number: number, isEnd = false): string {
+  const history = number < log.firstOwnNumber ? "" : log.id.toString(16).padStart(8, "0");
+  return `${number.toString(16).padStart(12, "0")}${isEnd ? "01" : "00"}${history}`;
 }
 
-function numberOf(token: string): number {
-  if (!/^[0-9a-f]{14}$/i.test(token)) {
+/** Returns Infinity for a token of another log. */
+function numberOf(log: ReadableLog, token: string): number {
+  if (!/^[0-9a-f]{14}(?:[0-9a-f]{8})?$/i.test(token)) {
     const text = `Resume token '${token.slice(0, 40)}' does not belong to this database`;
     throw mqlError("InvalidResumeToken", text);
   }
-  return Number.parseInt(token.slice(0, 12), 16);
+  const number = Number.parseInt(token.slice(0, 12), 16);
+  return token.slice(14).toLowerCase() === tokenOf(log, number).slice(14) ? number : Infinity;
 }
 
 export function watchedScopeOf(context: SessionCallContext, request: WatchRequest): WatchedScope {
@@ -98,9 +121,10 @@ export function watchedScopeOf(context: SessionCallContext, request: WatchReques
 }
 
 export class BucketChangeFeed implements ChangeFeed {
+  readonly log: ReadableLog;
   readonly #deps: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier };
   readonly #context: SessionCallContext;
-  readonly #request: WatchRequest;
+  readonly #request: FeedRequest;
   readonly #namespace: string;
   readonly #scope: WatchedScope;
   /** The number of the next change to read. */
@@ -121,37 +145,53 @@ export class BucketChangeFeed implements ChangeFeed {
   constructor(
     deps: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier },
     context: SessionCallContext,
-    request: WatchRequest & { readonly first?: number | undefined },
+    request: FeedRequest,
   ) {
     this.#deps = deps;
     this.#context = context;
     this.#request = request;
     this.#namespace = context.namespaceName;
     this.#scope = watchedScopeOf(context, request);
-    const { after, first, includesPending = false } = request;
-    const pending = includesPending && first === undefined ? deps.changes.pendingSince : undefined;
-    const resumed = after === undefined ? undefined : numberOf(after) + 1;
+    const { after, position } = request;
+    this.log = deps.changes.histories.logOf(deps.shard.tip, this.#scope);
+    const token = position?.token ?? after;
+    const resumed = token === undefined ? undefined : numberOf(this.log, token) + 1;
+    const { pendingSince } = deps.changes;
     this.#renewedAt = deps.clock.monotonic();
     // Retain changes even if the start position is rejected below, so that the client's next
     // attempt finds them.
     this.#renewRetention();
-    const { tip } = deps.shard;
-    const kept = must(deps.changes.retainedHistory(this.#scope));
-    const isPendingKept = pending !== undefined && pending >= kept.from;
-    const from = request.from ?? (isPendingKept ? pending : undefined);
-    const newest = nextChangeNumber(tip);
-    this.#since = kept.since;
-    this.#next =
-      resumed ?? (from === undefined ? (first ?? newest) : firstChangeNumberSince(tip, from));
-    // Reject a start position outside the stored history. A token ahead of the newest change is
-    // from another database, or from before a restore.
-    const isLost =
-      resumed === undefined
-        ? from !== undefined && from < kept.from
-        : resumed < Math.max(kept.since, oldestChangeNumber(tip)) || resumed > newest;
-    if (isLost) throw historyLost();
-    this.#token = after ?? tokenOf(this.#next - 1);
+    const kept = deps.changes.historyIn(deps.shard.tip, this.log.rows, this.#scope);
+    if (kept === undefined || resumed === Infinity) throw historyLost();
+    this.#since = position?.since ?? kept.since;
+    this.#next = position ? must(resumed) : this.#firstNumber(kept, resumed, pendingSince);
+    this.#token = token ?? tokenOf(this.log, this.#next - 1);
+    this.#end = position?.end;
+    this.#isEnded = position?.isEnded ?? false;
     deps.use.watches.add(this);
+  }
+
+  /** Throws if the requested start is outside the stored history. */
+  #firstNumber(kept: ChangeHistoryStart, resumed?: number, pendingSince = -1): number {
+    const { tip } = this.#deps.shard;
+    const { rows } = this.log;
+    const { first, includesPending = false } = this.#request;
+    const newest = nextChangeNumber(tip, rows);
+    if (resumed !== undefined) {
+      // A token ahead of the newest change is from another database, or from before a restore.
+      if (resumed < Math.max(kept.since, oldestChangeNumber(tip, rows)) || resumed > newest)
+        throw historyLost();
+      return resumed;
+    }
+    const isPendingKept = includesPending && first === undefined && pendingSince >= kept.from;
+    const from = this.#request.from ?? (isPendingKept ? pendingSince : undefined);
+    if (from === undefined) return first ?? newest;
+    if (from < kept.from) throw historyLost();
+    return firstChangeNumberSince(tip, from, rows);
+  }
+
+  get position(): FeedPosition {
+    return { token: this.#token, since: this.#since, end: this.#end, isEnded: this.#isEnded };
   }
 
   get token(): string {
@@ -172,8 +212,17 @@ export class BucketChangeFeed implements ChangeFeed {
   }
 
   async next(count: number, waitMs: number): Promise<readonly DocumentChange[]> {
-    const { clock } = this.#deps;
+    const { clock, shard, renew } = this.#deps;
     const deadline = clock.monotonic() + waitMs;
+    // Other shards acknowledge their writes before the changes are durable in a history.
+    const { rows } = this.log;
+    if (
+      renew &&
+      !this.#isClosed &&
+      !this.#deps.signal.isClosed &&
+      nextChangeNumber(shard.tip, rows) > nextChangeNumber(shard.durable, rows)
+    )
+      await shard.tipDurable().catch(() => {});
     for (;;) {
       if (this.#isClosed || this.#deps.signal.isClosed) {
         throw new CronosError("CLOSED", "The change feed was closed");
@@ -195,14 +244,15 @@ export class BucketChangeFeed implements ChangeFeed {
   }
 
   #renewRetention(): void {
-    const { changes, clock, isDiskFull } = this.#deps;
+    const { changes, clock, isDiskFull, renew } = this.#deps;
     this.#renewedAt = clock.monotonic();
+    if (renew !== undefined) return renew();
     const options = { storesRecent: !isDiskFull() };
     this.#context.writeApart((tx) => changes.watch(tx, this.#scope, options));
   }
 
   #hasMore(): boolean {
-    return this.#next < nextChangeNumber(this.#deps.shard.current);
+    return this.#next < nextChangeNumber(this.#deps.shard.current, this.log.rows);
   }
 
   #read(count: number): readonly DocumentChange[] {
@@ -215,17 +265,20 @@ export class BucketChangeFeed implements ChangeFeed {
       return found;
     }
     const view = this.#deps.shard.current;
-    const since =
-      this.#deps.changes.retainedHistory(this.#scope)?.since ?? Number.POSITIVE_INFINITY;
-    if (since > Math.max(this.#since, this.#next) || this.#next < oldestChangeNumber(view))
+    const { changes, shard } = this.#deps;
+    const { rows, id } = this.log;
+    if (changes.histories.logOf(shard.tip, this.#scope).id !== id)
+      throw historyMovedError(this.#namespace);
+    const since = changes.historyIn(shard.tip, rows, this.#scope)?.since ?? Infinity;
+    if (since > Math.max(this.#since, this.#next) || this.#next < oldestChangeNumber(view, rows))
       throw historyLost();
     let steps = 0;
     let bytes = 0;
-    for (const change of readChangesFrom(view, this.#next)) {
+    for (const change of readChangesFrom(view, this.#next, rows)) {
       this.#next = change.number + 1;
-      this.#token = tokenOf(change.number);
+      this.#token = tokenOf(this.log, change.number);
       if (this.#isWanted(change)) {
-        found.push(documentChange(change));
+        found.push(documentChange(change, this.#token));
         if (this.#endsWith(change)) break;
       }
       bytes += (change.before?.length ?? 0) + (change.after?.length ?? 0);
@@ -260,7 +313,7 @@ export class BucketChangeFeed implements ChangeFeed {
       (kind === "dropDatabase" || (bucket !== undefined && (kind === "drop" || kind === "rename")));
     if (!isOver) return false;
     const { namespace, time } = change;
-    const token = tokenOf(change.number, true);
+    const token = tokenOf(this.log, change.number, true);
     const none = { id: undefined, document: undefined, before: undefined, description: undefined };
     this.#end = { token, kind: "invalidate", namespace, bucket: "", time, ...none };
     return true;
@@ -282,10 +335,12 @@ export class BucketChangeFeed implements ChangeFeed {
   }
 }
 
-function documentChange({ number, after, was, is, ...change }: WantedChange): DocumentChange {
+function documentChange(
+  { number: _number, after, was, is, ...change }: WantedChange,
+  token: string,
+): DocumentChange {
   const { id, before, description } = change;
   const definitions = { was: was && definitionOf(was), is: is && definitionOf(is) };
-  const token = tokenOf(number);
   return { ...change, ...definitions, token, id, document: after, before, description };
 }
 

@@ -6,7 +6,7 @@ import { documentsDatabase, hasMongoCode } from "../../../test/support/documents
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { rounds } from "../../../test/support/torture.ts";
-import { CHANGE_RETENTION_MS } from "../../models/documents/change-log.ts";
+import { CHANGE_RETENTION_MS } from "../../models/documents/watched-scopes.ts";
 import { RECENT_CHANGES_BUFFER_BYTES } from "../../models/documents/recent-changes.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, WatchRequest } from "./documents-api.ts";

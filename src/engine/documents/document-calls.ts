@@ -5,7 +5,6 @@
 import type { Key } from "../../base/key.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
@@ -15,6 +14,7 @@ import type {
   AggregateRequest,
   BaseBucketRequest,
   BucketStats,
+  ChangeFeed,
   DeleteRequest,
   DeleteResult,
   DocumentCursor,
@@ -30,6 +30,7 @@ import type {
   UpdateRequest,
   UpdateResult,
   VectorSearchRequest,
+  WatchRequest,
 } from "./documents-api.ts";
 
 export type DistinctRequest = FindRequest & { readonly path: string };
@@ -105,12 +106,7 @@ export interface DocumentRouter {
   /** Called when the creation of a bucket has been applied. */
   created(bucket: Bucket): void;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
-  /**
-   * Starts watching a scope, including the recent changes of all shards. Resolves with the number
-   * of the first change that was not durable at the time of the call. Returns undefined if the
-   * other shards have no changes to add.
-   */
-  beginWatch(scope: WatchedScope): Promise<number> | undefined;
+  openFeed(context: SessionCallContext, request: WatchRequest): Promise<ChangeFeed>;
   /** Resolves when the other shards have built their parts of an index. */
   build(bucket: Bucket, indexId: number): Promise<void>;
   /** Returns the sum of the other shards' progress in building an index, each from 0 to 1. */

@@ -23,6 +23,7 @@ import type { DroppedHistoryDependencies } from "./dropped-history.ts";
 import { deleteExpiredDocuments, isTtlIndex, nextExpiryTime } from "./ttl-expiry.ts";
 import type { TtlExpiryDependencies } from "./ttl-expiry.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
+import type { ChangeLogRows } from "../../models/documents/rows.ts";
 
 /** The minimum interval between checks, which determines how late an expired document is deleted. */
 const CHECK_MS = 1_000;
@@ -100,7 +101,7 @@ export class DocumentMaintenance {
 
   /** Called when a bucket was dropped or a quota has changed. */
   checkDroppedHistory(): void {
-    if (!this.#isStarted || !this.#prunesChanges) return;
+    if (!this.#isStarted || !this.#deps.changes.hasWatchedScopes) return;
     if (this.#deps.storageQuotas?.exist() !== true) return;
     this.#plan(this.#tasks.eraseHistory, this.#deps.clock.now() + DROPPED_HISTORY_MS);
   }
@@ -248,9 +249,11 @@ export class DocumentMaintenance {
     }
   }
 
-  /** Only shard 0 prunes the change log. Other shards delete the changes that it has collected. */
-  get #prunesChanges(): boolean {
-    return this.#deps.changes.hasWatchedScopes && this.#deps.buckets.shard === 0;
+  /** An outbox is not pruned: its changes are deleted when they have been sent. */
+  get #prunedLogs(): ChangeLogRows[] {
+    const { changes, shard, buckets } = this.#deps;
+    if (!changes.hasWatchedScopes && changes.histories.isEmpty) return [];
+    return changes.histories.logsOn(shard.tip, buckets.shard);
   }
 
   /** While the disk is full, deletes the changes that all open feeds have already read. */
@@ -258,23 +261,29 @@ export class DocumentMaintenance {
     const { shard, changes, use, isDiskFull } = this.#deps;
     if (shard.cause === undefined) return;
     this.#due.add(this.#tasks.freeSpace, AT_ONCE);
-    if (!this.#prunesChanges || !isDiskFull()) return;
-    const end = Math.min(...Array.from(use.watches, ({ nextNumber }) => nextNumber), Infinity);
-    await shard.execute((tx) => changes.prune(tx, end));
-    yield 0;
+    for (const log of isDiskFull() ? this.#prunedLogs : []) {
+      const feeds = [...use.watches].filter((feed) => feed.log.rows.start === log.start);
+      const end = Math.min(...feeds.map(({ nextNumber }) => nextNumber), Infinity);
+      await shard.execute((tx) => changes.prune(tx, end, log));
+      yield 0;
+    }
   }
 
   async *#pruneChanges(): Steps {
     const { shard, changes, clock } = this.#deps;
-    if (!this.#prunesChanges) return;
-    while (await shard.executeUpkeep(this.#backlog, (tx) => changes.prune(tx))) yield 0;
-    if (this.#isClosed) return;
-    const at = Math.max(changes.nextPruneAt(shard.tip), clock.now() + PRUNE_MS);
-    this.#due.add(this.#tasks.pruneChanges, at);
+    let at = Infinity;
+    for (const log of this.#prunedLogs) {
+      while (await shard.executeUpkeep(this.#backlog, (tx) => changes.prune(tx, 0, log))) yield 0;
+      if (this.#isClosed) return;
+      at = Math.min(at, changes.nextPruneAt(shard.tip, log));
+    }
+    if (at < Infinity)
+      this.#due.add(this.#tasks.pruneChanges, Math.max(at, clock.now() + PRUNE_MS));
   }
 
   async *#eraseHistory(): Steps {
-    if (yield* eraseDroppedHistory(this.#deps, this.#backlog)) this.checkDroppedHistory();
+    for (const log of this.#prunedLogs)
+      if (yield* eraseDroppedHistory(this.#deps, this.#backlog, log)) this.checkDroppedHistory();
   }
 
   async *#pruneReceipts(): Steps {

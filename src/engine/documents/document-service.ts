@@ -35,7 +35,7 @@ import type { Session, TransactionControl } from "../sessions/session.ts";
 import { readInSlices } from "../sessions/sliced-read.ts";
 import { BucketDefinitionService } from "./bucket-definition-service.ts";
 import { BucketManager } from "./bucket-manager.ts";
-import { BucketChangeFeed, ChangeFeedNotifier, watchedScopeOf } from "./change-feeds.ts";
+import { BucketChangeFeed, ChangeFeedNotifier } from "./change-feeds.ts";
 import type {
   AtomicCallback,
   WriteBatchTask,
@@ -548,15 +548,12 @@ export class DocumentService extends BucketDefinitionService {
     return (operation === "read" ? changes.pendingSince : undefined) ?? shard.now;
   }
 
-  /** Like watch(), for a feed that may start before its scope was first watched. */
-  watchWithRecent(context: SessionCallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
-    const begun = this.#parts.buckets.router?.beginWatch(watchedScopeOf(context, request));
-    const open = (first?: number) =>
-      new BucketChangeFeed(this.#parts, context, { ...request, first });
-    return begun === undefined ? open() : begun.then(open);
+  /** Opens a change feed at the request's start position, which defaults to now. */
+  openFeed(context: SessionCallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
+    return this.#parts.buckets.router?.openFeed(context, request) ?? this.watch(context, request);
   }
 
-  /** Opens a change feed at the request's start position, which defaults to now. */
+  /** Like openFeed(), for a history that is on this shard and stays there. */
   watch(context: SessionCallContext, request: WatchRequest): ChangeFeed {
     return new BucketChangeFeed(this.#parts, context, request);
   }

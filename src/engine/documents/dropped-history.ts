@@ -7,6 +7,7 @@ import type { ChangeLog } from "../../models/documents/change-log.ts";
 import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import { eraseHistories, measureHistories } from "../../models/documents/erased-changes.ts";
 import type { BucketHistories, BucketHistory } from "../../models/documents/erased-changes.ts";
+import type { ChangeLogRows } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -38,21 +39,22 @@ export interface DroppedHistoryDependencies {
 export async function* eraseDroppedHistory(
   deps: DroppedHistoryDependencies,
   backlog: UpkeepBacklog,
+  log: ChangeLogRows,
 ): AsyncGenerator<number, boolean> {
   const { shard, changes, storageQuotas } = deps;
   if (storageQuotas?.exist() !== true) return false;
   if (shard.cause !== undefined) return true;
   const all: BucketHistories = new Map();
   for (let from: number | undefined = 0; from !== undefined;) {
-    from = measureHistories(shard.tip, from, all);
+    from = measureHistories(shard.tip, { log, from }, all);
     yield 0;
   }
   const excess = excessHistories(deps, all);
-  const erased: BucketHistories = new Map(excess.filter(([, it]) => !isNeeded(deps, it)));
-  if (erased.size > 0) await shard.execute((tx) => changes.markErased(tx, erased.values()));
+  const erased: BucketHistories = new Map(excess.filter(([, it]) => !isNeeded(deps, it, log)));
+  if (erased.size > 0) await shard.execute((tx) => changes.markErased(tx, erased.values(), log));
   for (let next: number | undefined = 0; next !== undefined && erased.size > 0;) {
     const from: number = next;
-    next = await shard.executeUpkeep(backlog, (tx) => eraseHistories(tx, from, erased));
+    next = await shard.executeUpkeep(backlog, (tx) => eraseHistories(tx, { log, from }, erased));
     yield 0;
   }
   return erased.size < excess.length;
@@ -81,10 +83,15 @@ function bytesOf(entries: readonly Entry[]): number {
 }
 
 /** Whether the history is recent, or an open feed has not read all of it. */
-function isNeeded({ clock, use }: DroppedHistoryDependencies, history: BucketHistory): boolean {
+function isNeeded(
+  { clock, use }: DroppedHistoryDependencies,
+  history: BucketHistory,
+  { start }: ChangeLogRows,
+): boolean {
   if (history.lastAt + DROPPED_HISTORY_MS > clock.now()) return true;
   const changed = encodeWatchedScope(history.namespace, history.bucket);
-  return [...use.watches].some(({ scope, nextNumber }) => {
+  return [...use.watches].some(({ scope, nextNumber, log }) => {
+    if (log.rows.start !== start) return false;
     return nextNumber <= history.lastNumber && containsScope(scope, changed);
   });
 }

@@ -6,6 +6,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import { STAGE_MEMORY_BYTES_MAX } from "../../mql/pipeline/stage-memory.ts";
 import type { SharedMemoryBudget, SpillSettings } from "../../mql/query-context.ts";
 import type { ExaminedCounts } from "../../models/documents/plan/scan.ts";
+import type { ChangeLogRows } from "../../models/documents/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { MemoryPressure } from "../../ports/memory-gauge.ts";
 import { sizeInBudget } from "../common/memory-budget.ts";
@@ -52,7 +53,11 @@ export class QueryResourceTracker {
   readonly examined: ExaminedCounts = { keys: 0, documents: 0 };
   readonly metrics: EngineMetrics;
   /** The open change feeds. */
-  readonly watches = new Set<{ readonly nextNumber: number; readonly scope: string }>();
+  readonly watches = new Set<{
+    readonly nextNumber: number;
+    readonly scope: string;
+    readonly log: { readonly rows: ChangeLogRows };
+  }>();
   readonly #clock: Clock;
   readonly #memory: QueryResourceTrackerDependencies["memory"];
   readonly #spillFiles: SpillFileManager | undefined;

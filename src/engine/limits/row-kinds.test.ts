@@ -7,7 +7,8 @@ import { kindOfRow } from "./row-owners.ts";
 
 /** The kinds are named by the first letter of their keys and, in a namespace's models, a number. */
 const exempt: Readonly<Record<string, string>> = {
-  "the server's own rows, which belong to no namespace": "A L O P X D0 D6 D7 D16 E0 E15 E28",
+  "the server's own rows, which belong to no namespace":
+    "A L O P X D0 D6 D7 D16 D18 D19 E0 E15 E28",
   "counted by the quota of a time series database": "S",
   "counted in the statistics of the topic (topic-usage-meter.ts)": "E3 E38",
   "a small definition, or a small row for each definition": "N D4 E1 E2 E6 E12 E14 E26 K0",

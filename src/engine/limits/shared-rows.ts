@@ -1,7 +1,11 @@
 /** Attributes the rows whose keys do not lead to a namespace: batches and the change history. */
 import type { Key } from "../../base/key.ts";
 import { sizesOfChangesInRow } from "../../models/documents/changes.ts";
-import { changeLogRange, rowRangeOfPrefix } from "../../models/documents/rows.ts";
+import {
+  changeLogRange,
+  historyChangePrefix,
+  rowRangeOfPrefix,
+} from "../../models/documents/rows.ts";
 import { namespaceIdOfBatchRow } from "../../models/events/results/batch-rows.ts";
 import { jobBatchRowPrefix } from "../../models/events/topics/rows.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
@@ -11,12 +15,14 @@ export type RowShare = readonly [namespace: number | string, bytes: number];
 
 export const sharedRowRanges: readonly { readonly start: Key; readonly end: Key }[] = [
   changeLogRange,
+  rowRangeOfPrefix(historyChangePrefix),
   rowRangeOfPrefix(jobBatchRowPrefix),
 ];
 
 /** `view` is the state that has the row. */
 export function sharesOfRow(view: Pick<ReadView, "get">, [key, value]: Row): readonly RowShare[] {
-  if (key.startsWith(changeLogRange.start)) return sizesOfChangesInRow(value);
+  if (key.startsWith(changeLogRange.start) || key.startsWith(historyChangePrefix))
+    return sizesOfChangesInRow(value);
   const id = namespaceIdOfBatchRow(view, key);
   return id === undefined ? [] : [[id, key.length + value.length]];
 }

@@ -156,7 +156,7 @@ const create = onBucket("create slow", "write")();
 
 /** Watching a whole namespace requires read access to all its keys. */
 const watch = withAccessRequestFields(
-  onBucket(
+  onDocuments(
     "watch blocking slow",
     "read",
   )(

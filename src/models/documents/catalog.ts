@@ -60,7 +60,7 @@ export class BucketCatalog {
   revision = 0;
   readonly #cache = new Map<Key, CachedDefinition>();
   readonly #onChanged: (definitionKey: Key) => void;
-  readonly #onRemoved: () => void;
+  readonly onRemoved: () => void;
   /** Unlike the stored counter, this is also past the ids of uncommitted transactions. */
   #nextId = FIRST_ID;
 
@@ -69,7 +69,7 @@ export class BucketCatalog {
    * dropped or renamed.
    */
   constructor(onChanged: (definitionKey: Key) => void = () => {}, onRemoved = (): void => {}) {
-    this.#onRemoved = onRemoved;
+    this.onRemoved = onRemoved;
     this.#onChanged = onChanged;
   }
 
@@ -172,7 +172,7 @@ export class BucketCatalog {
     tx.checkRow?.(bucketDefinitionKey(bucket.namespaceId, bucket.name));
     tx.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name));
     this.save(tx, { ...bucket, ...to });
-    tx.onApplied(this.#onRemoved);
+    tx.onApplied(this.onRemoved);
   }
 
   /** Deletes a bucket with its documents and indexes. */
@@ -185,7 +185,7 @@ export class BucketCatalog {
     for (const head of [cappedOrderPrefix, cappedPositionPrefix]) deleteAll(tx, head(bucket.id));
     for (const { id } of bucket.indexes) dropIndexEntries(tx, id);
     tx.useReserve();
-    tx.onApplied(this.#onRemoved);
+    tx.onApplied(this.onRemoved);
   }
 }
 

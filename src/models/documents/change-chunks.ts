@@ -43,13 +43,38 @@ export function packChanges(changes: readonly PreparedChange[]): PreparedChange[
   return packed;
 }
 
-function chunkOf(changes: readonly Buffer[], time: BsonValue = new BsonDate(0)): Buffer {
+function chunkOf(
+  changes: readonly Buffer[],
+  time: BsonValue = new BsonDate(0),
+  count = changes.length,
+): Buffer {
   const fields = new Map<string, BsonValue>([
     ["t", time],
-    ["q", changes.length],
+    ["q", count],
     ["z", new Binary(0, Buffer.concat(changes))],
   ]);
   return encodeDocument(fields);
+}
+
+/** Returns a chunk that takes `count` numbers, and has only a marker under the last of them. */
+export function gapRow(marker: Buffer, count: number): Buffer {
+  return chunkOf([marker], readField(marker, "t"), count);
+}
+
+/** Returns a change that stands for all in the row, or undefined if they have different buckets. */
+export function representativeChange(row: Buffer): Buffer | undefined {
+  if (!isChunk(row)) return row;
+  const { bytes } = readField(row, "z") as Binary;
+  // The kind, the namespace and the bucket are consecutive strings, each with a one-letter name.
+  const afterString = (at: number): number => at + 7 + bytes.readInt32LE(at + 3);
+  const start = afterString(SECOND_NAME_AT - 1);
+  const length = afterString(afterString(start)) - start;
+  for (let at = 0; at < bytes.length; at += bytes.readInt32LE(at)) {
+    const names = afterString(at + SECOND_NAME_AT - 1);
+    if (bytes.readInt32LE(at + SECOND_NAME_AT + 6) === RENAME_MARK) return undefined;
+    for (let i = 0; i < length; i++) if (bytes[names + i] !== bytes[start + i]) return undefined;
+  }
+  return bytes.subarray(0, bytes.readInt32LE());
 }
 
 /** Returns a row for each change. */
@@ -62,6 +87,8 @@ export function unpackChanges(rows: readonly PreparedChange[]): PreparedChange[]
 /** The offset of the second field's name: "k" in a change, and "q" in a chunk. */
 const SECOND_NAME_AT = 16;
 const CHUNK_MARK = "q".charCodeAt(0);
+/** The first bytes of the kind of a rename, which concerns a second bucket. */
+const RENAME_MARK = Buffer.from("rename").readInt32LE();
 
 function isChunk(row: Buffer): boolean {
   return row[SECOND_NAME_AT] === CHUNK_MARK;

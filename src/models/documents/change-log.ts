@@ -7,17 +7,21 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { Fifo } from "../../base/fifo.ts";
-import { readDocument } from "../../bson/read.ts";
-import { Binary } from "../../bson/types.ts";
-import type { BsonValue } from "../../bson/types.ts";
-import { encodeDocument } from "../../bson/write.ts";
+import { pushToMapList } from "../../base/maps.ts";
+import { unpooledCopy } from "../../base/unpooled-copy.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { ChangePacker, changesInRow, unpackChanges } from "./change-chunks.ts";
+import {
+  ChangePacker,
+  changesInRow,
+  countChangesInRow,
+  representativeChange,
+  unpackChanges,
+} from "./change-chunks.ts";
 import type { PreparedChange } from "./change-chunks.ts";
 import {
-  isScopeAffected,
+  namespaceOfScope,
   containsScope,
   scopesOverlap,
   encodeWatchedScope,
@@ -50,14 +54,24 @@ import {
   mergeChangesByTime,
 } from "./recent-changes-codec.ts";
 import type { EncodedRecentChanges } from "./recent-changes-codec.ts";
-import { changeLogRowKey, changeLogRange, changeNumberOfRowKey, watchedScopesKey } from "./rows.ts";
-
-/**
- * The retention period of changes. They are pruned earlier if there are more than
- * `RETAINED_CHANGES_MAX`.
- */
-export const CHANGE_RETENTION_MS = 24 * 60 * 60 * 1000;
-export const RETAINED_CHANGES_MAX = 1_000_000;
+import { changeNumberOfRowKey, sharedChangeLog, watchedScopesKey } from "./rows.ts";
+import type { ChangeLogRows } from "./rows.ts";
+import { NamespaceHistories } from "./namespace-histories.ts";
+import type { HistoryPlacement } from "./namespace-histories.ts";
+import {
+  CHANGE_RETENTION_MS,
+  CONFIRM_MS,
+  RETAINED_CHANGES_MAX,
+  confirmedWatches,
+  decodeWatched,
+  encodeWatched,
+  historyStartOf,
+  isWatched,
+  isWatchedInNamespace,
+  readWatched,
+  shorten,
+} from "./watched-scopes.ts";
+import type { ChangeHistoryStart, Watched, WatchedScopes } from "./watched-scopes.ts";
 
 const PRUNED_MAX = 10_000;
 /** The reserved disk space that a watch may use, so that watching works on a full disk. */
@@ -68,48 +82,37 @@ const RESERVE_BYTES = 64 * 1024;
  * receiving a shard's recent changes, shard 0 has CONFIRM_MS to confirm that it watches the scope.
  */
 const FOLLOWED = Number.MAX_SAFE_INTEGER;
-const CONFIRM_MS = 60_000;
 
 interface WatchOptions {
+  readonly until?: number | undefined;
   readonly storesRecent?: boolean;
   /** The recent changes that the other shards have handed over. */
   readonly others?: readonly EncodedRecentChanges[];
 }
-
-/** The point from which the history of a scope is complete. */
-export interface ChangeHistoryStart {
-  /** All changes from this number on were stored; the oldest may have been pruned. */
-  readonly since: number;
-  /** All changes from this time (Unix ms) onwards are available, in commit order. */
-  readonly from: number;
-}
-
-interface Watched extends ChangeHistoryStart {
-  /** The time at which the watch expires, in Unix ms. */
-  readonly until: number;
-}
-
-type WatchedScopes = ReadonlyMap<WatchedScope, Watched>;
 
 export class ChangeLog {
   /**
    * Returns whether the scope has documents on other shards, whose recent changes are not local.
    */
   isSharded: (scope: WatchedScope) => boolean = () => false;
-  readonly #onDurable: () => void;
+  readonly histories = new NamespaceHistories();
+  /** Wakes the feeds and the pruning. It is called when changes have become durable. */
+  readonly onStored: () => void;
   readonly #mayStoreChunks: () => boolean;
   readonly #recent = new RecentChangeBuffer();
   #watched: WatchedScopes = new Map();
   /** The change times are loaded lazily, because a follower rebuilds often and never needs them. */
   #times: LastChangeTimes | undefined;
   #untracked = -1;
+  /** The time of the newest change that is in a namespace's history, and not in the shared log. */
+  #bypassedAt = -1;
   #pending = new PendingTimes();
   /** The changes that each callback of an interactive transaction's atCommit() belongs to. */
   readonly #packers = new WeakMap<object, ChangePacker>();
 
   /** `mayStoreChunks` returns false while a node of an earlier release would have to read them. */
-  constructor(onDurable: () => void, mayStoreChunks = (): boolean => true) {
-    this.#onDurable = onDurable;
+  constructor(onStored: () => void, mayStoreChunks = (): boolean => true) {
+    this.onStored = onStored;
     this.#mayStoreChunks = mayStoreChunks;
   }
 
@@ -119,6 +122,8 @@ export class ChangeLog {
    */
   rebuild(tip: ReadView, newestAt: number): void {
     this.#watched = readWatched(tip);
+    this.histories.rebuild(tip);
+    this.#bypassedAt = this.histories.isEmpty ? -1 : newestAt;
     this.#pending = new PendingTimes();
     this.#times = undefined;
     this.#untracked = fallbackLastChangeTime(tip, newestAt);
@@ -152,12 +157,42 @@ export class ChangeLog {
     return false;
   }
 
-  /** Starts storing the changes of the scope, or extends an existing watch. */
+  /** Starts storing the changes of the scope, or extends a watch. Its log must be on this shard. */
   watch(tx: Transaction, scope: WatchedScope, options: WatchOptions = {}): void {
+    const { until = tx.now + CHANGE_RETENTION_MS } = options;
+    const { rows: log } = this.histories.logOf(tx, scope);
+    const watched = new Map(readWatched(tx, log));
+    const kept = historyStartOf(this.#watchedIn(tx, log), scope) ?? this.#begin(tx, scope, options);
+    this.#save(tx, watched.set(scope, { ...kept, until }), log);
+    if (log !== sharedChangeLog) this.storeUntil(tx, scope, until);
+  }
+
+  /** Makes this shard store the changes of a scope whose history begins in another log. */
+  storeUntil(tx: Transaction, scope: WatchedScope, until: number): void {
     const watched = new Map(readWatched(tx));
-    const kept = historyStartOf(watched, scope) ?? this.#begin(tx, scope, options);
-    watched.set(scope, { ...kept, until: tx.now + CHANGE_RETENTION_MS });
-    this.#save(tx, watched);
+    const old = watched.get(scope) ?? { since: 0, from: 0, until: 0 };
+    const since = Math.max(old.since, until > tx.now + CONFIRM_MS ? 1 : 0);
+    if (old.until < until) this.#save(tx, watched.set(scope, { ...old, since, until }));
+  }
+
+  /** Extends a watch in a namespace's history, after shard 0 has confirmed it. */
+  confirmWatch(tx: Transaction, scope: WatchedScope, until: number): void {
+    const { rows: log } = this.histories.logOf(tx, scope);
+    const watched = new Map(readWatched(tx, log));
+    const kept = historyStartOf(this.#watchedIn(tx, log), scope) ?? watched.get(scope);
+    if (kept !== undefined) this.#save(tx, watched.set(scope, { ...kept, until }), log);
+  }
+
+  /** Leaves out a history's unconfirmed watches, whose changes other shards may not have stored. */
+  #watchedIn(tx: Transaction, log: ChangeLogRows): Map<WatchedScope, Watched> {
+    return log === sharedChangeLog ? new Map(readWatched(tx)) : confirmedWatches(tx, log, tx.now);
+  }
+
+  /** See NamespaceHistories.replace(). */
+  placeHistories(tx: Transaction, placements: readonly HistoryPlacement[], shard: number): void {
+    this.histories.replace(tx, placements, shard);
+    if (placements.some(({ isShared }) => isShared)) this.#bypassedAt = tx.now;
+    if (placements.length > 0) tx.onDurable(this.onStored);
   }
 
   /**
@@ -173,25 +208,23 @@ export class ChangeLog {
   }
 
   /**
-   * Returns this shard's recent changes of a scope that shard 0 is about to watch. Changes that are
-   * not yet durable are appended to the change log instead, as are all later changes. It is not
-   * called on shard 0.
+   * Returns this shard's recent changes of a scope that another shard's log is about to watch.
+   * Changes that are not yet durable are appended to the outbox instead, as are all later changes.
    */
   handOver(tx: Transaction, scope: WatchedScope, bytesMax: number): EncodedRecentChanges {
     this.#timesIn(tx);
-    const watched = new Map(readWatched(tx));
     const recent = this.#recent;
-    const { now } = tx;
-    // Detect a gap in the history: if this shard already stored changes of the scope, shard 0
-    // discarded them, because it was not watching the scope.
-    const hasGap = [...watched].some(([each, { until }]) => {
-      return containsScope(each, scope) || (until < FOLLOWED && scopesOverlap(each, scope));
-    });
     const since = this.pendingSince ?? Number.POSITIVE_INFINITY;
     const durable = [...recent.from(scope, 0)].filter((change) => commitTimeOf(change) < since);
-    const part = encodeRecentChanges(durable, hasGap ? now : recent.lostAt(scope), bytesMax);
-    appendChanges(tx, recent.from(scope, since));
-    this.#save(tx, watched.set(scope, { since: 0, from: 0, until: now + CONFIRM_MS }));
+    const lostAt = this.#hasGap(tx, scope) ? tx.now : this.#lostAt(scope);
+    const part = encodeRecentChanges(durable, lostAt, bytesMax);
+    const history = this.histories.of(scope);
+    appendChanges(
+      tx,
+      recent.from(scope, since),
+      history && this.histories.destinationOf(tx, history),
+    );
+    this.storeUntil(tx, scope, tx.now + CONFIRM_MS);
     const newestAt = recent.newestAt(scope);
     tx.onApplied(() => {
       recent.remove(scope);
@@ -201,16 +234,32 @@ export class ChangeLog {
     return part;
   }
 
+  /** Whether this shard has stored changes of the scope while their log was not watching it. */
+  #hasGap(tx: Transaction, scope: WatchedScope): boolean {
+    return [...readWatched(tx)].some(([each, { until }]) => {
+      if (each === "" && this.histories.of(scope) !== undefined) return false;
+      return (
+        containsScope(each, scope) || (until <= tx.now + CONFIRM_MS && scopesOverlap(each, scope))
+      );
+    });
+  }
+
+  /** Returns the time of the newest change that a new watch of the scope cannot get. */
+  #lostAt(scope: WatchedScope): number {
+    return Math.max(this.#recent.lostAt(scope), scope === "" ? this.#bypassedAt : -1);
+  }
+
   /** Prevents change feeds that overlap the scope from starting before the current time. */
   forgetPast(tx: Transaction, scope: WatchedScope): void {
-    const watched = new Map(readWatched(tx));
+    const { rows: log } = this.histories.logOf(tx, scope);
+    const watched = new Map(readWatched(tx, log));
     shorten(watched, changedIn(scope), tx.now);
-    this.#save(tx, watched);
+    this.#save(tx, watched, log);
   }
 
   /** Makes the feeds that include a bucket fail unless they start after these histories. */
-  markErased(tx: Transaction, histories: Iterable<BucketHistory>): void {
-    const watched = new Map(readWatched(tx));
+  markErased(tx: Transaction, histories: Iterable<BucketHistory>, log: ChangeLogRows): void {
+    const watched = new Map(readWatched(tx, log));
     for (const { namespace, bucket, lastNumber, lastAt } of histories) {
       const changed = encodeWatchedScope(namespace, bucket);
       shorten(watched, changed, lastAt);
@@ -219,12 +268,25 @@ export class ChangeLog {
         if (old) watched.set(scope, { ...old, since: Math.max(old.since, lastNumber + 1) });
       }
     }
-    this.#save(tx, watched);
+    this.#save(tx, watched, log);
   }
 
   /** Returns the start of the scope's stored history, or undefined if it is not watched. */
   retainedHistory(scope: WatchedScope): ChangeHistoryStart | undefined {
     return historyStartOf(this.#watched, scope);
+  }
+
+  /** Like retainedHistory(), but the numbers and times also hold for a namespace's own history. */
+  historyIn(
+    view: ReadView,
+    log: ChangeLogRows,
+    scope: WatchedScope,
+  ): ChangeHistoryStart | undefined {
+    return historyStartOf(log === sharedChangeLog ? this.#watched : readWatched(view, log), scope);
+  }
+
+  get watchedScopes(): WatchedScope[] {
+    return [...this.#watched.keys()];
   }
 
   /** Writes changes when the transaction commits, so that they are numbered in commit order. */
@@ -245,14 +307,54 @@ export class ChangeLog {
     tx.onUndone(packer.add(prepared));
   }
 
-  /** Works like add() for encoded changes or chunks. `tx` must not be an interactive transaction. */
-  addPrepared(tx: Transaction, prepared: readonly PreparedChange[]): void {
+  /**
+   * Works like add() for encoded changes or chunks. `tx` must not be an interactive transaction.
+   * `log` is given for changes that another shard has sent to that log.
+   */
+  addPrepared(tx: Transaction, prepared: readonly PreparedChange[], log?: ChangeLogRows): void {
     if (prepared.length === 0) return;
     const rows = this.#mayStoreChunks() ? prepared : unpackChanges(prepared);
     if (tx.atFinish !== undefined) return postpone(tx, "change", rows);
-    appendPreparedChanges(tx, rows);
-    tx.onDurable(this.#onDurable);
+    if (log !== undefined || this.histories.isEmpty) appendPreparedChanges(tx, rows, log);
+    else this.#distribute(tx, rows);
+    tx.onDurable(this.onStored);
     this.#pending.add(tx);
+  }
+
+  /** Appends each change to its namespace's history, to the shared log, or to both. */
+  #distribute(tx: Transaction, rows: readonly PreparedChange[]): void {
+    const byHistory = new Map<HistoryPlacement | undefined, PreparedChange[]>();
+    const add = (prepared: PreparedChange): void => {
+      const change = representativeChange(prepared.row);
+      if (change === undefined) return unpackChanges([prepared]).forEach(add);
+      const targets = new Set<HistoryPlacement | undefined>();
+      for (const name of bucketsOfStoredChange(change)) {
+        const history = this.histories.of(name.namespace);
+        if (history === undefined || this.#watched.has("")) targets.add(undefined);
+        if (history === undefined) continue;
+        if (isWatchedInNamespace(this.#watched, name)) targets.add(history);
+        else this.#recordUnwatchedRow(tx, prepared.row, name);
+      }
+      if (!targets.has(undefined)) this.#bypassedAt = tx.now;
+      for (const target of targets) pushToMapList(byHistory, target, prepared);
+    };
+    rows.forEach(add);
+    for (const [history, own] of byHistory)
+      appendPreparedChanges(tx, own, history && this.histories.destinationOf(tx, history));
+  }
+
+  /** Keeps a change that only the shared log stores, for a later watch in its namespace's history. */
+  #recordUnwatchedRow(
+    tx: Transaction,
+    row: Buffer,
+    { namespace, bucket }: QualifiedBucketName,
+  ): void {
+    if (countChangesInRow(row) === 1)
+      return this.#recordUnwatched(tx, decodeChange(0, unpooledCopy(row)));
+    // A commit cannot pause to decode chunks.
+    const changed = encodeWatchedScope(namespace, bucket);
+    this.#timesIn(tx).note(tx, changed);
+    this.#recent.markLost(changed, tx.now);
   }
 
   /** Records document writes to a bucket for which storesChangesOf() returned false. */
@@ -333,17 +435,18 @@ export class ChangeLog {
    * Deletes a batch of changes that have expired or are numbered below `readBefore`. Returns true
    * if more may remain.
    */
-  prune(tx: Transaction, readBefore = 0): boolean {
+  prune(tx: Transaction, readBefore = 0, log = sharedChangeLog): boolean {
     const { now } = tx;
-    const watched = new Map(readWatched(tx));
+    const watched = new Map(readWatched(tx, log));
     const expired = [...watched].filter(([, { until }]) => until < now).map(([scope]) => scope);
     for (const scope of expired) watched.delete(scope);
     for (const scope of expired) this.#expire(tx, scope);
-    const next = nextChangeNumber(tx);
+    if (log === sharedChangeLog) this.#dropUnwatchedHistories(tx, watched);
+    const next = nextChangeNumber(tx, log);
     const prunedAt = new Map<WatchedScope, number>();
     let end: number | undefined;
     let count = 0;
-    for (const [row, value] of tx.range(changeLogRange.start, changeLogRange.end, {
+    for (const [row, value] of tx.range(log.start, log.end, {
       limit: PRUNED_MAX,
     })) {
       const number = changeNumberOfRowKey(row);
@@ -360,18 +463,27 @@ export class ChangeLog {
       if (count >= PRUNED_MAX) break;
     }
     for (const [changed, time] of prunedAt) shorten(watched, changed, time);
-    if (expired.length > 0 || end !== undefined) this.#save(tx, watched);
+    if (expired.length > 0 || end !== undefined) this.#save(tx, watched, log);
     if (end === undefined) return false;
-    tx.deleteRange(changeLogRange.start, changeLogRowKey(end));
+    tx.deleteRange(log.start, log.keyOf(end));
     tx.useReserve();
     return count >= PRUNED_MAX;
   }
 
+  #dropUnwatchedHistories(tx: Transaction, watched: WatchedScopes): void {
+    if (this.histories.isEmpty) return;
+    const namespaces = new Set(Array.from(watched.keys(), namespaceOfScope));
+    const kept = this.histories.all.filter(
+      (it) => it.to !== undefined || namespaces.has(it.namespace),
+    );
+    this.histories.replace(tx, kept, 0);
+  }
+
   /** Returns when prune() next has something to do, unless more changes are stored before. */
-  nextPruneAt(view: ReadView): number {
-    const [oldest] = view.range(changeLogRange.start, changeLogRange.end, { limit: 1 });
+  nextPruneAt(view: ReadView, log = sharedChangeLog): number {
+    const [oldest] = view.range(log.start, log.end, { limit: 1 });
     let at = oldest ? storedChangeTime(asBuffer(oldest[1])) + CHANGE_RETENTION_MS : Infinity;
-    for (const { until } of this.#watched.values()) at = Math.min(at, until + 1);
+    for (const { until } of readWatched(view, log).values()) at = Math.min(at, until + 1);
     return at;
   }
 
@@ -380,7 +492,8 @@ export class ChangeLog {
     const { storesRecent = true, others } = options;
     this.#timesIn(tx);
     const recent = this.#recent;
-    const parts = [...readWatched(tx)].filter(([part]) => containsScope(scope, part));
+    const { rows: log } = this.histories.logOf(tx, scope);
+    const parts = [...this.#watchedIn(tx, log)].filter(([part]) => containsScope(scope, part));
     const handed = decodeRecentChanges(others ?? []);
     const newestUntil = (time: number): number => {
       const last = handed.findLast((change) => commitTimeOf(change) <= time);
@@ -389,19 +502,20 @@ export class ChangeLog {
     const newestAt = newestUntil(Number.POSITIVE_INFINITY);
     // If part of the scope already has stored changes, leave out the in-memory changes up to the
     // last stored one, because appending them would break the order.
-    const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastChangeStoredAt(tx));
-    let from = Math.max(recent.lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
+    const tooOldAt = parts.length === 0 ? -1 : newestUntil(lastChangeStoredAt(tx, log));
+    let from = Math.max(this.#lostAt(scope), storesRecent ? tooOldAt : newestAt) + 1;
     if (others === undefined && this.isSharded(scope)) from = tx.now + 1;
+    if (log !== sharedChangeLog && this.#hasGap(tx, scope)) from = tx.now + 1;
     for (const { lostAt } of others ?? []) from = Math.max(from, lostAt + 1);
     for (const [, part] of parts) from = Math.max(from, part.from);
     // Resume tokens issued so far become invalid unless they are newer than all lost changes.
-    const since = Math.min(firstChangeNumberSince(tx, from), nextChangeNumber(tx)) + 1;
+    const since = Math.min(firstChangeNumberSince(tx, from, log), nextChangeNumber(tx, log)) + 1;
     const all = mergeChangesByTime(
       recent.from(scope, from),
       handed.filter((each) => commitTimeOf(each) >= from),
     );
-    appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...all]);
-    tx.onDurable(this.#onDurable);
+    appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...all], log);
+    tx.onDurable(this.onStored);
     tx.onApplied(() => {
       recent.remove(scope);
       // Record a gap in the recent changes of the parent scope. A change stream that starts there
@@ -437,15 +551,10 @@ export class ChangeLog {
     return (this.#times = times);
   }
 
-  #save(tx: Transaction, watched: WatchedScopes): void {
-    const row = new Map<string, BsonValue>();
-    for (const [scope, { since, until, from }] of watched) {
-      const numbers = [since, until, from].map(BigInt);
-      row.set(String(row.size), [new Binary(0, Buffer.from(scope)), ...numbers]);
-    }
-    tx.put(watchedScopesKey, encodeDocument(row));
+  #save(tx: Transaction, watched: WatchedScopes, log = sharedChangeLog): void {
+    tx.put(log.watchedKey, encodeWatched(watched));
     tx.useReserve(RESERVE_BYTES);
-    tx.onApplied(() => (this.#watched = watched));
+    if (log === sharedChangeLog) tx.onApplied(() => (this.#watched = watched));
   }
 }
 
@@ -485,64 +594,4 @@ function bucketsOfChange(change: StoredChange): readonly QualifiedBucketName[] {
 
 function affectsOneBucket(change: StoredChange): boolean {
   return change.to === undefined && change.bucket !== "";
-}
-
-function isWatched(watched: WatchedScopes, { namespace, bucket }: QualifiedBucketName): boolean {
-  if (watched.size === 0) return false;
-  const changed = encodeWatchedScope(namespace, bucket);
-  if (bucket === "") return [...watched.keys()].some((scope) => isScopeAffected(scope, changed));
-  return (
-    watched.has(changed) ||
-    watched.has(encodeWatchedScope(namespace)) ||
-    watched.has(encodeWatchedScope())
-  );
-}
-
-/** Returns the longest history among the watched scopes that contain `scope`. */
-function historyStartOf(
-  watched: WatchedScopes,
-  scope: WatchedScope,
-): ChangeHistoryStart | undefined {
-  const around = enclosingScopes(scope).flatMap((each) => watched.get(each) ?? []);
-  if (around.length === 0) return undefined;
-  const since = Math.min(...around.map((each) => each.since));
-  return { since, from: Math.min(...around.map((each) => each.from)) };
-}
-
-/** Advances the start of each affected history past `time`, the time of a pruned change. */
-function shorten(watched: Map<WatchedScope, Watched>, changed: WatchedScope, time: number): void {
-  const scopes = changed.endsWith("\0") ? [...watched.keys()] : enclosingScopes(changed);
-  for (const scope of scopes) {
-    const old = watched.get(scope);
-    if (old === undefined || !isScopeAffected(scope, changed)) continue;
-    watched.set(scope, { ...old, from: Math.max(old.from, time + 1) });
-  }
-}
-
-export function readWatchedScopes(view: ReadView): readonly WatchedScope[] {
-  return [...readWatched(view).keys()];
-}
-
-function readWatched(view: ReadView): WatchedScopes {
-  const bytes = view.get(watchedScopesKey);
-  return bytes === undefined ? new Map() : decodeWatched(bytes, view);
-}
-
-function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes {
-  const watched = new Map<WatchedScope, Watched>();
-  for (const entry of readDocument(asBuffer(bytes)).values()) {
-    const [scope, first, last, time] = entry as readonly [Binary, bigint, bigint, bigint?];
-    const since = Number(first);
-    const until = Number(last);
-    // Earlier versions stored no start time. Use the time of the oldest change or of the last
-    // watch.
-    const oldest =
-      time === undefined && view?.range(changeLogRowKey(since), changeLogRange.end, { limit: 1 });
-    const [row] = oldest || [];
-    const from = Number(
-      time ?? (row ? storedChangeTime(asBuffer(row[1])) : until - CHANGE_RETENTION_MS),
-    );
-    watched.set(scope.bytes.toString(), { since, until, from });
-  }
-  return watched;
 }

@@ -14,6 +14,12 @@ export function encodeWatchedScope(namespace?: string, bucket?: string): Watched
   return bucket === undefined ? namespace : `${namespace}\0${bucket}`;
 }
 
+/** Returns "" for the whole database. */
+export function namespaceOfScope(scope: WatchedScope): string {
+  const end = scope.indexOf("\0");
+  return end < 0 ? scope : scope.slice(0, end);
+}
+
 /** Returns the scope followed by all scopes that contain it. */
 export function enclosingScopes(scope: WatchedScope): readonly WatchedScope[] {
   if (scope === "") return [""];

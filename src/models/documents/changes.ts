@@ -17,12 +17,8 @@ import type { Bucket } from "./bucket.ts";
 import { changesInRow, countChangesInRow } from "./change-chunks.ts";
 import type { PreparedChange } from "./change-chunks.ts";
 import type { QualifiedBucketName } from "./change-scope.ts";
-import {
-  changeLogRowKey,
-  changeLogRange,
-  nextChangeNumberKey,
-  changeNumberOfRowKey,
-} from "./rows.ts";
+import { changeNumberOfRowKey, sharedChangeLog } from "./rows.ts";
+import type { ChangeLogRows } from "./rows.ts";
 
 /** The estimated size of a change, excluding its documents. */
 const CHANGE_BYTES = 200;
@@ -115,21 +111,33 @@ export function prepareForeignChange(row: Buffer): PreparedChange & QualifiedBuc
 }
 
 /** Appends changes to the change log and numbers them consecutively. */
-export function appendChanges(tx: Transaction, added: Iterable<StoredChange>): void {
-  appendPreparedChanges(tx, Array.from(added, prepareChange));
+export function appendChanges(
+  tx: Transaction,
+  added: Iterable<StoredChange>,
+  log = sharedChangeLog,
+): void {
+  appendPreparedChanges(tx, Array.from(added, prepareChange), log);
 }
 
-export function appendPreparedChanges(tx: Transaction, added: readonly PreparedChange[]): void {
-  let number = nextChangeNumber(tx);
+export function appendPreparedChanges(
+  tx: Transaction,
+  added: readonly PreparedChange[],
+  log = sharedChangeLog,
+): void {
+  let number = nextChangeNumber(tx, log);
   const { now } = tx;
   for (const { row, mayUseReserve } of added) {
     number += countChangesInRow(row);
-    const stored = tx.reserve(changeLogRowKey(number - 1), row.length);
+    const stored = tx.reserve(log.keyOf(number - 1), row.length);
     stored.set(row);
     stored.writeUIntLE(now, TIME_AT, NUMBER_BYTES);
     if (mayUseReserve) tx.useReserve(row.length);
   }
-  tx.reserve(nextChangeNumberKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
+  putNextChangeNumber(tx, log, number);
+}
+
+export function putNextChangeNumber(tx: Transaction, log: ChangeLogRows, number: number): void {
+  tx.reserve(log.nextKey, NUMBER_BYTES).writeUIntLE(number, 0, NUMBER_BYTES);
 }
 
 /**
@@ -161,18 +169,23 @@ function longIdBytes(document: Buffer | undefined): number {
 const NUMBER_BYTES = 6;
 
 /** Returns the number that the next change will get. */
-export function nextChangeNumber(view: ReadView): number {
-  const bytes = view.get(nextChangeNumberKey);
+export function nextChangeNumber(view: ReadView, log = sharedChangeLog): number {
+  const bytes = view.get(log.nextKey);
   return bytes === undefined ? 1 : asBuffer(bytes).readUIntLE(0, NUMBER_BYTES);
 }
 
 /** Yields the stored changes, starting at number `from`. */
-export function* readChangesFrom(view: ReadView, from: number): Iterable<NumberedChange> {
-  for (const [key, value] of view.range(changeLogRowKey(from), changeLogRange.end)) {
+export function* readChangesFrom(
+  view: ReadView,
+  from: number,
+  log = sharedChangeLog,
+): Iterable<NumberedChange> {
+  for (const [key, value] of view.range(log.keyOf(from), log.end)) {
     const row = asBuffer(value);
     const storedAt = storedChangeTime(row);
-    let number = firstChangeNumberInRow(key, row);
-    for (const change of changesInRow(row)) {
+    const changes = changesInRow(row);
+    let number = changeNumberOfRowKey(key) - changes.length + 1;
+    for (const change of changes) {
       if (number >= from) yield decodeChange(number, change, storedAt);
       number++;
     }
@@ -191,19 +204,23 @@ export function copyChangesInRow(row: Buffer): Buffer[] {
 }
 
 /** Returns the number of the oldest stored change, or the next number if the log is empty. */
-export function oldestChangeNumber(view: ReadView): number {
-  const [first] = view.range(changeLogRange.start, changeLogRange.end, { limit: 1 });
-  if (first === undefined) return nextChangeNumber(view);
+export function oldestChangeNumber(view: ReadView, log = sharedChangeLog): number {
+  const [first] = view.range(log.start, log.end, { limit: 1 });
+  if (first === undefined) return nextChangeNumber(view, log);
   return firstChangeNumberInRow(first[0], asBuffer(first[1]));
 }
 
 /** Returns the number of the first change that was stored at or after `time`. */
-export function firstChangeNumberSince(view: ReadView, time: number): number {
-  let low = oldestChangeNumber(view);
-  let high = nextChangeNumber(view);
+export function firstChangeNumberSince(
+  view: ReadView,
+  time: number,
+  log = sharedChangeLog,
+): number {
+  let low = oldestChangeNumber(view, log);
+  let high = nextChangeNumber(view, log);
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
-    const [row] = view.range(changeLogRowKey(middle), changeLogRange.end, { limit: 1 });
+    const [row] = view.range(log.keyOf(middle), log.end, { limit: 1 });
     if (row !== undefined && storedChangeTime(asBuffer(row[1])) < time) low = middle + 1;
     else high = middle;
   }
@@ -211,8 +228,8 @@ export function firstChangeNumberSince(view: ReadView, time: number): number {
 }
 
 /** Returns the time at which the newest change was stored, or -1 if there is none. */
-export function lastChangeStoredAt(view: ReadView): number {
-  const row = view.get(changeLogRowKey(nextChangeNumber(view) - 1));
+export function lastChangeStoredAt(view: ReadView, log = sharedChangeLog): number {
+  const row = view.get(log.keyOf(nextChangeNumber(view, log) - 1));
   return row === undefined ? -1 : storedChangeTime(asBuffer(row));
 }
 
@@ -237,6 +254,11 @@ export function sizesOfChangesInRow(row: Uint8Array): [namespace: string, bytes:
 
 /** The offset of the time, which follows the BSON length, the type byte and the name "t". */
 const TIME_AT = 7;
+
+/** Encodes a "watch" marker, which has a number but which feeds skip. */
+export function encodeMarker(time: number): Buffer {
+  return encodeChange({ kind: "watch", namespace: "", bucket: "" }, time);
+}
 
 export function encodeChange(change: StoredChange, now: number): Buffer {
   const { kind, namespace, bucket, id, before, after, description, to } = change;

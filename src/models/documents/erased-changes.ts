@@ -10,8 +10,9 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 import { changesInRow, withChangesInRow } from "./change-chunks.ts";
 import type { QualifiedBucketName } from "./change-scope.ts";
-import { encodeChange, storedChangeTime } from "./changes.ts";
-import { changeLogRange, changeLogRowKey, changeNumberOfRowKey } from "./rows.ts";
+import { encodeMarker, storedChangeTime } from "./changes.ts";
+import { changeNumberOfRowKey } from "./rows.ts";
+import type { ChangeLogRows } from "./rows.ts";
 
 /** The number of changes and bytes after which a step ends. */
 const STEP_CHANGES = 1_000;
@@ -29,6 +30,11 @@ export interface BucketHistory extends QualifiedBucketName {
   lastAt: number;
 }
 
+interface LogPosition {
+  readonly log: ChangeLogRows;
+  readonly from: number;
+}
+
 export type BucketHistories = Map<string, BucketHistory>;
 
 /**
@@ -37,10 +43,10 @@ export type BucketHistories = Map<string, BucketHistory>;
  */
 export function measureHistories(
   view: ReadView,
-  from: number,
+  { log, from }: LogPosition,
   histories: BucketHistories,
 ): number | undefined {
-  const { rows, next } = readStep(view, from);
+  const { rows, next } = readStep(view, from, log);
   for (const [key, row] of rows) {
     for (const change of changesInRow(asBuffer(row))) {
       const owner = ownerOf(change);
@@ -62,28 +68,36 @@ export function measureHistories(
 /** Erases one step of the changes of `histories`. Returns the same as measureHistories(). */
 export function eraseHistories(
   tx: Transaction,
-  from: number,
+  { log, from }: LogPosition,
   histories: BucketHistories,
 ): number | undefined {
-  const { rows, next } = readStep(tx, from);
-  for (const [key, value] of rows) {
-    const row = asBuffer(value);
-    const marker = encodeChange(
-      { kind: "watch", namespace: "", bucket: "" },
-      storedChangeTime(row),
-    );
-    const changes = changesInRow(row).map((it) =>
-      histories.has(ownerOf(it)?.id ?? "") ? marker : it,
-    );
-    if (changes.includes(marker)) tx.put(key, withChangesInRow(row, changes));
-  }
+  const { rows, next } = readStep(tx, from, log);
+  eraseChanges(tx, rows, (change) => histories.has(ownerOf(change)?.id ?? ""));
   return next;
 }
 
-function readStep(view: ReadView, from: number): { rows: Row[]; next: number | undefined } {
+export function eraseChanges(
+  tx: Transaction,
+  rows: readonly Row[],
+  isErased: (change: Buffer) => boolean,
+): void {
+  for (const [key, value] of rows) {
+    const row = asBuffer(value);
+    const marker = encodeMarker(storedChangeTime(row));
+    const changes = changesInRow(row).map((it) => (isErased(it) ? marker : it));
+    if (changes.includes(marker)) tx.put(key, withChangesInRow(row, changes));
+  }
+}
+
+/** Returns the rows of one step, and the number at which to continue unless the log ends. */
+export function readStep(
+  view: ReadView,
+  from: number,
+  log: ChangeLogRows,
+): { rows: Row[]; next: number | undefined } {
   const rows: Row[] = [];
   let bytes = 0;
-  for (const [key, value] of view.range(changeLogRowKey(from), changeLogRange.end)) {
+  for (const [key, value] of view.range(log.keyOf(from), log.end)) {
     rows.push([key, value]);
     bytes += value.length;
     const next = changeNumberOfRowKey(key) + 1;

@@ -24,6 +24,9 @@
  *   15 batch      index id u32                                    u32, id key (index-backfill.ts)
  *   16 collected  shard u8                                        u48 time, u48 number of its last
  *                                                                 change that shard 0 has stored
+ *   17 history    history id u32, 0 or 1 (outbox), number u48     as kind 5
+ *   18 its state  history id u32, part (historyRows())            as kinds 6, 7 and 16, or JSON
+ *   19 histories  nothing                                         JSON (namespace-histories.ts)
  *
  * Integers are big-endian in keys and little-endian in values; names are UTF-8. Buckets and indexes
  * take their ids from one counter, and an id is never reused. An id key is the encodeOrderedKey()
@@ -66,6 +69,9 @@ const positionKind: Key = `D${encodeKeyU8(13)}`;
 const removedKind: Key = `D${encodeKeyU8(14)}`;
 const batchKind: Key = `D${encodeKeyU8(15)}`;
 const collectedKind: Key = `D${encodeKeyU8(16)}`;
+export const historyChangePrefix: Key = `D${encodeKeyU8(17)}`;
+const historyStateKind: Key = `D${encodeKeyU8(18)}`;
+export const historyPlacementsKey: Key = `D${encodeKeyU8(19)}`;
 
 /** The length of the row prefix ("D", kind and id) before an id key or an entry's fields. */
 export const ROW_PREFIX_BYTES = 6;
@@ -183,11 +189,52 @@ export function changeLogRowKey(number: number): Key {
 }
 
 export function changeNumberOfRowKey(row: Key): number {
-  return readKeyU48(row, 2);
+  return readKeyU48(row, row.length - 6);
 }
 
 /** The row range of all stored changes. */
 export const changeLogRange: RowRange = rowRangeOfPrefix(changeKind);
+
+/** The rows of one log of changes. The range has its changes. */
+export interface ChangeLogRows extends RowRange {
+  readonly nextKey: Key;
+  readonly watchedKey: Key;
+  keyOf(number: number): Key;
+}
+
+/** On shard 0, the log of the namespaces without their own history. Elsewhere, its outbox. */
+export const sharedChangeLog: ChangeLogRows = {
+  ...changeLogRange,
+  nextKey: nextChangeNumberKey,
+  watchedKey: watchedScopesKey,
+  keyOf: changeLogRowKey,
+};
+
+/** Returns the keys of a namespace's history, and of the outbox that other shards have for it. */
+export function historyRows(id: number) {
+  const idKey = encodeKeyU32(id);
+  const stateOf = (part: number): Key => historyStateKind + idKey + encodeKeyU8(part);
+  const logOf = (part: number): ChangeLogRows => {
+    const start = historyChangePrefix + idKey + encodeKeyU8(part);
+    return {
+      start,
+      end: historyChangePrefix + idKey + encodeKeyU8(part + 1),
+      nextKey: `${stateOf(part)}n`,
+      watchedKey: `${stateOf(part)}w`,
+      keyOf: (number) => start + encodeKeyU48(number),
+    };
+  };
+  const state = stateOf(0);
+  return {
+    log: logOf(0),
+    state: { start: state, end: stateOf(1) },
+    headKey: `${state}h`,
+    collected: { start: `${state}c`, end: `${state}d` },
+    collectedKeyOf: (shard: number): Key => `${state}c${encodeKeyU8(shard)}`,
+    outbox: logOf(1),
+    sentKey: `${stateOf(1)}s`,
+  };
+}
 
 /** The prefix of a build's position while it checks for duplicates. No id key starts with it. */
 export const UNIQUE_CHECK_POSITION_PREFIX: Key = "\xff";

@@ -7,7 +7,8 @@
  *   many updates or deletes in an undivided collection             the process of its shard
  *   getMore, killCursors, killOp                                   the process encoded in the id
  *   transactions                                                   the process of the first collection
- *   change streams, schema changes, all others                     the meta shard's process
+ *   a change stream of one database or collection                  the process of its home
+ *   schema changes, all others                                     the meta shard's process
  */
 import { must } from "../../base/assert.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -36,6 +37,7 @@ import { targetCollectionName } from "./request/arguments.ts";
 import { readTransactionNumber, sessionIdOf } from "./sessions/session-id.ts";
 import { TransactionLocator } from "./sessions/transaction-locator.ts";
 import type { RequestMessage } from "./wire/message.ts";
+import { changeStreamScope } from "../../engine/operations/pipeline-resources.ts";
 
 const onlyReads: ReadonlySet<string> = new Set(["find", "count", "distinct", "getMore"]);
 const changesDefinitions: ReadonlySet<string> = new Set(["create", "createIndexes"]);
@@ -150,12 +152,28 @@ export class MongoCommandRelay {
     // If the cursor's process has exited, run the command locally, which reports that the cursor
     // was not found.
     if (named !== undefined) return links.linkToken(named) === undefined ? links.own : named;
+    if (name === "aggregate" && changeStreamScope(args.value("pipeline") ?? null) === "here")
+      return this.#processOfStream(args);
     const { shard, layout } = this.#route(args, command);
     if (layout === undefined || needsMeta(args)) return META_SHARD;
     // Relay a large batch to its shard, because running it here would cost a round trip per
     // statement.
     const count = name === "update" || name === "delete" ? args.documents(`${name}s`).length : 1;
     return count >= BULK_MIN && layout.shards.length === 1 ? shard : links.own;
+  }
+
+  /** Any process can read a history, but only the meta shard knows the options of all collections. */
+  #processOfStream(args: CommandArguments): number {
+    const { links, map } = this.#link;
+    const bucket = args.value(args.name);
+    const mayLeave =
+      typeof bucket === "string"
+        ? map
+            .route({ owner: "bucket" }, args.database, bucket)
+            .layout?.shards.some((shard) => shard !== META_SHARD)
+        : !asksForImages(args);
+    if (mayLeave !== true || !links.supports("homeHistories")) return META_SHARD;
+    return map.route({ owner: "namespace" }, args.database, "").shard;
   }
 
   async #send(
@@ -216,6 +234,13 @@ function namedProcess(name: string, args: CommandArguments): number | undefined 
   if (name !== "getMore" && name !== "killCursors") return undefined;
   const id = name === "getMore" ? args.value("getMore") : args.array("cursors")?.[0];
   return typeof id === "bigint" ? cursorOwnerProcess(id) : undefined;
+}
+
+function asksForImages(args: CommandArguments): boolean {
+  const [first] = args.array("pipeline") ?? [];
+  const options = isDocument(first) ? first.get("$changeStream") : undefined;
+  const values = isDocument(options) ? [...options.values()] : [];
+  return values.includes("whenAvailable") || values.includes("required");
 }
 
 function needsMeta(args: CommandArguments): boolean {

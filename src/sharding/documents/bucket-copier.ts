@@ -24,7 +24,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { IncomingRowTransfer } from "../moves/row-mover.ts";
 import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "../moves/row-sender.ts";
-import type { ChangeStreamOutbox } from "./change-outbox.ts";
+import type { HistoryOutboxes } from "./history-outboxes.ts";
 import { BucketCopyWriter } from "./copy-writer.ts";
 import type { CopiedDocument } from "./copy-writer.ts";
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
@@ -59,7 +59,7 @@ export class BucketCopier {
   /** The writer of the new copy, while this shard is the target of a move. */
   #writer: BucketCopyWriter | undefined;
 
-  constructor(host: BucketShardDependencies, outbox: ChangeStreamOutbox) {
+  constructor(host: BucketShardDependencies, outbox: HistoryOutboxes) {
     this.#host = host;
     const rows = new RowMover<BucketMoveId, undefined>(host, {
       name: "bucket rows",
@@ -70,7 +70,7 @@ export class BucketCopier {
         const phase = this.#find(move).placement?.move?.phase;
         assert(phase === "fenced", "A source must be fenced before it sends its last rows");
         await host.shard.tipDurable();
-        await outbox.send();
+        await outbox.flush(host.namespaces.pathOf(move.namespaceId));
       },
       apply: (tx, piece, copy) => this.#apply(tx, piece, copy),
     });

@@ -1,6 +1,6 @@
 /**
- * Copies the definitions of buckets that are assigned to shards, and the scopes that change streams
- * watch, from the meta shard to all other shards.
+ * Copies the definitions of buckets that are assigned to shards, the scopes that change streams
+ * watch, and the placements of change histories from the meta shard to all other shards.
  *
  * Unlike the rows of meta-row-replicator.ts, a definition can be locked by a prepared transaction
  * that is waiting for the meta shard. So a process replies before it has stored the definition, and
@@ -14,7 +14,9 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { dropIndexEntries, dropRemovedBucketAndIndexRows } from "../../models/documents/catalog.ts";
-import { readWatchedScopes } from "../../models/documents/change-log.ts";
+import { readWatchedScopes } from "../../models/documents/watched-scopes.ts";
+import { readHistoryPlacements } from "../../models/documents/namespace-histories.ts";
+import type { HistoryPlacement } from "../../models/documents/namespace-histories.ts";
 import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isBlockedByMove, isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
@@ -23,6 +25,7 @@ import {
   bucketDefinitionKey,
   bucketDefinitionRange,
   parseBucketDefinitionKey,
+  historyPlacementsKey,
   watchedScopesKey,
 } from "../../models/documents/rows.ts";
 import { nextUpkeepSlice } from "../../ports/scheduler.ts";
@@ -46,6 +49,8 @@ type Rows = Map<Key, Uint8Array | undefined>;
 interface Update {
   readonly rows: Rows;
   readonly scopes: readonly WatchedScope[];
+  /** Release 0.2.0 sends none. */
+  readonly histories?: readonly HistoryPlacement[];
   /** Whether `rows` is the full catalog, so that the receiver deletes all other definitions. */
   readonly isAll: boolean;
 }
@@ -72,6 +77,7 @@ export class CatalogReplicator {
    */
   readonly #rows: Rows = new Map();
   #scopes: readonly WatchedScope[] = [];
+  #histories: readonly HistoryPlacement[] = [];
   #isStoring = false;
   #hasRemoteBuckets: boolean | undefined;
 
@@ -85,18 +91,28 @@ export class CatalogReplicator {
         if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
         if (isWorkflowBucketKey(key)) workflowKeys.push(key);
       }
-      this.wasSent = this.#rows.size > 0;
+      this.#histories = readHistoryPlacements(shard.tip);
+      this.wasSent = this.#rows.size > 0 || this.#histories.length > 0;
       this.#scopes = readWatchedScopes(shard.tip);
     }
     this.workflowBuckets = new WorkflowBucketList(host, workflowKeys);
     this.#copy = feed.add<Messages>({
       name: "buckets",
       snapshot: () => [
-        ["update", { rows: new Map(this.#rows), scopes: this.#scopes, isAll: true }],
+        [
+          "update",
+          {
+            rows: new Map(this.#rows),
+            scopes: this.#scopes,
+            histories: this.#histories,
+            isAll: true,
+          },
+        ],
       ],
       isSnapshot: ([, { isAll }]) => isAll,
       isEmpty: () =>
-        feed.isSource ? this.#rows.size === 0 : !this.#isStoring && this.#stored().length === 0,
+        host.parts.changes.histories.isEmpty &&
+        (feed.isSource ? this.#rows.size === 0 : !this.#isStoring && this.#stored().length === 0),
       apply: { update: (update) => this.#receive(update) },
     });
   }
@@ -141,7 +157,7 @@ export class CatalogReplicator {
     let rows: Rows | undefined;
     let workflows: WorkflowBucketChanges | undefined;
     const note = (key: Key): void => {
-      if (key === watchedScopesKey) rows ??= new Map();
+      if (key === watchedScopesKey || key === historyPlacementsKey) rows ??= new Map();
       if (!key.startsWith(definitions.start)) return;
       const old = this.#host.shard.tip.get(key);
       const row = operation.get(key);
@@ -162,7 +178,8 @@ export class CatalogReplicator {
       this.#hasRemoteBuckets = undefined;
       this.wasSent = true;
     }
-    const update = { rows, scopes: readWatchedScopes(operation), isAll: false };
+    const histories = readHistoryPlacements(operation);
+    const update = { rows, scopes: readWatchedScopes(operation), histories, isAll: false };
     return async () => {
       await Promise.all([this.#send(update), workflows && this.workflowBuckets.send(workflows)]);
     };
@@ -174,7 +191,10 @@ export class CatalogReplicator {
     const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
     const concerned = hasSameScopes ? this.#shardsOf(update.rows) : undefined;
     this.#scopes = update.scopes;
-    if (update.rows.size === 0 && (hasSameScopes || !this.wasSent)) return;
+    const isSame =
+      hasSameScopes && JSON.stringify(update.histories) === JSON.stringify(this.#histories);
+    this.#histories = update.histories ?? [];
+    if (update.rows.size === 0 && (isSame || !this.wasSent)) return;
     for (const [key, row] of update.rows) {
       if (row === undefined) this.#rows.delete(key);
       else this.#rows.set(key, row);
@@ -234,6 +254,7 @@ export class CatalogReplicator {
     }
     for (const [key, row] of rows) this.#rows.set(key, row);
     this.#scopes = scopes;
+    this.#histories = update.histories ?? [];
     if (this.#isStoring) return;
     try {
       withoutQuotas(shard, () => shard.run(this.#store));
@@ -282,6 +303,8 @@ export class CatalogReplicator {
     }
     dropRemovedBucketAndIndexRows(tx, before, after);
     parts.changes.follow(tx, this.#scopes);
+    parts.changes.placeHistories(tx, this.#histories, links.own);
+    if (after.length < before.length) tx.onApplied(catalog.onRemoved);
     tx.useReserve();
     tx.onApplied(() => {
       // The definitions were stored without quota accounting, so have the namespaces' usage

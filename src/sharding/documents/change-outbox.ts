@@ -1,6 +1,6 @@
 /**
- * Sends the watched changes of all shards to the change log of the meta shard, so that a change
- * stream has one order and one resume token, wherever its documents are.
+ * Sends watched changes to the shared change log of the meta shard. It serves the streams of the
+ * whole database, and the namespaces without a history of their own (history-outboxes.ts).
  *
  * The change log of any other shard is only an outbox. That shard acknowledges a write when the
  * meta shard has its changes, so the stream keeps the order of a client's writes to several shards.
@@ -18,10 +18,12 @@ import {
   prepareForeignChange,
   storedChangeTime,
 } from "../../models/documents/changes.ts";
-import { changeLogRowKey, lastCollectedChangeKey } from "../../models/documents/rows.ts";
+import { lastCollectedChangeKey, sharedChangeLog } from "../../models/documents/rows.ts";
+import type { ChangeLogRows } from "../../models/documents/rows.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import type { BucketTrafficTracker } from "./bucket-traffic.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
@@ -32,13 +34,13 @@ const BATCH_CHANGES = 2_000;
  * The longest time that a write waits for the meta shard to store its change events. The write is
  * then acknowledged anyway, and its events are sent later.
  */
-const WAIT_MS_MAX = 2_000;
+export const OUTBOX_WAIT_MS_MAX = 2_000;
 
 type Host = DocumentShardDependencies & { readonly traffic: BucketTrafficTracker };
-type Change = readonly [number: number, row: Buffer];
+export type OutboxChange = readonly [number: number, row: Buffer];
 
 interface Calls {
-  collect(changes: readonly Change[]): void;
+  collect(changes: readonly OutboxChange[]): void;
 }
 
 export class ChangeStreamOutbox {
@@ -81,7 +83,7 @@ export class ChangeStreamOutbox {
     return () => {
       this.#logged = Math.max(this.#logged, next);
       traffic.announce(shard.tipDurable());
-      return awaitWithTimeout(clock, WAIT_MS_MAX, this.#sendOrRetry());
+      return awaitWithTimeout(clock, OUTBOX_WAIT_MS_MAX, this.#sendOrRetry());
     };
   }
 
@@ -127,21 +129,8 @@ export class ChangeStreamOutbox {
 
   async #sendBatch(): Promise<void> {
     const { shard } = this.#host;
-    const batch: Change[] = [];
-    let bytes = 0;
-    let end = this.#logged;
-    const keys: Key[] = [];
-    for (const [key, value] of shard.tip.range(changeLogRowKey(this.#sent), changeLogRowKey(end))) {
-      const row = asBuffer(value);
-      let number = firstChangeNumberInRow(key, row);
-      bytes += row.length;
-      if (batch.length >= BATCH_CHANGES || (bytes > BATCH_BYTES && batch.length > 0)) {
-        end = number;
-        break;
-      }
-      keys.push(key);
-      for (const change of copyChangesInRow(row)) batch.push([number++, change]);
-    }
+    const range = [this.#sent, this.#logged] as const;
+    const { changes: batch, keys, end } = readOutboxBatch(shard.tip, sharedChangeLog, range);
     if (batch.length > 0) {
       await this.#service.call(META_SHARD, "collect", batch);
       const remove = (tx: Transaction): void => {
@@ -159,7 +148,7 @@ export class ChangeStreamOutbox {
    * Stores another shard's changes on the meta shard. It bypasses backpressure, because an
    * exclusive transaction here may be waiting for the sender.
    */
-  async #collect(from: number, batch: readonly Change[]): Promise<void> {
+  async #collect(from: number, batch: readonly OutboxChange[]): Promise<void> {
     assert(this.#host.links.own === META_SHARD, "Only the meta shard may collect changes");
     if (this.#earlier.size > 0) await Promise.allSettled(this.#earlier);
     const { shard, parts } = this.#host;
@@ -171,6 +160,7 @@ export class ChangeStreamOutbox {
       parts.changes.addPrepared(
         tx,
         prepared.filter((change) => parts.changes.storesChangesOf(tx, change)),
+        sharedChangeLog,
       );
       tx.put(lastCollectedChangeKey(from), keyToBytes(positionOf(must(fresh.at(-1)))));
     });
@@ -178,10 +168,31 @@ export class ChangeStreamOutbox {
   }
 }
 
+/** Returns the first batch of the changes in a range of numbers, and the number that follows it. */
+export function readOutboxBatch(
+  view: ReadView,
+  outbox: ChangeLogRows,
+  [start, end]: readonly [number, number],
+): { changes: OutboxChange[]; keys: Key[]; end: number } {
+  const changes: OutboxChange[] = [];
+  const keys: Key[] = [];
+  let bytes = 0;
+  for (const [key, value] of view.range(outbox.keyOf(start), outbox.keyOf(end))) {
+    const row = asBuffer(value);
+    let number = firstChangeNumberInRow(key, row);
+    bytes += row.length;
+    if (changes.length >= BATCH_CHANGES || (bytes > BATCH_BYTES && changes.length > 0))
+      return { changes, keys, end: number };
+    keys.push(key);
+    for (const change of copyChangesInRow(row)) changes.push([number++, change]);
+  }
+  return { changes, keys, end };
+}
+
 /**
  * Returns a key that orders the changes of one shard. The time comes first, because a shard that is
  * removed and added again numbers its changes from 1.
  */
-function positionOf([number, row]: Change): Key {
+export function positionOf([number, row]: OutboxChange): Key {
   return encodeKeyU48(storedChangeTime(row)) + encodeKeyU48(number);
 }

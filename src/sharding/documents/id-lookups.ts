@@ -11,7 +11,7 @@ import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { TransactionBranchAddress } from "../transactions/branches.ts";
 import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
-import type { ChangeStreamOutbox } from "./change-outbox.ts";
+import type { HistoryOutboxes } from "./history-outboxes.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { IdReservationTable } from "./id-reservations.ts";
 import type { IdReservation } from "./id-reservations.ts";
@@ -41,7 +41,7 @@ type Host = DocumentShardDependencies & { readonly partSnapshots: BucketSnapshot
 
 export class DuplicateIdLookupService {
   readonly #host: Host;
-  readonly #outbox: ChangeStreamOutbox;
+  readonly #outbox: HistoryOutboxes;
   readonly #autocommit = new IdReservationTable();
   /**
    * The _id reservations of each transaction, whose statements can run concurrently and compete for
@@ -54,7 +54,7 @@ export class DuplicateIdLookupService {
   /** Recently deleted rows. No other shard may insert such a row until its promise resolves. */
   readonly #deleted = new Map<Key, Promise<void>>();
 
-  constructor(host: Host, outbox: ChangeStreamOutbox) {
+  constructor(host: Host, outbox: HistoryOutboxes) {
     this.#host = host;
     this.#outbox = outbox;
   }
@@ -132,7 +132,7 @@ export class DuplicateIdLookupService {
     const transaction = branches.transactionAt(address);
     const reservations = this.reservationsOf(transaction);
     if (parts.changes.hasWatchedScopes) {
-      // Wait until earlier changes of these documents are in the meta shard's change log, so that
+      // Wait until earlier changes of these documents are in their change log, so that
       // they precede the transaction's changes.
       await transaction.pending?.settled;
       await this.#outbox.catchUp();

@@ -25,21 +25,23 @@ import type {
 } from "../placement/placed-model.ts";
 import type { PlacementServices } from "../placement/placement-services.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
+import type { HistoryPlacer } from "./history-placer.ts";
 import { cancelBucketMoves, moveBucket } from "./move-bucket.ts";
 import type { BucketMoveDependencies } from "./move-bucket.ts";
 
 /** The size of the largest bucket that the balancer moves. A move needs space for a second copy. */
 const BALANCED_BYTES_MAX = 1024 ** 3;
 
+type Host = BucketMoveDependencies & PlacementServices & { readonly historyPlacer: HistoryPlacer };
 type BucketName = Pick<Bucket, "namespaceId" | "name">;
 
 export class MovableBuckets implements PlacedModel {
   readonly kind = "bucket";
-  readonly #host: BucketMoveDependencies & PlacementServices;
+  readonly #host: Host;
   /** Resolves when the copies of the moves that a restart has interrupted are dropped. */
   readonly #cleanedUp: Promise<void>;
 
-  constructor(host: BucketMoveDependencies & PlacementServices) {
+  constructor(host: Host) {
     this.#host = host;
     host.itemPlacer.register(this);
     // Release 0.2.0 stores a move only in the bucket's definition.
@@ -101,6 +103,10 @@ export class MovableBuckets implements PlacedModel {
 
   idle(): Promise<void> {
     return this.#cleanedUp;
+  }
+
+  evacuated(): Promise<void> {
+    return this.#host.historyPlacer.evacuate();
   }
 
   measure(usages: ReadonlyMap<number, ItemUsage>, seconds: number): MeasuredItem[] {

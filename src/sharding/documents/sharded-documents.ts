@@ -15,7 +15,11 @@ import type {
   DocumentTransactionControl,
   TransactionAddress,
 } from "../../engine/documents/document-calls.ts";
-import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import type {
+  ChangeFeed,
+  MaybePromise,
+  WatchRequest,
+} from "../../engine/documents/documents-api.ts";
 import { expectSync } from "../../engine/documents/maybe-promise.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -39,6 +43,10 @@ import { sumOf } from "./divided-bucket-reader.ts";
 import { createCoordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { ChangeHistoryStarter } from "./change-history-starter.ts";
+import { ChangeFeedRouter } from "./change-feed-router.ts";
+import { HistoryCopier } from "./history-copier.ts";
+import { HistoryOutboxes } from "./history-outboxes.ts";
+import { HistoryPlacer } from "./history-placer.ts";
 import { DuplicateIdLookupService } from "./id-lookups.ts";
 import { NamespaceTransactions } from "./namespace-transactions.ts";
 import { RemoteIndexBuilder } from "./remote-index-builder.ts";
@@ -76,7 +84,10 @@ export class ShardedDocumentService implements DocumentRouter {
   readonly #routes: BucketCallRouter;
   readonly #outbox: ChangeStreamOutbox;
   readonly #lookups: DuplicateIdLookupService;
-  readonly #firstWatch: ChangeHistoryStarter;
+  readonly #outboxes: HistoryOutboxes;
+  readonly #historyCopier: HistoryCopier;
+  readonly #historyPlacer: HistoryPlacer | undefined;
+  readonly #feeds: ChangeFeedRouter;
   readonly #builds: RemoteIndexBuilder;
   readonly #service: ShardRpcClient<Calls>;
 
@@ -94,11 +105,14 @@ export class ShardedDocumentService implements DocumentRouter {
     const { links, parts, documents } = (this.#host = host);
     parts.buckets.shard = links.own;
     this.#outbox = new ChangeStreamOutbox(host);
+    const outboxes = (this.#outboxes = new HistoryOutboxes(host, this.#outbox));
     const partSnapshots = new BucketSnapshotRegistry(host);
-    this.#lookups = new DuplicateIdLookupService({ ...host, partSnapshots }, this.#outbox);
+    this.#lookups = new DuplicateIdLookupService({ ...host, partSnapshots }, outboxes);
     const uniqueIds = new UniqueIdEnforcer(host, this.#lookups);
     this.#routes = new BucketCallRouter({ ...host, partSnapshots, uniqueIds });
-    this.#firstWatch = new ChangeHistoryStarter(host, this.#outbox);
+    const starter = new ChangeHistoryStarter(host, this.#outbox);
+    this.#feeds = new ChangeFeedRouter({ ...host, starter });
+    this.#historyCopier = new HistoryCopier({ ...host, starter, outboxes });
     this.#transactions = new NamespaceTransactions(host);
     this.#builds = new RemoteIndexBuilder(host);
     host.loads.beforeReport.push(() => reportLargeBuckets(host));
@@ -108,10 +122,12 @@ export class ShardedDocumentService implements DocumentRouter {
     this.#service = links.offer<Calls>("bucket work", {
       cursors: () => documents.counts().documentCursors,
     });
-    const copies = new BucketCopier(host, this.#outbox).service;
+    const copies = new BucketCopier(host, outboxes).service;
     documents.routeThrough(this);
     if (links.own !== META_SHARD) return;
-    this.placer = new MovableBuckets({ ...host, copies });
+    const historyCopies = this.#historyCopier.service;
+    this.#historyPlacer = new HistoryPlacer({ ...host, starter, historyCopies });
+    this.placer = new MovableBuckets({ ...host, copies, historyPlacer: this.#historyPlacer });
     parts.changes.isSharded = (scope) => this.#hasPlacedBucket(scope);
   }
 
@@ -148,7 +164,13 @@ export class ShardedDocumentService implements DocumentRouter {
    * CrossShardHooks.copying().
    */
   copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
-    return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
+    const shared = (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(
+      operation,
+    );
+    if (shared && this.#historyPlacer) operation.onDurable(this.#historyPlacer.checkSoon);
+    const own = this.#historyCopier.onLogged ?? this.#outboxes.copying(operation);
+    if (shared === undefined || own === undefined) return shared ?? own;
+    return async () => void (await Promise.all([shared(), own()]));
   }
 
   atomically<T>(
@@ -169,8 +191,8 @@ export class ShardedDocumentService implements DocumentRouter {
     });
   }
 
-  beginWatch(scope: WatchedScope): Promise<number> | undefined {
-    return this.#firstWatch.begin(scope);
+  openFeed(context: SessionCallContext, request: WatchRequest): Promise<ChangeFeed> {
+    return this.#feeds.open(context, request);
   }
 
   whenDefined(acceptsLease: boolean): Promise<void> | undefined {

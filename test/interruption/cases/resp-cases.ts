@@ -11,6 +11,7 @@ import {
   padding,
   removedBucket,
   topic,
+  watchedDocuments,
 } from "../datasets.ts";
 import { respRunCases } from "./run-cases.ts";
 
@@ -51,6 +52,7 @@ export const respCases: readonly Case[] = [
   single(keys, "SWAPDB 0 1"),
   single(events, publish("new")),
   single(documents, insert),
+  { ...single(watchedDocuments, insert), name: "watched BUCKET.INSERT" },
   single(documents, changeKey),
   single(manyDocuments, updateMany),
   {

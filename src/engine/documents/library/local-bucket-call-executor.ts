@@ -133,6 +133,7 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   readonly #request: WatchRequest;
   #feed: ChangeFeed | undefined;
   #readInSlice = 0;
+  #isReturned = false;
 
   constructor(deps: LocalBucketCallDependencies, request: WatchRequest) {
     this.#deps = deps;
@@ -166,6 +167,7 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   }
 
   async return(): Promise<IteratorResult<ChangeBatch, undefined>> {
+    this.#isReturned = true;
     this.#close();
     return { done: true, value: undefined };
   }
@@ -175,9 +177,11 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
     const refused = use.refusal();
     if (refused !== undefined) return refused;
     checkNamespace(this.#deps);
-    const feed = this.#deps.documents.watch(context, this.#request);
+    const opening = this.#deps.documents.openFeed(context, this.#request);
+    const feed = opening instanceof Promise ? await opening : opening;
     this.#feed = feed;
     use.add(feed);
+    if (this.#isReturned) return this.return();
     const { token } = feed;
     await context.settled();
     return { done: false, value: { token, changes: [] } };

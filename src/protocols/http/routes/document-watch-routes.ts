@@ -68,7 +68,7 @@ const watchDocuments = defineRoute({
       format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
     if (format === "json")
       throw invalidFieldError("query.format", format, "ndjson, or none for SSE");
-    const feed = scope.documents.watch(scope.context, { bucket, after });
+    const feed = await scope.documents.openFeed(scope.context, { bucket, after });
     try {
       // Wait until the watch's registration is durable, because its resume token is not valid
       // before that.

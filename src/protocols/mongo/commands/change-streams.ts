@@ -51,7 +51,7 @@ export function openChangeStream(
   if (info !== undefined && isViewInfo(info))
     throw notSupportedOnViewError(`${args.database}.${request.bucket}`);
   const shown = { ...readFullDocumentModes(fields), hasImages: prePostImagesChecker(call) };
-  const opened = documents.watchWithRecent(context, {
+  const opened = documents.openFeed(context, {
     bucket: request.bucket === "" ? undefined : request.bucket,
     isEverywhere,
     after: resumeToken(fields),

@@ -61,20 +61,21 @@ async function tail(
   const wanted = compileFilter(filter ?? new Map<string, BsonValue>(), environment);
   const shown = projection && compileProjection(projection, { ...environment, filter: wanted });
   // Open the feed before the query, so that no insert is missed between the two.
-  const feed = documents.watch(context, { bucket });
-  const found = documents.find(context, { ...request, hint: new Map([["$natural", 1]]) });
-  return andThen(
-    found,
-    (cursor) =>
-      new TailableBatchSource({
-        found: new QueryBatchSource(cursor),
-        feed,
-        choose(document) {
-          if (!wanted.matches(document)) return undefined;
-          return shown === undefined ? document : shown.apply(document);
-        },
-      }),
-  );
+  return andThen(documents.openFeed(context, { bucket }), (feed) => {
+    const found = documents.find(context, { ...request, hint: new Map([["$natural", 1]]) });
+    return andThen(
+      found,
+      (cursor) =>
+        new TailableBatchSource({
+          found: new QueryBatchSource(cursor),
+          feed,
+          choose(document) {
+            if (!wanted.matches(document)) return undefined;
+            return shown === undefined ? document : shown.apply(document);
+          },
+        }),
+    );
+  });
 }
 
 const find: CommandDefinition = {

@@ -41,7 +41,7 @@ export async function handleWatchBucket(
   const { context } = client.session;
   await context.settled();
   const feed = await runTranslatingBucketErrors(bucket ?? "*", () => {
-    return documentServiceOf(client).watch(context, { bucket, after });
+    return documentServiceOf(client).openFeed(context, { bucket, after });
   });
   let ended: UnblockReason | undefined;
   client.cancelWait = (why) => {
@@ -49,6 +49,7 @@ export async function handleWatchBucket(
     feed.close();
   };
   try {
+    if (context.isAbandoned) return;
     const changes = await changesOf(feed, { count, timeoutMs, isEnded: () => ended !== undefined });
     if (ended === "error") throw clientUnblockedError();
     checkAccessAfterWait(client, args);

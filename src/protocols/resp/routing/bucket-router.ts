@@ -37,9 +37,10 @@ export class BucketRouter {
   routeOf(routingContext: RoutingContext, command: ParsedCommand): BucketRoute {
     const { spec, args } = command;
     const { client, coordinator, links, shards } = routingContext;
+    const isOldWatch = spec.name === "BUCKET.WATCH" && !shards.links.supports("homeHistories");
     // A pipeline may use other buckets, so it must stay in order with all commands on them.
     const row =
-      spec.name === "BUCKET.AGGREGATE" && !coordinator.isOpen
+      isOldWatch || (spec.name === "BUCKET.AGGREGATE" && !coordinator.isOpen)
         ? undefined
         : ownedOperationsByCommand.get(spec.name);
     if ((coordinator.isOpen && !coordinator.avoidsMeta) || row === undefined) {

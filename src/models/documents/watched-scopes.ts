@@ -1,0 +1,121 @@
+/** The row of a change log that lists its watched scopes, with the start of each one's history. */
+import { asBuffer } from "../../base/as-buffer.ts";
+import { readDocument } from "../../bson/read.ts";
+import { Binary } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { enclosingScopes, encodeWatchedScope, isScopeAffected } from "./change-scope.ts";
+import type { QualifiedBucketName, WatchedScope } from "./change-scope.ts";
+import { storedChangeTime } from "./changes.ts";
+import { changeLogRange, changeLogRowKey, sharedChangeLog } from "./rows.ts";
+import type { ChangeLogRows } from "./rows.ts";
+
+/**
+ * The retention period of changes. They are pruned earlier if there are more than
+ * `RETAINED_CHANGES_MAX`.
+ */
+export const CHANGE_RETENTION_MS = 24 * 60 * 60 * 1000;
+export const RETAINED_CHANGES_MAX = 1_000_000;
+/** The lifetime of a watch that shard 0 has not confirmed. */
+export const CONFIRM_MS = 60_000;
+
+/** The point from which the history of a scope is complete. */
+export interface ChangeHistoryStart {
+  /** All changes from this number on were stored; the oldest may have been pruned. */
+  readonly since: number;
+  /** All changes from this time (Unix ms) onwards are available, in commit order. */
+  readonly from: number;
+}
+
+export interface Watched extends ChangeHistoryStart {
+  /** The time at which the watch expires, in Unix ms. */
+  readonly until: number;
+}
+
+export type WatchedScopes = ReadonlyMap<WatchedScope, Watched>;
+
+export function isWatched(watched: WatchedScopes, name: QualifiedBucketName): boolean {
+  return watched.size > 0 && (watched.has("") || isWatchedInNamespace(watched, name));
+}
+
+/** Like isWatched(), but ignores a watch of the whole database. */
+export function isWatchedInNamespace(
+  watched: WatchedScopes,
+  { namespace, bucket }: QualifiedBucketName,
+): boolean {
+  const changed = encodeWatchedScope(namespace, bucket);
+  if (bucket !== "") return watched.has(changed) || watched.has(namespace);
+  return [...watched.keys()].some((scope) => scope !== "" && isScopeAffected(scope, changed));
+}
+
+/** Returns the longest history among the watched scopes that contain `scope`. */
+export function historyStartOf(
+  watched: WatchedScopes,
+  scope: WatchedScope,
+): ChangeHistoryStart | undefined {
+  const around = enclosingScopes(scope).flatMap((each) => watched.get(each) ?? []);
+  if (around.length === 0) return undefined;
+  const since = Math.min(...around.map((each) => each.since));
+  return { since, from: Math.min(...around.map((each) => each.from)) };
+}
+
+/** Advances the start of each affected history past `time`, the time of a pruned change. */
+export function shorten(
+  watched: Map<WatchedScope, Watched>,
+  changed: WatchedScope,
+  time: number,
+): void {
+  const scopes = changed.endsWith("\0") ? [...watched.keys()] : enclosingScopes(changed);
+  for (const scope of scopes) {
+    const old = watched.get(scope);
+    if (old === undefined || !isScopeAffected(scope, changed)) continue;
+    watched.set(scope, { ...old, from: Math.max(old.from, time + 1) });
+  }
+}
+
+/** Returns the scopes that shard 0 makes all shards store. An unconfirmed one has `since` 0. */
+export function readWatchedScopes(view: ReadView): readonly WatchedScope[] {
+  return [...readWatched(view)].filter(([, { since }]) => since > 0).map(([scope]) => scope);
+}
+
+export function readWatched(view: ReadView, log = sharedChangeLog): WatchedScopes {
+  const bytes = view.get(log.watchedKey);
+  return bytes === undefined ? new Map() : decodeWatched(bytes, view);
+}
+
+export function confirmedWatches(
+  view: ReadView,
+  log: ChangeLogRows,
+  now: number,
+): Map<WatchedScope, Watched> {
+  return new Map([...readWatched(view, log)].filter(([, { until }]) => until > now + CONFIRM_MS));
+}
+
+export function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes {
+  const watched = new Map<WatchedScope, Watched>();
+  for (const entry of readDocument(asBuffer(bytes)).values()) {
+    const [scope, first, last, time] = entry as readonly [Binary, bigint, bigint, bigint?];
+    const since = Number(first);
+    const until = Number(last);
+    // Earlier versions stored no start time. Use the time of the oldest change or of the last
+    // watch.
+    const oldest =
+      time === undefined && view?.range(changeLogRowKey(since), changeLogRange.end, { limit: 1 });
+    const [row] = oldest || [];
+    const from = Number(
+      time ?? (row ? storedChangeTime(asBuffer(row[1])) : until - CHANGE_RETENTION_MS),
+    );
+    watched.set(scope.bytes.toString(), { since, until, from });
+  }
+  return watched;
+}
+
+export function encodeWatched(watched: WatchedScopes): Buffer {
+  const row = new Map<string, BsonValue>();
+  for (const [scope, { since, until, from }] of watched) {
+    const numbers = [since, until, from].map(BigInt);
+    row.set(String(row.size), [new Binary(0, Buffer.from(scope)), ...numbers]);
+  }
+  return encodeDocument(row);
+}
