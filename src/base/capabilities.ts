@@ -37,6 +37,8 @@ export const announcedCapabilities = [
   "groupedEvents",
   /** A hash can be stored under an id instead of its key. */
   "hashIds",
+  /** A binding to a bucket runs on the shard of its topic. */
+  "homeBindings",
   /** A namespace's change history is on its home shard. */
   "homeHistories",
   /** A namespace has a home shard. */

@@ -418,8 +418,8 @@ export class Engine implements SliceableDatabase, StatsSource {
     const series = { shard, models, writes, rights, bypass: seriesWork.bypass, memory, spooler };
     const model = this.#model;
     const events = this.#services.events;
-    const { webhooks } = this;
-    const topics = { shard, model, events, monitors, webhooks, metrics };
+    const { webhooks, documentBindings: bindings } = this;
+    const topics = { shard, model, events, monitors, webhooks, bindings, metrics };
     const more = { random, warn, log, queryClock, series, topics };
     return { ...this.#services.keyParts, ...own, shard: this.#services.keysShard, ...more };
   }

@@ -79,6 +79,7 @@ import type { LuaScriptService } from "../engine/scripts/scripts.ts";
 import { enterSlicedWriteRoute } from "./keys/sliced-write-route.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
 import type { CompactionRequest, CompactionStatus } from "../engine/common/compaction.ts";
+import { ShardedBindings } from "./sharded-bindings.ts";
 
 /** How long report() waits for another process's statistics. */
 const REPORT_MS_MAX = 2_000;
@@ -227,6 +228,7 @@ export class ShardingRuntime implements CrossShardServices {
     const topicDeps = { ...engine.shardParts.topics, ...placing, random, checkCurrent };
     const changeDeps = { host: this.#host, prepared, audit: engine.users.changes };
     const topics = (this.topics = new ShardedTopicService({ ...own, ...topicDeps, ...changeDeps }));
+    const bindings = new ShardedBindings({ ...engine.shardParts.topics, ...this.#host, topics });
     const points = new PointMover(shard, series.models);
     this.documents = new ShardedDocumentService({ ...this.#host, ...placing, documents });
     const placers = {
@@ -276,7 +278,7 @@ export class ShardingRuntime implements CrossShardServices {
       requireDocuments: () => held.require(allKeysReadWriteSet),
       copying: (operation) => {
         const copies = both(meta.copying(operation), this.documents.copying(operation));
-        return both(feed.copying(copies), snapshots.delay);
+        return both(feed.copying(both(copies, bindings.copying(operation))), snapshots.delay);
       },
       takeConfirmation: () => feed.takeConfirmation(),
     };

@@ -13,6 +13,7 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 /** Tracks the running bindings. A binding's key changes whenever its definition does. */
 export class BindingRunner<Binding extends { stop(): Promise<void> }> {
   readonly running = new Map<string, Binding>();
+  readonly #stopping = new Set<Promise<void>>();
 
   /** Stops the bindings that are not wanted any more, and starts the missing ones. */
   update(wanted: ReadonlyMap<string, () => Binding>): void {
@@ -20,9 +21,15 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
     for (const [key, binding] of running) {
       if (wanted.has(key)) continue;
       running.delete(key);
-      void binding.stop();
+      const stopping = binding.stop().finally(() => this.#stopping.delete(stopping));
+      this.#stopping.add(stopping);
     }
     for (const [key, start] of wanted) if (!running.has(key)) running.set(key, start());
+  }
+
+  /** Resolves when the bindings that update() has stopped have ended. */
+  async stopped(): Promise<void> {
+    await Promise.all(this.#stopping);
   }
 
   async stopAll(): Promise<void> {

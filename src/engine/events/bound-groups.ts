@@ -39,6 +39,10 @@ export function documentBindingGroupName(name: string): string {
   return `binding:documents:${name}`;
 }
 
+export function isDocumentBindingGroup(group: string): boolean {
+  return documentsForm.test(group);
+}
+
 /** Throws PERMISSION_DENIED if the group name is reserved for bindings. */
 export function checkGroupJoinable(group: string | undefined, topic: TopicRef): void {
   const [, bound] = documentsForm.exec(group ?? "") ?? [];

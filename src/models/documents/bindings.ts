@@ -46,7 +46,9 @@ export function listTopicBindings(
   const head =
     namespaceId === undefined ? bindingRowPrefix : bindingRowPrefix + encodeKeyU32(namespaceId);
   const { start, end } = rowRangeOfPrefix(head);
-  return Array.from(view.range(start, end), ([row, value]) => decode(row, asBuffer(value)));
+  return Array.from(view.range(start, end), ([row, value]) =>
+    decodeTopicBinding(row, asBuffer(value)),
+  );
 }
 
 export function findTopicBinding(
@@ -56,7 +58,7 @@ export function findTopicBinding(
 ): TopicBucketBinding | undefined {
   const row = bindingKey(namespaceId, name);
   const value = view.get(row);
-  return value && decode(row, asBuffer(value));
+  return value && decodeTopicBinding(row, asBuffer(value));
 }
 
 export function putTopicBinding(tx: Transaction, binding: TopicBucketBinding): void {
@@ -92,7 +94,7 @@ function bindingKey(namespaceId: number, name: string): Key {
   return bindingRowPrefix + encodeKeyU32(namespaceId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 
-function decode(row: Key, value: Buffer): TopicBucketBinding {
+export function decodeTopicBinding(row: Key, value: Buffer): TopicBucketBinding {
   const key = keyToBytes(row.slice(bindingRowPrefix.length));
   const fields = readDocument(value);
   const pattern = fields.get("pattern");

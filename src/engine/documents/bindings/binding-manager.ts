@@ -34,6 +34,8 @@ import type { DocumentService } from "../document-service.ts";
 import { TopicToBucketWriter } from "./topic-to-bucket-writer.ts";
 import { checkBindingUpdate } from "./check-binding.ts";
 import { createEventToBucketWriter } from "./write-event.ts";
+import type { WriterPlacement } from "./topic-to-bucket-writer.ts";
+import type { Topic } from "../../../models/events/topics/topic.ts";
 
 /** The maximum number of bindings in all namespaces. Every change rechecks all bindings. */
 const BINDINGS_MAX = 10_000;
@@ -86,12 +88,27 @@ export interface BindingManagerDependencies {
   readonly warn: (message: string) => void;
 }
 
+/** What bindings need on a server with several shards. */
+export interface BindingPlacement extends WriterPlacement {
+  /** The definitions, unless this is the meta shard, which stores them. */
+  readonly copies: Iterable<TopicBucketBinding> | undefined;
+  /** Brings all partitions of a topic to one shard that can run bindings, if necessary. */
+  gather(topic: Topic): void;
+}
+
 export class TopicToBucketBindingManager {
+  placement: BindingPlacement | undefined;
+  /** Whether this process has ever written a definition. */
+  wasPut = false;
   readonly #deps: BindingManagerDependencies;
   /** The running consumers, one for each pair of binding and topic. */
   readonly #runner = new BindingRunner<TopicToBucketWriter>();
   /** The stopped bindings that were already logged, with their reasons. */
   #stopped: ReadonlyMap<string, string> = new Map();
+  /** The ids of the topics that bindings read, on any shard. */
+  readonly #boundTopicIds = new Set<number>();
+  /** The id of the topic that is about to leave this shard. */
+  #movingTopicId: number | undefined;
   #isStarted = false;
   #isReconcileScheduled = false;
   #unwatchPermissions: (() => void) | undefined;
@@ -104,10 +121,10 @@ export class TopicToBucketBindingManager {
   start(): void {
     const { shard, users, model } = this.#deps;
     this.#isStarted = true;
-    this.#unwatchPermissions = users.onChange(() => this.#reconcileSoon());
-    model.onTopicCreated.add(this.#reconcileSoon);
-    shard.attach({ rebuild: () => this.#reconcileSoon() });
-    this.#reconcile();
+    this.#unwatchPermissions = users.onChange(() => this.reconcileSoon());
+    model.onTopicCreated.add(this.reconcileSoon);
+    shard.attach({ rebuild: () => this.reconcileSoon() });
+    this.reconcile();
   }
 
   /** Stops all bindings. Must be called before the shard is closed. */
@@ -115,6 +132,23 @@ export class TopicToBucketBindingManager {
     this.#isStarted = false;
     this.#unwatchPermissions?.();
     await this.#runner.stopAll();
+  }
+
+  /** Stops the topic's bindings until resume(), and resolves when their writes have ended. */
+  suspend(topicId: number): Promise<void> {
+    this.#movingTopicId = topicId;
+    this.reconcile();
+    return this.#runner.stopped();
+  }
+
+  /** Ends a suspension, and starts the bindings of topics that have moved to this shard. */
+  resume(): void {
+    this.#movingTopicId = undefined;
+    this.reconcileSoon();
+  }
+
+  reads(topicId: number): boolean {
+    return this.#boundTopicIds.has(topicId);
   }
 
   /** Lists the bindings in the caller's namespace. */
@@ -134,8 +168,9 @@ export class TopicToBucketBindingManager {
       if (isNew && listTopicBindings(tx).length >= BINDINGS_MAX) {
         throw new CronosError("TOO_LARGE", `Database must have at most ${BINDINGS_MAX} bindings`);
       }
+      this.wasPut = true;
       putTopicBinding(tx, made);
-      tx.onApplied(() => this.#reconcileSoon());
+      tx.onApplied(() => this.reconcileSoon());
       return made;
     });
     return this.#infoOf(binding);
@@ -145,13 +180,15 @@ export class TopicToBucketBindingManager {
   delete(context: SessionCallContext, name: string): boolean {
     const { id } = context.namespace;
     return context.write((tx) => {
-      tx.onApplied(() => this.#reconcileSoon());
+      tx.onApplied(() => this.reconcileSoon());
       return deleteTopicBinding(tx, id, name);
     });
   }
 
   /** Returns true if the namespace has a binding with this name. */
   has(namespaceId: number, name: string): boolean {
+    for (const copy of this.placement?.copies ?? [])
+      if (copy.namespaceId === namespaceId && copy.name === name) return true;
     return findTopicBinding(this.#deps.shard.tip, namespaceId, name) !== undefined;
   }
 
@@ -192,31 +229,34 @@ export class TopicToBucketBindingManager {
     return this.#deps.refusal(binding.user, resources);
   }
 
-  readonly #reconcileSoon = (): void => {
+  readonly reconcileSoon = (): void => {
     if (this.#isReconcileScheduled || !this.#isStarted) return;
     this.#isReconcileScheduled = true;
-    this.#deps.clock.soon(() => this.#reconcile());
+    this.#deps.clock.soon(() => this.reconcile());
   };
 
   /** Runs exactly the bindings that are defined and allowed. */
-  #reconcile(): void {
+  reconcile(): void {
     this.#isReconcileScheduled = false;
     if (!this.#isStarted) return;
     const wanted = new Map<string, () => TopicToBucketWriter>();
     const stopped = new Map<string, string>();
-    for (const binding of listTopicBindings(this.#deps.shard.tip)) {
+    const copies = this.placement?.copies;
+    this.#boundTopicIds.clear();
+    for (const binding of copies ?? listTopicBindings(this.#deps.shard.tip)) {
       const refusal = this.#refusalOf(binding);
       const title = `"${binding.name}" of bucket "${binding.target.bucket}"`;
       if (refusal !== undefined) stopped.set(title, refusal);
       else this.#want(binding, wanted);
     }
-    this.#logChanges(stopped);
+    if (copies === undefined) this.#logChanges(stopped);
     this.#runner.update(wanted);
   }
 
   #want(binding: TopicBucketBinding, wanted: Map<string, () => TopicToBucketWriter>): void {
     const text = encodeTopicBinding(binding).toString("latin1");
     for (const topic of this.#topicsOf(binding)) {
+      if (!this.#claim(topic)) continue;
       const key = JSON.stringify([
         topicRefNamespaceId(topic),
         topicRefName(topic),
@@ -225,6 +265,16 @@ export class TopicToBucketBindingManager {
       ]);
       wanted.set(key, () => this.#open(binding, topic, key));
     }
+  }
+
+  /** Notes that the topic is bound, and returns whether its bindings run on this shard. */
+  #claim(ref: TopicRef): boolean {
+    const topic = this.#deps.model.catalog.find(ref);
+    // Subscribing creates a missing topic, which only the meta shard may do.
+    if (topic === undefined) return this.placement?.copies === undefined;
+    this.#boundTopicIds.add(topic.id);
+    if (!topic.isWhole) this.placement?.gather(topic);
+    return topic.isWhole && topic.id !== this.#movingTopicId;
   }
 
   #topicsOf({ namespaceId, topic, isPattern }: TopicBucketBinding): readonly TopicRef[] {
@@ -240,6 +290,8 @@ export class TopicToBucketBindingManager {
       topic,
       group: documentBindingGroupName(binding.name),
       session: openSession(),
+      placement: () => this.placement,
+      targetNamespace: () => namespaceName(binding.target.namespaceId),
       write: createEventToBucketWriter({ documents, namespaceName }, binding),
       warn: (message) => warn(`Binding "${binding.name}": ${message}`),
       onEnded: () => this.#runner.running.delete(key),

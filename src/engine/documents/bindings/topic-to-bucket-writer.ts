@@ -43,6 +43,23 @@ const PAUSE_MS = 1000;
  */
 const QUOTA_PAUSE_MS = 100;
 
+/** One transaction that writes documents and acknowledges their events. */
+export interface BindingTransaction {
+  begin(): unknown;
+  acknowledge(delivery: Delivery, context: SessionCallContext): void;
+  commit(own: NonNullable<Session["transaction"]>): unknown;
+  rollback(own: Session["transaction"]): void;
+}
+
+export interface WriterPlacement {
+  /** False while the binding may have been deleted without this shard's knowledge. */
+  readonly mayWrite: boolean;
+  /** False while a prepared transaction has locks, for which an operation cannot wait. */
+  readonly mayWriteAtomically: boolean;
+  /** Returns undefined if an ordinary transaction on documents can acknowledge events. */
+  transactionOf(session: Session, namespace: string): BindingTransaction | undefined;
+}
+
 export interface TopicToBucketWriterOptions extends Omit<
   BindingGroupConsumerOptions,
   "credits" | "handlers"
@@ -52,6 +69,8 @@ export interface TopicToBucketWriterOptions extends Omit<
   readonly session: Session;
   readonly write: EventToBucketWriter;
   readonly documents: Pick<DocumentService, "transactionsOf">;
+  readonly placement: () => WriterPlacement | undefined;
+  readonly targetNamespace: () => string | undefined;
   /** Called when the topic or the group has been deleted. */
   readonly onEnded: () => void;
 }
@@ -140,6 +159,13 @@ export class TopicToBucketWriter {
     while (!this.#isStopped && clock.monotonic() - began < TIME_SLICE_MS) {
       const delivery = this.#waiting.peek();
       if (delivery === undefined) return;
+      if (this.#options.placement()?.mayWrite === false) {
+        // The wait must not use up the event's attempts.
+        if (delivery.isOpen && !delivery.isSettling)
+          this.#options.model.responses.extend(delivery, TRANSACTION_MS_MAX);
+        await sleep(clock, PAUSE_MS);
+        return;
+      }
       const slow = this.#written.delete(delivery) ? undefined : this.#write(delivery);
       if (slow !== undefined) await slow;
       if (!this.#isStopped) this.#waiting.shift();
@@ -152,6 +178,8 @@ export class TopicToBucketWriter {
     const [source] = delivery.events;
     // Skip a delivery that was cancelled or timed out while it was queued.
     if (source === undefined || !delivery.isOpen) return undefined;
+    if (this.#options.placement()?.mayWriteAtomically === false)
+      return this.#writeRemote(delivery).catch((error) => this.#fail(delivery, error));
     const event = decodeEvent(source);
     try {
       session.atomically(() => {
@@ -199,23 +227,49 @@ export class TopicToBucketWriter {
     const { session, model } = this.#options;
     model.responses.extend(first, TRANSACTION_MS_MAX);
     for (let tries = 1; ; tries++) {
-      const transactions = this.#options.documents.transactionsOf(session);
-      await transactions.begin();
-      const { transaction } = session;
-      if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
+      const control = this.#newTransaction();
+      let transaction: Session["transaction"];
       try {
-        const written = await this.#writeBatch(session.context, count);
-        await transactions.commit(transaction);
+        await control.begin();
+        ({ transaction } = session);
+        if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
+        const written = await this.#writeBatch(session.context, control, count);
+        await control.commit(transaction);
         for (const each of written) if (each !== first) this.#written.add(each);
         return;
       } catch (error) {
-        transactions.rollback(transaction);
-        if (!isCronosError(error, "CONFLICT") || count > 1 || tries === TRIES_MAX) throw error;
+        control.rollback(transaction);
+        if (
+          !isCronosError(error, "CONFLICT") ||
+          count > 1 ||
+          tries === TRIES_MAX ||
+          this.#isStopped
+        )
+          throw error;
       }
     }
   }
 
-  async #writeBatch(context: SessionCallContext, count: number): Promise<Delivery[]> {
+  #newTransaction(): BindingTransaction {
+    const { session, documents, placement, targetNamespace } = this.#options;
+    const namespace = targetNamespace() ?? session.context.namespaceName;
+    const routed = placement()?.transactionOf(session, namespace);
+    if (routed !== undefined) return routed;
+    const control = documents.transactionsOf(session, namespace);
+    return {
+      begin: () => control.begin(),
+      acknowledge: (delivery, context) =>
+        context.writeAtCommit((tx) => this.#acknowledge(tx, delivery)),
+      commit: (own) => control.commit(own),
+      rollback: (own) => own && control.rollback(own),
+    };
+  }
+
+  async #writeBatch(
+    context: SessionCallContext,
+    control: BindingTransaction,
+    count: number,
+  ): Promise<Delivery[]> {
     const { write, clock } = this.#options;
     const written: Delivery[] = [];
     const began: number = clock.monotonic();
@@ -223,7 +277,7 @@ export class TopicToBucketWriter {
       const [source] = delivery.events;
       if (source === undefined || !delivery.isOpen) break;
       await write(context, decodeEvent(source));
-      context.writeAtCommit((tx) => this.#acknowledge(tx, delivery));
+      control.acknowledge(delivery, context);
       written.push(delivery);
       if (written.length === count || clock.monotonic() - began > BATCH_MS_MAX) break;
     }

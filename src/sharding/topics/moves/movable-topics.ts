@@ -1,6 +1,6 @@
 /**
  * Describes topics to the placer, and checks requests to move them. It runs on the meta
- * shard, and also moves topics with bindings there, because bindings run only on that shard.
+ * shard, and also moves topics with time-series bindings there, which run only on that shard.
  */
 import { assert, must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -32,6 +32,7 @@ import {
 } from "../routing/topic-location.ts";
 import type { TopicCallGate } from "../routing/topic-call-gate.ts";
 import { movableUnitsOfTopic } from "./topic-units.ts";
+import { isDocumentBindingGroup } from "../../../engine/events/bound-groups.ts";
 
 const POLL_MS = 1_000;
 /**
@@ -79,19 +80,19 @@ export class MovableTopics implements PlacedModel {
     this.newTopics = new NewTopicPlacer({ ...deps, itemOf: (topic) => this.#itemOf(topic) });
     deps.itemPlacer.register(this);
     model.consumers.claim = (topic, group = "") => {
-      return this.#hasWebhook(topic, group) ? undefined : this.#pinToMetaShard(topic);
+      return this.#followsTopic(topic, group) ? undefined : this.#pinToMetaShard(topic);
     };
     // During a rolling upgrade, older nodes send the event changes of every transaction to the meta
     // shard. Move the affected topics to that shard.
     model.catalog.onRemote = ({ id }) => {
-      if (!deps.links.supports("topicRouting")) this.#moveOnDemand(id, META_SHARD).catch(() => {});
+      if (!deps.links.supports("topicRouting")) this.moveOnDemand(id, META_SHARD).catch(() => {});
     };
   }
 
   /** Pins the topic to the meta shard. Returns a promise if it has to move here first. */
   #pinToMetaShard({ id, isWhole }: Topic): Promise<void> | undefined {
     this.#bound.add(id);
-    return isWhole && !this.#deps.routes.held(id) ? undefined : this.#moveOnDemand(id, META_SHARD);
+    return isWhole && !this.#deps.routes.held(id) ? undefined : this.moveOnDemand(id, META_SHARD);
   }
 
   /**
@@ -107,11 +108,11 @@ export class MovableTopics implements PlacedModel {
     // During a rolling upgrade, move the topic to the meta shard. Older software versions support
     // schedules, webhooks and transactions only there.
     if (topic?.isWhole === false && !links.supports("topicRouting"))
-      return this.#moveOnDemand(id, META_SHARD);
+      return this.moveOnDemand(id, META_SHARD);
     if (topic?.homes === undefined) return undefined;
     const owners = this.#deps.owners();
     const homes = shardsOfTopic(topic).filter((shard) => owners.includes(shard));
-    return this.#moveOnDemand(id, homes.find((shard) => shard !== META_SHARD) ?? META_SHARD);
+    return this.moveOnDemand(id, homes.find((shard) => shard !== META_SHARD) ?? META_SHARD);
   }
 
   /** Starts a manual move, which continues in the background. Throws INVALID_ARGUMENT. */
@@ -193,7 +194,8 @@ export class MovableTopics implements PlacedModel {
         mayMove: item.canLeaveMeta,
         move: (shard, partitions) => this.move(item, { shard, partitions }, options),
       });
-      return { item, units, usage };
+      const isTransacted = usage.isTransacted || this.#deps.bindings.reads(topicId);
+      return { item, units, usage: { ...usage, isTransacted } };
     });
   }
 
@@ -221,7 +223,7 @@ export class MovableTopics implements PlacedModel {
     this.#timer.cancel();
   }
 
-  #moveOnDemand(topicId: number, to: number): Promise<void> {
+  moveOnDemand(topicId: number, to: number): Promise<void> {
     const { mover, links, model } = this.#deps;
     const move = async (): Promise<void> => {
       for (const shard of shardsOfTopic(model.catalog.byId(topicId))) await links.whenUp(shard);
@@ -258,12 +260,16 @@ export class MovableTopics implements PlacedModel {
     if (topic.awaited !== undefined) return "it has no events or settings yet";
     for (const { name, members } of model.groups.of(topic).values()) {
       const isLocal = [...members.values()].some(({ subscriber }) => !subscriber.moved);
-      if (isLocal && !this.#hasWebhook(topic, name)) return "it has a binding";
+      if (isLocal && !this.#followsTopic(topic, name)) return "it has a binding";
     }
-    return this.#bound.has(topicId) ? "it has a binding" : undefined;
+    const isPinned =
+      this.#deps.bindings.reads(topicId) && !this.#deps.links.supports("homeBindings");
+    return isPinned || this.#bound.has(topicId) ? "it has a binding" : undefined;
   }
 
-  #hasWebhook({ id }: Topic, group: string): boolean {
+  /** Whether the group's consumer is restarted on the topic's new shard after a move. */
+  #followsTopic({ id }: Topic, group: string): boolean {
+    if (isDocumentBindingGroup(group)) return true;
     return this.#deps.shard.tip.get(webhookRowKey(id, group)) !== undefined;
   }
 

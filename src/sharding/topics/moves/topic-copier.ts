@@ -78,6 +78,7 @@ export interface TopicCopyCalls {
   /** Makes this shard the source of a move. */
   send(moving: MovingTopic): void;
   groups(topicId: number): NamedGroups;
+  /** Also suspends the bindings to buckets. Release 0.2.0 calls it by this name. */
   suspendWebhooks(topicId: number): void;
   /**
    * Stops new deliveries, on the source or a target. Returns false if deliveries that cannot
@@ -155,7 +156,10 @@ export class TopicCopier {
       send: (_from, moving) => this.#send(moving),
       groups: (_from, topicId) => groupsIn(shard.tip, this.#topic(topicId).id),
       addGroups: (_from, topicId, groups) => this.#addGroups(topicId, groups),
-      suspendWebhooks: (_from, topicId) => deps.webhooks.suspend(this.#topic(topicId).id),
+      suspendWebhooks: async (_from, topicId) => {
+        const { id } = this.#topic(topicId);
+        await Promise.all([deps.webhooks.suspend(id), deps.bindings.suspend(id)]);
+      },
       quiet: (_from, topicId) => this.#quiesce(topicId),
       close: (_from, topicId) => {
         const close = () => this.#close(topicId);
@@ -217,6 +221,7 @@ export class TopicCopier {
     const { groups, dispatcher } = this.#deps.model;
     this.#interrupt();
     this.#deps.webhooks.resume();
+    this.#deps.bindings.resume();
     this.#quiesced = undefined;
     if (topic === undefined) return;
     topic.isLeaving = false;
@@ -291,6 +296,7 @@ export class TopicCopier {
     model.dispatcher.open.key = Buffer.from(key);
     model.lifecycle.openTopic(ref, row, true);
     model.catalog.get(ref).hasArrived = false;
+    this.#deps.bindings.reconcileSoon();
   }
 
   async #addClosed({ ref, row, key }: TopicCreationData): Promise<void> {
@@ -375,7 +381,7 @@ export class TopicCopier {
  * need round trips between its shards.
  */
 export function topicIndivisibleReason(
-  { model, shard }: TopicRoutingDependencies,
+  { model, shard, bindings }: TopicRoutingDependencies,
   topic: Topic,
 ): string | undefined {
   const has = (prefix: Key): boolean => {
@@ -383,6 +389,7 @@ export function topicIndivisibleReason(
   };
   if (has(schedulesPrefix(topic.id))) return "it has schedules";
   if (has(webhookPrefix + encodeKeyU32(topic.id))) return "it has a webhook";
+  if (topic.isWhole && bindings.reads(topic.id)) return "it has a binding";
   if (topic.jobs.hasRunRows === true) return "it has workflow runs or output streams";
   if (topic.jobs.hasBatches === true) return "it takes part in batches";
   if (topic.priorities.length > 0) return "its events have priorities";

@@ -13,6 +13,7 @@ import type { MonitorService } from "../../../engine/monitor/monitor-service.ts"
 import type { WebhookManager } from "../../../engine/webhooks/webhook-manager.ts";
 import type { TopicLocks } from "./topic-locks.ts";
 import type { CatalogFeed } from "../../links/catalog-feed.ts";
+import type { TopicToBucketBindingManager } from "../../../engine/documents/bindings/binding-manager.ts";
 
 export interface LocalEventDependencies {
   readonly shard: Shard;
@@ -21,6 +22,7 @@ export interface LocalEventDependencies {
   readonly events: EventsService;
   readonly monitors: Pick<MonitorService, "local" | "useShardedReads">;
   readonly webhooks: Pick<WebhookManager, "localStore" | "store" | "suspend" | "resume">;
+  readonly bindings: TopicToBucketBindingManager;
   readonly metrics: EngineMetrics;
 }
 
