@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 import { sleep } from "../../ports/sleep.ts";
+import { moveHome, startAtHome } from "../../../test/support/home-histories.ts";
 
 const add = 'BUCKET.UPDATE b {} {"$inc":{"n":1}} ALL';
 
@@ -85,4 +86,24 @@ test("a binding writes many events in one transaction, and skips those that fail
   const [, records = 0] = await db.recordsOf(() => sleep(db.all.time, 500));
   assert.equal((await db.find("b")).length, 400);
   assert.ok(records > 0 && records < 50, `${records} records`);
+});
+
+test("MULTI and scripts on documents need no shard of another namespace, unless they use it", async (t) => {
+  const db = await startAtHome(t, 1);
+  for (const $db of ["global", "other"])
+    await db.run({ insert: "b", documents: [{ _id: 0 }], $db });
+  await moveHome(db, 2, "other");
+  const call = `return redis.call('${add.split(" ").join("','")}')`;
+  const run = async (...commands: (string | string[])[]): Promise<void> => {
+    const replies = [0, 1].map((process) => db.all.connect(process).pipeline(...commands));
+    assert.doesNotMatch(String(await db.all.until(Promise.all(replies))), /-[A-Z]/);
+  };
+  await run("MULTI", add, "NAMESPACE USE other", add, "EXEC");
+  await run("MULTI", add, "NAMESPACE USE other", ["EVAL", call, "0"], "EXEC");
+  assert.deepEqual(await db.find("b", { $db: "other" }), [{ _id: 0, n: 4 }]);
+  db.all.processes[2]?.clock.pause();
+  const began = db.all.time.now();
+  await run("MULTI", add, "EXEC", ["EVAL", call, "0"]);
+  assert.ok(db.all.time.now() - began < 1_000);
+  assert.deepEqual(await db.find("b"), [{ _id: 0, n: 8 }]);
 });

@@ -40,6 +40,7 @@ export class RuntimeDiscoveredLocks {
   usesBuckets = false;
   /** The topic locks to wait for, if the transaction changes events. */
   topics: TopicLockRequest | undefined;
+  #usesOtherBuckets = false;
   #tries = 1;
 
   addTo(plan: LockPlan): LockPlan {
@@ -54,7 +55,7 @@ export class RuntimeDiscoveredLocks {
     });
     for (const id of this.maps) plan.addEntries(id, "all");
     if (this.usesMeta) plan.addShard(META_SHARD);
-    if (this.usesBuckets) plan.addBuckets();
+    if (this.usesBuckets) plan.addBuckets(this.#usesOtherBuckets || isStarving);
     if (this.topics !== undefined) plan.addTopics(this.topics);
     if (isStarving && this.usesMeta) plan.holdMeta();
     return this.usesAllKeys || isStarving ? plan.addAll() : plan;
@@ -68,6 +69,7 @@ export class RuntimeDiscoveredLocks {
     if (!isCronosError(error)) return false;
     const isConflict = error.code === "CONFLICT" && (this.keys.size > 0 || this.usesMeta);
     const { why, isMoving } = error.details;
+    this.#usesOtherBuckets ||= why === abortReasonBucketMoved;
     const isTopicConflict =
       error.code === "CONFLICT" || why === abortReasonTopicsChanged || isMoving === true;
     if (isTopicConflict && this.topics !== undefined) return ++this.#tries <= TRIES_MAX;

@@ -44,7 +44,7 @@ export class LockPlan {
   /** The lock names that cover the entries of ordered maps (see lock-names.ts), by namespace id. */
   readonly #stripes = new Map<number, Set<Key>>();
   #holdsMeta = false;
-  #usesBuckets = false;
+  readonly #bucketShards = new Set<number>();
   #topics: TopicLockRequest | undefined;
 
   constructor(coordinator: CrossShardCoordinator) {
@@ -95,10 +95,17 @@ export class LockPlan {
     return this;
   }
 
-  /** Declares that the transaction uses documents, which may be on any shard. */
-  addBuckets(): void {
-    for (const shard of this.#map.shards) this.addShard(shard);
-    this.#usesBuckets = true;
+  /**
+   * Declares that the transaction uses documents, by default only on the shards that have buckets
+   * of the session's namespace. It restarts if it needs another shard.
+   */
+  addBuckets(isAnywhere = false): void {
+    const own = this.#coordinator.documentShards;
+    for (const shard of this.#map.shards) {
+      if (!isAnywhere && shard !== META_SHARD && !own.has(shard)) continue;
+      this.addShard(shard);
+      this.#bucketShards.add(shard);
+    }
   }
 
   addTopics(needs: TopicLockRequest): void {
@@ -145,7 +152,7 @@ export class LockPlan {
     }
     const map = this.#map;
     const holdsMeta = this.#holdsMeta;
-    const claimed = this.#usesBuckets ? map.shards : [];
+    const claimed = [...this.#bucketShards];
     const names = this.#topics && { names: this.#topics.names };
     return this.#coordinator.lock(locks, { map, purpose, holdsMeta, claimed, ...names });
   }

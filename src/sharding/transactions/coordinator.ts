@@ -39,6 +39,7 @@ import type {
 import type { OrderedMapEntryKeys } from "../locks/lock-names.ts";
 import {
   abortReasonKeysReserved,
+  abortReasonBucketMoved,
   abortReasonLocksNeeded,
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
@@ -126,6 +127,8 @@ export class CrossShardCoordinator implements TransactionControl {
    */
   readonly #conflicts = new ConflictHistory();
   #isClosed = false;
+  /** The shards on which the latest lock() has claimed the documents. */
+  #claimed: readonly number[] = [];
 
   constructor(host: CoordinatorDependencies, session: Session) {
     this.#host = host;
@@ -139,6 +142,8 @@ export class CrossShardCoordinator implements TransactionControl {
   /** The caller may be another process, whose calls must not reach the shard before the join. */
   #enlist(id: string, shard: number, isWrite: boolean): Promise<void> | undefined {
     if (this.#open?.id !== id) throw transactionAbortedError(abortReasonAlreadyEnded);
+    if (this.#open.isLocked && shard !== META_SHARD && !this.#claimed.includes(shard))
+      this.fail(transactionAbortedError(abortReasonBucketMoved));
     const starting = this.whenUsable(shard);
     if (starting !== undefined) return starting.then(() => this.#enlist(id, shard, isWrite));
     this.use(shard, isWrite);
@@ -148,6 +153,12 @@ export class CrossShardCoordinator implements TransactionControl {
   /** The slot map with which the open transaction began, or else the current slot map. */
   get map(): ShardPlacement {
     return this.#open?.map ?? this.#host.routes.map;
+  }
+
+  /** The shards that have buckets of the session's namespace, as far as this process knows. */
+  get documentShards(): ReadonlySet<number> {
+    const id = this.namespaceIdOf(this.branch.session.namespaceName);
+    return id === undefined ? new Set() : this.#host.documentShardsOf(id);
   }
 
   get transactionId(): string | undefined {
@@ -425,6 +436,7 @@ export class CrossShardCoordinator implements TransactionControl {
     mayWait: boolean,
   ): Promise<boolean> {
     const open = this.#start(map, true);
+    this.#claimed = claimed;
     open.hasWriteLocks = [...locks.values()].some(({ isWrite }) => isWrite);
     const shards = [...locks.keys()].sort((a, b) => b - a);
     let hasChanged = false;

@@ -76,6 +76,7 @@ export class CrossShardMultiExecutor {
   usesOnlyData = true;
   /** Whether the queue must run command by command, even if all its keys are on this shard. */
   needsSteps = false;
+  readonly #mayNotifyOthers: boolean;
   /** Whether the queue has scripts or event changes, which may turn out to need more shards. */
   mayNeedOthers = false;
   /**
@@ -95,9 +96,9 @@ export class CrossShardMultiExecutor {
     this.#predicted = coordinator.isOpen
       ? new Map()
       : predictNamespacesInMulti(routingContext, commands);
-    this.needsSteps = commands.some((command) => routingContext.needsBuckets(command));
-    this.#usesBuckets = this.needsSteps || hasDocumentsBeforeScript(commands);
-    if (this.needsSteps) this.plan.addBuckets();
+    const needsBuckets = commands.some((command) => routingContext.needsBuckets(command));
+    this.#usesBuckets = needsBuckets || hasDocumentsBeforeScript(commands);
+    if (needsBuckets) this.plan.addBuckets();
     let name = client.session.namespaceName;
     // The id is undefined if the namespace does not exist, in which case its commands fail.
     let id = coordinator.namespaceIdOf(name);
@@ -133,13 +134,15 @@ export class CrossShardMultiExecutor {
       this.needsSteps ||=
         switchesNamespace(command) || isStep || route === "all" || route === "shared";
     }
+    this.#mayNotifyOthers = this.needsSteps;
+    this.needsSteps ||= needsBuckets;
   }
 
   /** Runs the queue and writes the reply. Rejects if it was rolled back or the commit fails. */
   async run(reply: ReplyWriter, watches: Pick<CrossShardWatchTracker, "areLost">): Promise<void> {
     const { client, forwarder, found } = this.#routingContext;
     // Not in the constructor: a queue that stays on one shard runs there in order anyway.
-    if (this.#usesBuckets) this.plan.addBuckets();
+    if (this.#usesBuckets) this.plan.addBuckets(this.#commands.some(this.#usesRemoteCursor));
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
     const { namespaceName, context } = client.session;
     this.#routingContext.changesTree =
@@ -205,7 +208,7 @@ export class CrossShardMultiExecutor {
     for (const [at, command] of this.#commands.entries()) {
       replies[at] = await (replies[at] ?? this.#step(command));
     }
-    if (this.needsSteps) await links.awaitDelivery();
+    if (this.#mayNotifyOthers) await links.awaitDelivery();
     reply.version = client.version;
     reply.array(replies.length);
     for (const each of replies) reply.raw(each as Buffer);
@@ -326,6 +329,10 @@ export class CrossShardMultiExecutor {
   }
 
   /** Returns the shard of a command, or undefined if the command uses no data. */
+  /** A cursor stays on its shard when its bucket moves. */
+  readonly #usesRemoteCursor = (command: CommandWithStats): boolean =>
+    this.#isOnBuckets(command) && this.#shardOf(command) !== META_SHARD;
+
   #shardOf(command: CommandWithStats): number | undefined {
     const { client, links } = this.#routingContext;
     const route = this.#routeOf(command);
