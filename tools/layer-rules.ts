@@ -202,7 +202,7 @@ export const subfolderOrders: readonly SubfolderOrder[] = [
   },
   {
     folder: "src/sharding/topics/",
-    names: ["routing", "moves", "divided", "publishing", "streams", "transactions"],
+    names: ["routing", "moves", "divided", "publishing", "streams", "batches", "transactions"],
   },
   { folder: "src/lua/", names: ["runtime", "compiler", "library"] },
   { folder: "src/influxql/select/", names: ["compile", "plan", "run"] },

@@ -37,6 +37,8 @@ export const announcedCapabilities = [
   "groupedEvents",
   /** A hash can be stored under an id instead of its key. */
   "hashIds",
+  /** Batches of jobs are stored by namespace, on its home shard. */
+  "homeBatches",
   /** A binding to a bucket runs on the shard of its topic. */
   "homeBindings",
   /** A namespace's change history is on its home shard. */

@@ -44,7 +44,7 @@ export function routingKeyOfCall(
     const topic = scope.topic ?? argument?.text ?? readUnvalidatedField(request, "topic");
     return typeof topic === "string" ? ["topic", namespace, topic] : undefined;
   }
-  if (owner === "map") return ["map", namespace, ""];
+  if (owner === "map" || owner === "namespace") return [owner, namespace, ""];
   if (owner === "bucket") return ["bucket", namespace, first?.text ?? "", second?.bytes];
   const reach = readUnvalidatedField(operation, "reach");
   if (reach !== "key" && reach !== "keys") return undefined;

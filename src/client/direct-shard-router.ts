@@ -139,7 +139,7 @@ export class DirectShardRouter {
     const shard = this.#ownerOf(target);
     const kind = typeof target === "number" ? "key" : target[0];
     // The only direct path of release 0.2.0 is Call, for keys, ordered maps and buckets.
-    const isNew = rpc === "Call" ? kind === "topic" : hasDirectPath(rpc);
+    const isNew = rpc === "Call" ? kind === "topic" || kind === "namespace" : hasDirectPath(rpc);
     if (isNew && this.#table?.hasAllDirectPaths !== true) return undefined;
     if (shard !== NO_OWNING_SHARD) return shard;
     // Any process can route publishes and bucket calls, which takes load off the meta shard.

@@ -45,6 +45,7 @@ interface Movers {
   readonly maps: OrderedMapMover;
   readonly points: PointMover;
   readonly outcomes: CommitOutcomeService;
+  readonly outboxes: { flushAll(): Promise<void> };
   readonly placer: Placer;
   readonly pauser: TransactionPauser;
 }
@@ -61,17 +62,22 @@ export class ShardPlanExecutor {
   readonly #maps: OrderedMapMover;
   readonly #points: PointMover;
   readonly #outcomes: CommitOutcomeService;
+  readonly #outboxes: Movers["outboxes"];
   readonly #placer: Placer;
   readonly #pauser: TransactionPauser;
   readonly #service: ShardRpcClient<Calls>;
   #working: Promise<void> | undefined;
 
-  constructor(own: LocalShardServices, { keys, maps, points, outcomes, placer, pauser }: Movers) {
+  constructor(
+    own: LocalShardServices,
+    { keys, maps, points, outcomes, outboxes, placer, pauser }: Movers,
+  ) {
     this.#own = own;
     this.#keys = keys;
     this.#maps = maps;
     this.#points = points;
     this.#outcomes = outcomes;
+    this.#outboxes = outboxes;
     this.#placer = placer;
     this.#pauser = pauser;
     this.#service = own.links.offer<Calls>("balancer", {
@@ -220,6 +226,8 @@ export class ShardPlanExecutor {
     const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
     await allSettledOrThrow(drains);
     const settled = map.settled();
+    // The batches of a leaving shard have sent messages until they moved with the ordered maps.
+    if (settled.shards.length < map.shards.length) await this.#outboxes.flushAll();
     for (const leaving of map.shards.slice(settled.shards.length))
       await this.#outcomes.takeOver(leaving);
     await this.#store(settled, (tx) => this.#placer.followHomes(tx, map));

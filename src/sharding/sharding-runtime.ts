@@ -226,13 +226,14 @@ export class ShardingRuntime implements CrossShardServices {
     };
     const loadBalancer = (this.loadBalancer = placing.loadBalancer);
     const topicDeps = { ...engine.shardParts.topics, ...placing, random, checkCurrent };
-    const changeDeps = { host: this.#host, prepared, audit: engine.users.changes };
+    const changeDeps = { host: this.#host, prepared, maps, audit: engine.users.changes };
     const topics = (this.topics = new ShardedTopicService({ ...own, ...topicDeps, ...changeDeps }));
     const bindings = new ShardedBindings({ ...engine.shardParts.topics, ...this.#host, topics });
     const points = new PointMover(shard, series.models);
     this.documents = new ShardedDocumentService({ ...this.#host, ...placing, documents });
     const placers = {
       placer: (this.placer = placing.itemPlacer),
+      outboxes: topics.outboxes,
       pauser: this.#host.transactionPauser,
     };
     this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, outcomes, ...placers });

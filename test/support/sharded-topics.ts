@@ -133,8 +133,11 @@ export class TopicShards {
   }
 
   /** Runs event operations in a transaction, without advancing the clock. */
-  async transact(run: (events: RemoteTransactionEvents) => Promise<unknown>): Promise<void> {
-    const conversation = this.all.engine(0).converse();
+  async transact(
+    run: (events: RemoteTransactionEvents) => Promise<unknown>,
+    at = 0,
+  ): Promise<void> {
+    const conversation = this.all.engine(at).converse();
     try {
       await conversation.begin();
       await run(conversation.eventsIn("global"));

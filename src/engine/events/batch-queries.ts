@@ -5,10 +5,12 @@
 import { CronosError } from "../../base/errors.ts";
 import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import { KEY_U48_MAX } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import { EVENT_ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import type { BatchChild, BatchRow } from "../../models/events/results/batch-rows.ts";
 import {
+  batchTablesOf,
   findBatch,
   readBatchChildren,
   readBatchesBefore,
@@ -29,6 +31,8 @@ export interface BatchReadContext {
   readonly rows: ReadView;
   readonly namespaceId: number;
   readonly isVisible: TopicVisibilityFilter | undefined;
+  /** By default, all tables of the namespace are read. */
+  readonly tables?: readonly Key[];
 }
 
 export function readBatchInfo(view: BatchReadContext, id: string): BatchInfo | undefined {
@@ -42,7 +46,7 @@ export function readBatchesPage(view: BatchReadContext, query: BatchQuery): Page
   const limit = resolvePageLimit(query.limit);
   const items: BatchSummary[] = [];
   let scanned = 0;
-  for (const batch of readBatchesBefore(view.rows, Number(after ?? KEY_U48_MAX))) {
+  for (const batch of batchesBefore(view, Number(after ?? KEY_U48_MAX))) {
     if (items.length === limit || ++scanned > SCANNED_BATCHES_MAX)
       return { items, next: String(batch.number + 1) };
     if (batch.namespaceId !== view.namespaceId) continue;
@@ -50,6 +54,11 @@ export function readBatchesPage(view: BatchReadContext, query: BatchQuery): Page
       items.push({ id: batch.id, ...infoOf(batch) });
   }
   return { items };
+}
+
+function* batchesBefore(view: BatchReadContext, before: number): Iterable<BatchRow> {
+  for (const table of view.tables ?? batchTablesOf(view.namespaceId))
+    yield* readBatchesBefore(view.rows, table, before);
 }
 
 function infoOf({ total, done, dead, cancelled, join }: BatchRow): BatchInfo {
@@ -68,12 +77,7 @@ export function readBatchChildrenPage(
   const byteBudget = new PageByteBudget();
   const items: BatchChild[] = [];
   for (const child of readBatchChildren(view.rows, batch, Number(after))) {
-    // Refuse the listing if the user may not read a child's topic. Silently omitting the child
-    // would make the handler that combines the children's results compute a wrong total.
-    if (view.isVisible?.(child.topic) === false) {
-      const text = `Batch ${id} has children in a topic that the user may not read`;
-      throw new CronosError("PERMISSION_DENIED", text);
-    }
+    checkChildVisible(id, child, view.isVisible);
     const bytes = CHILD_BYTES + Buffer.byteLength(Object.values(child).join(""));
     if (items.length === limit || !byteBudget.take(bytes)) {
       return { items, next: String(Number(after) + items.length) };
@@ -83,13 +87,27 @@ export function readBatchChildrenPage(
   return { items };
 }
 
+/**
+ * Refuses a listing if the user may not read a child's topic. Silently omitting the child would
+ * make the handler that combines the children's results compute a wrong total.
+ */
+export function checkChildVisible(
+  id: string,
+  child: BatchChild,
+  isVisible: TopicVisibilityFilter | undefined,
+): void {
+  if (isVisible?.(child.topic) !== false) return;
+  const text = `Batch ${id} has children in a topic that the user may not read`;
+  throw new CronosError("PERMISSION_DENIED", text);
+}
+
 export function unknownBatchError(id: string): CronosError {
   return new CronosError("NOT_FOUND", `Batch ${id} does not exist, or has expired`);
 }
 
-function visibleBatch({ rows, namespaceId, isVisible }: BatchReadContext, id: string) {
+function visibleBatch({ rows, namespaceId, isVisible, tables }: BatchReadContext, id: string) {
   checkIdFormat("Batch id", id);
-  const batch = findBatch(rows, namespaceId, id);
+  const batch = findBatch(rows, { namespaceId, id }, tables);
   return batch && isVisible?.(batch.join.topic) !== false ? batch : undefined;
 }
 

@@ -67,6 +67,17 @@ export function decodePlacement(row: Uint8Array | undefined): ShardPlacement {
   return new ShardPlacement(row && decodeJsonRowValue<StoredPlacement>(row));
 }
 
+/** Returns a function that reads the stored slot map, and decodes it only if it has changed. */
+export function createPlacementReader(): (view: ReadView) => ShardPlacement {
+  let known: { readonly row: Uint8Array; readonly map: ShardPlacement } | undefined;
+  return (view) => {
+    const row = view.get(slotMapKey);
+    if (known === undefined || Buffer.compare(row ?? noBytes, known.row) !== 0)
+      known = { row: Buffer.from(row ?? noBytes), map: decodePlacement(row) };
+    return known.map;
+  };
+}
+
 /**
  * Returns true if all keys, ordered maps and points have moved to the shards that this version of
  * the hash slot map assigns them to.

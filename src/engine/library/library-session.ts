@@ -46,7 +46,7 @@ import { schedulerOf } from "../../ports/scheduler.ts";
 /** A session whose keys and ordered maps are on several shards. */
 export interface CrossShardSession {
   readonly transactions: TransactionControl;
-  /** If this is false, the session cannot change catalogs, start batches or write points. */
+  /** If this is false, the session cannot change catalogs or write points. */
   readonly isOnMetaShard?: boolean;
   /** Begins a transaction that is expected to use this namespace. */
   begin?(isExclusive: boolean, namespace: string): Promise<void>;

@@ -30,6 +30,7 @@ import {
   kindOfRow,
 } from "./row-owners.ts";
 import type { QuotaRowKind, QuotaOwnerCache } from "./row-owners.ts";
+import { sharedBatchTable } from "../../models/events/results/batch-rows.ts";
 import { sharesOfRow } from "./shared-rows.ts";
 
 const eventAndHistoryKinds: ReadonlySet<QuotaRowKind> = new Set([
@@ -206,10 +207,9 @@ class WrittenRowCollector<Owner> implements WriteSink {
     const kind = this.#kindOf(start);
     if (kind === undefined || kind === "namespace" || kind === "topic") return;
     if (kind === "change") return void this.#touchRange(start, end, kind);
-    const owners =
-      kind === "batch"
-        ? [...this.#sharesIn(this.#before, start).keys()]
-        : this.#owners.ofRow(start, kind);
+    const owners = start.startsWith(sharedBatchTable)
+      ? [...this.#sharesIn(this.#before, start).keys()]
+      : this.#owners.ofRow(start, kind);
     if (owners.length === 0) return;
     if (kind === "bucket" || !this.#touchRange(start, end, kind)) this.#incomplete(owners);
   }

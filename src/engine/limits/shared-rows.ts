@@ -7,7 +7,7 @@ import {
   rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
 import { namespaceIdOfBatchRow } from "../../models/events/results/batch-rows.ts";
-import { jobBatchRowPrefix } from "../../models/events/topics/rows.ts";
+import { homeBatchRowPrefix, jobBatchRowPrefix } from "../../models/events/topics/rows.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 
 /** The bytes of a row that belong to a namespace, which is given by its id or its path. */
@@ -17,6 +17,7 @@ export const sharedRowRanges: readonly { readonly start: Key; readonly end: Key 
   changeLogRange,
   rowRangeOfPrefix(historyChangePrefix),
   rowRangeOfPrefix(jobBatchRowPrefix),
+  rowRangeOfPrefix(homeBatchRowPrefix),
 ];
 
 /** `view` is the state that has the row. */

@@ -33,6 +33,8 @@ export interface EventOperationSpec {
   readonly at: EventOperationRouting;
   /** How to combine per-shard results. It is required if `at` is "topic". */
   readonly merge?: ShardResultMergeStrategy;
+  /** By default, the shard of the topic can run the operation. */
+  readonly owner?: "namespace";
   readonly audit?: OperationDefinition["audit"];
   /**
    * Returns the commands whose work this operation includes. Denying one by name denies this
@@ -65,7 +67,7 @@ export function defineEventOperation(
   };
   // The audit log is on the meta shard.
   const needsMeta = routing.at === "meta" || routing.at === "custom" || audit !== undefined;
-  const owner = needsMeta ? undefined : "topic";
+  const owner = needsMeta ? undefined : (facts.owner ?? "topic");
   const own = { rule, topics, owner, writes: () => writes, needs } as const;
   return { ...takes, ...routing, ...(audit && { audit }), ...own };
 }

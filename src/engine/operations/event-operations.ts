@@ -93,6 +93,7 @@ const ofReplay = markSignatureSynchronous(
 
 const custom = { at: "custom" } as const;
 const anyProcess = { at: "any" } as const;
+const atHome = { at: "any", owner: "namespace" } as const;
 const meta = { at: "meta" } as const;
 const atTopic = { at: "topic", merge: "custom" } as const;
 /**
@@ -211,15 +212,15 @@ const results = {
     },
   } satisfies EventOperation,
   getBatch: defineEventOperation(readRule("getbatch"), extractNoTopics, {
-    ...custom,
+    ...atHome,
     takes: defineCallSignature({ id: textShape }),
   }),
   listBatches: defineEventOperation(readRule("listbatches"), extractNoTopics, {
-    ...custom,
+    ...atHome,
     takes: defineCallSignature({ query: shapes.batchQueryShape }),
   }),
   listBatchChildren: defineEventOperation(readRule("listbatchchildren"), extractNoTopics, {
-    ...custom,
+    ...atHome,
     takes: defineCallSignature({ query: shapes.batchChildrenQueryShape }),
   }),
 };

@@ -27,7 +27,7 @@ export interface OperationScope {
 }
 
 /** The kind of data whose shard can run an operation without the meta shard. */
-export type OperationOwner = "key" | "map" | "bucket" | "topic" | "delivery";
+export type OperationOwner = "key" | "map" | "bucket" | "topic" | "delivery" | "namespace";
 
 export interface OperationDefinition extends CallSignature {
   /** If set, every process accepts the operation, and connect() sends it to that data's shard. */

@@ -9,7 +9,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
 import { allSettledOrThrow } from "../common/all-settled-or-throw.ts";
 import { sizeInBudget } from "../common/memory-budget.ts";
-import { readShardIdentity } from "../layout/rows.ts";
+import { createPlacementReader, readShardIdentity } from "../layout/rows.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
 import type { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
 import { createEventsModelListener } from "../events/model-listener.ts";
@@ -72,6 +72,8 @@ export function createEventsModel(
   fireLag: DeliveryLagStats,
 ): EventsModel {
   const { settings, clock, random, marks, leading } = deps;
+  const isMeta = () => (readShardIdentity(shard.tip)?.shard ?? META_SHARD) === META_SHARD;
+  const placementIn = createPlacementReader();
   return new EventsModel({
     shard,
     clock,
@@ -85,6 +87,7 @@ export function createEventsModel(
     marks,
     capabilities: leading?.capabilities,
     unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
-    isMeta: () => (readShardIdentity(shard.tip)?.shard ?? META_SHARD) === META_SHARD,
+    isMeta,
+    isOnlyShard: () => isMeta() && placementIn(shard.tip).shards.length === 1,
   });
 }

@@ -101,10 +101,11 @@ export interface EventsModelOptions {
   readonly unreachedBytesMax?: number | undefined;
   readonly capabilities?: ClusterCapabilities | undefined;
   /**
-   * Returns whether this is the meta shard, which creates topics and stores job batches. It may be
+   * Returns whether this is the meta shard, which creates topics. It may be
    * omitted if there is only one shard.
    */
   readonly isMeta?: () => boolean;
+  readonly isOnlyShard?: () => boolean;
 }
 
 /** The events that a publish added to a namespace, as needed for quota checks. */
@@ -299,6 +300,7 @@ export class EventsModel implements DerivedState {
     listener,
     capabilities,
     isMeta = () => true,
+    isOnlyShard = () => true,
   }: EventsModelOptions): EventResultStore {
     return new EventResultStore({
       ...this.#replacement,
@@ -309,6 +311,7 @@ export class EventsModel implements DerivedState {
       largeBatches: this.largeBatches,
       capabilities,
       isMeta,
+      isOnlyShard,
       isRunStored,
       runs: () => this.runs,
       republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),

@@ -6,7 +6,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { shardsStoredBy } from "../../cluster/assignment.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { firstNamespaceWithOrderedMap } from "../../sharding/links/drop-maps.ts";
+import { firstHomeRows } from "../../sharding/links/home-rows.ts";
 import {
   readShardPlan,
   requiredShardProcessCount,
@@ -173,7 +173,7 @@ export class ProcessPlanner {
       stored,
       wanted: readShardPlan(tip).map.shards.length,
       isReached,
-      isEmpty: stored === 1 && count === 0 && firstNamespaceWithOrderedMap(tip) === undefined,
+      isEmpty: stored === 1 && count === 0 && firstHomeRows(tip) === undefined,
     };
     if (JSON.stringify(planned) === this.#lastReported) return;
     this.#lastReported = JSON.stringify(planned);

@@ -19,7 +19,7 @@ import type {
 import type { LocalShardDependencies } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { DryRunExecutor } from "../transactions/prepared-writes.ts";
-import { slotMapKey, noBytes, decodePlacement } from "../../engine/layout/rows.ts";
+import { createPlacementReader } from "../../engine/layout/rows.ts";
 import type { CrossShardKeyClient } from "../keys/several-keys.ts";
 
 const trials = new DryRunExecutor();
@@ -36,7 +36,7 @@ interface Calls {
 export class ReplicaKeyReader implements CrossShardKeyClient {
   readonly #deps: LocalShardDependencies & { readonly links: ShardLinkManager };
   readonly #service: ShardRpcClient<Calls>;
-  #known = { row: noBytes as Uint8Array, map: decodePlacement(undefined) };
+  readonly #placementIn = createPlacementReader();
 
   constructor(deps: LocalShardDependencies & { readonly links: ShardLinkManager }) {
     this.#deps = deps;
@@ -53,11 +53,7 @@ export class ReplicaKeyReader implements CrossShardKeyClient {
 
   /** The slot map that is stored in this process's replica. */
   get map(): ShardPlacement {
-    const row = this.#deps.shard.durable.get(slotMapKey);
-    if (row !== undefined && Buffer.compare(row, this.#known.row) !== 0) {
-      this.#known = { row: Buffer.from(row), map: decodePlacement(row) };
-    }
-    return this.#known.map;
+    return this.#placementIn(this.#deps.shard.durable);
   }
 
   ownerOf(key: Key): number {

@@ -1,4 +1,4 @@
-/** Removes whole ordered maps from this shard, in steps. */
+/** Removes whole ordered maps, and the other rows of home-rows.ts, from this shard, in steps. */
 import type { Key } from "../../base/key.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
@@ -7,9 +7,8 @@ import {
   decodeNamespace,
   globalNamespaceId,
 } from "../../models/namespaces/rows.ts";
-import { namespaceIdOfMapRow, allZMapRowsRange, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { ReadView } from "../../store/base-tree.ts";
+import { firstHomeRows } from "./home-rows.ts";
 import { executeWithoutQuotas } from "./local-shard.ts";
 import type { LocalShardDependencies } from "./local-shard.ts";
 import { rowsWithPrefix } from "../../engine/layout/rows.ts";
@@ -30,15 +29,14 @@ export async function dropOrderedMaps(
   const step = (tx: Transaction, start: Key): Key | undefined => {
     let from = start;
     for (let left = STEP_MAPS; left > 0; left--) {
-      const id = firstNamespaceWithOrderedMap(shard.tip, from);
-      if (id === undefined) return undefined;
-      const space = new ZMapKeyspace(id);
-      if (isDropped(id)) tx.deleteRange(space.start, space.end);
-      from = space.end;
+      const rows = firstHomeRows(shard.tip, from);
+      if (rows === undefined) return undefined;
+      if (isDropped(rows.namespaceId)) tx.deleteRange(rows.start, rows.end);
+      from = rows.end;
     }
     return from;
   };
-  for (let from: Key | undefined = allZMapRowsRange.start; from !== undefined;) {
+  for (let from: Key | undefined = ""; from !== undefined;) {
     const start: Key = from;
     from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
     if (from !== undefined) await nextUpkeepSlice(clock, "removing moved maps");
@@ -48,7 +46,7 @@ export async function dropOrderedMaps(
 /** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
 export async function dropPurgedOrderedMaps(deps: Dependencies): Promise<void> {
   const { tip } = deps.shard;
-  if (firstNamespaceWithOrderedMap(tip) === undefined) return;
+  if (firstHomeRows(tip) === undefined) return;
   const known = new Set(
     rowsWithPrefix(tip, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
   );
@@ -58,13 +56,4 @@ export async function dropPurgedOrderedMaps(deps: Dependencies): Promise<void> {
   const isPurged = (id: number): boolean =>
     id !== globalNamespaceId && id < nextId && !known.has(id);
   await dropOrderedMaps(deps, (id) => isPurged(baseNamespaceId(id)));
-}
-
-/** Returns the id of the first namespace whose ordered map has a row on this shard. */
-export function firstNamespaceWithOrderedMap(
-  view: ReadView,
-  from: Key = allZMapRowsRange.start,
-): number | undefined {
-  const [first] = view.range(from, allZMapRowsRange.end, { limit: 1 });
-  return first && namespaceIdOfMapRow(first[0]);
 }

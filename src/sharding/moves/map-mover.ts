@@ -6,8 +6,10 @@
  *   arrive       the placement has changed, so the source rejects calls. They wait at the owner for
  *                the last changes, and for the row that records the arrival
  *   sweep        all shards drop the maps that they do not own
+ *
+ * The other rows of home-rows.ts move with the map of their namespace.
  */
-import { assert } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { encodeKeyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -15,8 +17,9 @@ import { notRunError } from "../../base/outcome.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
-import { namespaceIdOfMapRow, allZMapRowsRange, ZMapKeyspace } from "../../models/zmap/rows.ts";
+import { namespaceIdOfMapRow } from "../../models/zmap/rows.ts";
 import { dropOrderedMaps } from "../links/drop-maps.ts";
+import { homeRowRanges, homeRowsAround } from "../links/home-rows.ts";
 import { RowMover } from "./row-mover.ts";
 import type { IncomingRowTransfer } from "./row-mover.ts";
 import type { MovingRowSelection } from "./row-sender.ts";
@@ -48,6 +51,8 @@ interface Calls {
 }
 
 export class OrderedMapMover {
+  /** Called when has() has become true for more namespaces. */
+  readonly onArrived = new Set<() => void>();
   readonly #own: LocalShardServices;
   readonly #service: ShardRpcClient<Calls>;
   /**
@@ -161,6 +166,14 @@ export class OrderedMapMover {
     });
   }
 
+  /** Returns whether this shard owns the namespace's rows, and has all of them. */
+  has(namespaceId: number): boolean {
+    const { routes, links } = this.#own;
+    if (routes.map.ownerOfMap(namespaceId) !== links.own) return false;
+    const source = routes.map.sourceOfMap(namespaceId);
+    return source === undefined || !this.awaited.includes(source);
+  }
+
   /**
    * Waits on the new owner until the namespace's ordered map has arrived. Returns undefined if it
    * is already here.
@@ -191,6 +204,7 @@ export class OrderedMapMover {
       shard.stamps.advancePast(tx, stamp);
       tx.put(zmapMigrationReceiptPrefix + encodeKeyU8(source), encodeJsonRowValue(map.version));
     });
+    for (const listener of this.onArrived) listener();
   }
 
   /**
@@ -254,13 +268,13 @@ export function selectMovingOrderedMapRows(
   isMoving: (namespaceId: number) => boolean,
 ): MovingRowSelection {
   return {
-    ranges: [[allZMapRowsRange.start, allZMapRowsRange.end]],
+    ranges: homeRowRanges,
     pieceRows: PIECE_ROWS,
     has: (row) => {
-      const id = namespaceIdOfMapRow(row);
+      const id = homeRowsAround(row)?.namespaceId;
       return id !== undefined && isMoving(id);
     },
-    skip: (row) => new ZMapKeyspace(namespaceIdOfMapRow(row) as number).end,
+    skip: (row) => must(homeRowsAround(row)).end,
     partsOf: (deleted) => [deleted],
   };
 }

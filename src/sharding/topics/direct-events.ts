@@ -17,6 +17,7 @@ import type { EventPollHandle, EventPollOptions } from "../../engine/events/even
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, NamespaceEventsOptions } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publishing/publish-call.ts";
+import type { BatchReader, BatchViewer } from "./batches/batch-reader.ts";
 import type { PublishRouter } from "./publishing/publish-router.ts";
 import { CrossShardSubscription } from "./streams/cross-shard-subscription.ts";
 import type { TopicStreamDependencies } from "./streams/cross-shard-subscription.ts";
@@ -42,6 +43,7 @@ import { runOperations } from "../../engine/operations/run-operations.ts";
 
 export interface DirectEventCallDependencies extends Omit<TopicStreamDependencies, "namespaceId"> {
   readonly calls: TopicCallDispatcher;
+  readonly batches: BatchReader;
   readonly router: PublishRouter;
   /**
    * Throws if this process's copy of the user accounts, against which permissions are checked, may
@@ -177,6 +179,18 @@ export class DirectToShardEventCalls {
     });
   }
 
+  async getBatch(id: string) {
+    return this.#deps.batches.get(this.#viewer, id);
+  }
+
+  async listBatches(...[query = {}]: TopicCallArguments<"listBatches">) {
+    return this.#deps.batches.list(this.#viewer, query);
+  }
+
+  async listBatchChildren(...[query]: TopicCallArguments<"listBatchChildren">) {
+    return this.#deps.batches.listChildren(this.#viewer, query);
+  }
+
   settleEncoded(...args: TopicCallArguments<"settleEncoded">) {
     return this.#callDeliveryShard("settleEncoded", args);
   }
@@ -236,6 +250,10 @@ export class DirectToShardEventCalls {
     if (shard === links.own)
       return calls.runLocally(this.local, name, args) as TopicCallResult<Name>;
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
+  }
+
+  get #viewer(): BatchViewer {
+    return { namespaceId: this.scope.namespaceId(), isVisible: this.scope.isVisible };
   }
 
   #find(name: unknown): TopicLocation | undefined {

@@ -4,7 +4,6 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import { allChildrenEnded } from "../../models/events/results/batch-rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type {
   EncodedEvent,
@@ -112,26 +111,6 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     const ref = topicRef(this.#namespaceId, name);
     if (isUnassignedTopic(this.#find(name))) await this.#deps.placer.create([ref], settings);
     return this.at(name, "configureTopic", [name, settings]);
-  }
-
-  /**
-   * Returns a job batch. The queued messages between shards (the outboxes) are delivered first, so
-   * that a job that the client has seen finish is counted as finished.
-   */
-  async getBatch(...args: TopicCallArguments<"getBatch">) {
-    await this.#deps.outboxes.catchUp();
-    return this.local.getBatch(...args);
-  }
-
-  async listBatches(...args: TopicCallArguments<"listBatches">) {
-    await this.#deps.outboxes.catchUp();
-    return this.local.listBatches(...args);
-  }
-
-  async listBatchChildren(...args: TopicCallArguments<"listBatchChildren">) {
-    const batch = await this.local.getBatch(args[0].id);
-    if (batch !== undefined && !allChildrenEnded(batch)) await this.#deps.outboxes.catchUp();
-    return this.local.listBatchChildren(...args);
   }
 
   /** Like at(), but first moves the topic if the operation cannot run where the topic is now. */

@@ -8,6 +8,8 @@ import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
+import { BatchReader } from "./batches/batch-reader.ts";
+import { replicaBatchSource } from "./batches/replica-batch-source.ts";
 import { GroupIdentityCoordinator } from "./divided/group-identity-coordinator.ts";
 import { createMetaShardEventsApi } from "./events-on-shards.ts";
 import { TopicStreamService } from "./streams/topic-stream-service.ts";
@@ -42,7 +44,9 @@ export function isReadOnlyTopicCall(name: string, args: readonly unknown[]): boo
     return call === "countsOfTopics" || !eventOperationByName(call).writes(given);
   }
   if (name === "topic reads.read") return args[0] !== "step";
-  return /^(?:topics\.counts|webhooks\.list|topic streams\.(?:replay|end))$/.test(name);
+  return /^(?:batch reads\.\w+|topics\.counts|webhooks\.list|topic streams\.(?:replay|end))$/.test(
+    name,
+  );
 }
 
 export class ReplicaTopicReader {
@@ -167,6 +171,7 @@ function sharesOf(topics: readonly TopicLocation[]): Shares {
 
 function offer(deps: TopicRoutingDependencies) {
   return {
+    batches: new BatchReader(deps, replicaBatchSource(deps)),
     calls: new TopicCallDispatcher(deps),
     streams: new TopicStreamService(deps),
     webhookCalls: serveWebhookCalls(deps),

@@ -16,6 +16,9 @@ import { DeduplicatingPublisher } from "./publishing/deduplicating-publisher.ts"
 import type { DirectEventCallDependencies } from "./direct-events.ts";
 import { GroupIdentityCoordinator } from "./divided/group-identity-coordinator.ts";
 import { createNonMetaShardEventsApi, createMetaShardEventsApi } from "./events-on-shards.ts";
+import { BatchHomes } from "./batches/batch-homes.ts";
+import type { BatchHomesDependencies } from "./batches/batch-homes.ts";
+import { BatchReader } from "./batches/batch-reader.ts";
 import { TopicLocks } from "./routing/topic-locks.ts";
 import { TopicStreamService } from "./streams/topic-stream-service.ts";
 import { OutboxSender } from "./transactions/outbox-sender.ts";
@@ -46,6 +49,7 @@ import type { ChildReservationCalls } from "../../engine/library/reserved-batch.
 type ShardedTopicsDependencies = EventParticipantDependencies &
   Pick<LocalShardServices, "gate" | "held" | "tasks"> &
   PlacementServices &
+  Pick<BatchHomesDependencies, "maps"> &
   Pick<DirectEventCallDependencies, "checkCurrent">;
 
 export class ShardedTopicService {
@@ -59,6 +63,7 @@ export class ShardedTopicService {
    */
   readonly placer: MovableTopics | undefined;
   readonly places: TopicLocationDirectory;
+  readonly outboxes: OutboxSender;
   readonly reservations: ChildReservationCalls;
   readonly counts: EventStatisticsAggregator["read"];
   onMoved: TopicMover["onMoved"] = () => {};
@@ -98,7 +103,8 @@ export class ShardedTopicService {
       await parts.links.whenUp(META_SHARD);
       if (parts.links.supports("topicRouting")) await placement.call(META_SHARD, "create", refs);
     };
-    const outboxes = new OutboxSender({ ...parts, changesOf: this.changesOf });
+    const outboxes = (this.outboxes = new OutboxSender({ ...parts, changesOf: this.changesOf }));
+    const batchHomes = new BatchHomes({ ...parts, places: locations, outboxes });
     const shared = {
       ...parts,
       routes,
@@ -108,6 +114,8 @@ export class ShardedTopicService {
       topicParts,
       placer,
       outboxes,
+      batchHomes,
+      batches: new BatchReader(parts, batchHomes),
     };
     this.#changing = {
       ...shared,

@@ -24,16 +24,23 @@ import {
   eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { BatchRow, BatchNumberAndChildIndex, BatchChildTopicAndId } from "./batch-rows.ts";
+import type {
+  BatchAddress,
+  BatchRow,
+  BatchNumberAndChildIndex,
+  BatchChildTopicAndId,
+} from "./batch-rows.ts";
 import {
   batchRowKeys,
-  batchTasksPrefix,
+  storedBatchTables,
+  tableOfBatch,
   BATCH_CHILDREN_PER_CHUNK,
   allChildrenEnded,
   readJsonRow,
 } from "./batch-rows.ts";
-import type { BatchChildrenCheckRequest } from "./outbox.ts";
+import type { BatchChildrenCheckRequest, JoinProbeReply } from "./outbox.ts";
 import type { LargeBatches } from "./large-batches.ts";
+import { areTopicsBeingPurged } from "./topic-purge.ts";
 import { LinkRechecker } from "./link-recheck.ts";
 import type { LinkRecheckDependencies } from "./link-recheck.ts";
 
@@ -45,16 +52,26 @@ const SWEEP_AT = 0;
 const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
 const WRITE_AGAIN_MS = 1000;
 
+interface Task {
+  readonly key: Key;
+  readonly batchKey: Key;
+  readonly at: number;
+  readonly chunk: number;
+}
+
 export interface BatchMaintenanceDependencies extends LinkRecheckDependencies {
   readonly shard: Shard;
   readonly alarm: Alarm;
   readonly changes: CancelRescheduleService;
   readonly largeBatches: LargeBatches;
+  readonly isMeta: () => boolean;
 }
 
 export class BatchMaintenanceRunner implements AlarmTarget {
   readonly #deps: BatchMaintenanceDependencies;
   readonly #links: LinkRechecker;
+  /** For each table with tasks, a time that is not later than its first task. */
+  readonly #firstTaskAt = new Map<Key, number>();
   #nextAt = Number.POSITIVE_INFINITY;
   #isRunning = false;
 
@@ -63,10 +80,22 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     this.#links = new LinkRechecker(deps);
   }
 
-  /** Sets the alarm to the time of the first stored task. */
+  /** Sets the alarm to the time of the first stored task. Call it also when batches have moved here. */
   load(view: ReadView): void {
+    this.#firstTaskAt.clear();
+    for (const table of storedBatchTables(view)) this.#noteFirstTask(table, firstTask(view, table));
+    this.#setAlarm(view);
+  }
+
+  #noteFirstTask(table: Key, task: Task | undefined): void {
+    if (task === undefined) this.#firstTaskAt.delete(table);
+    else this.#firstTaskAt.set(table, task.at);
+  }
+
+  #setAlarm(view: ReadView): void {
     this.#nextAt = Number.POSITIVE_INFINITY;
-    this.#wakeAt(this.#links.hasWork(view) ? SWEEP_AT : (firstTask(view)?.at ?? this.#nextAt));
+    if (this.#links.hasWork(view)) this.#wakeAt(SWEEP_AT);
+    for (const at of this.#firstTaskAt.values()) this.#wakeAt(at);
   }
 
   /** See link-recheck.ts. Returns whether the check continues in the background. */
@@ -76,15 +105,17 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     return isLeft;
   }
 
-  planSweep(tx: Transaction, number: number): void {
-    this.#plan(tx, SWEEP_AT, number);
+  planSweep(tx: Transaction, batch: BatchAddress): void {
+    this.#plan(tx, SWEEP_AT, batch);
   }
 
-  planExpiry(tx: Transaction, batch: BatchRow): void {
+  /** If the join is on another shard, an early first check asks for the retention of its topic. */
+  planExpiry(tx: Transaction, batch: BatchRow, joinRetentionMs?: number): void {
     const { min, max } = EXPIRY_CHECK_MS;
-    const retentionMs = this.#topicOf(batch, batch.join.topic)?.settings.retentionMs || max;
+    const known = joinRetentionMs ?? this.#topicOf(batch, batch.join.topic)?.settings.retentionMs;
+    const retentionMs = known === undefined && !this.#deps.isMeta() ? min : known || max;
     const at = this.#deps.clock.now() + Math.min(Math.max(retentionMs, min), max);
-    this.#plan(tx, at, batch.number);
+    this.#plan(tx, at, batch);
   }
 
   wake(): void {
@@ -96,7 +127,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     this.#isRunning = true;
     try {
       while (await shard.execute((tx) => this.#runNext(tx)));
-      this.load(shard.tip);
+      this.#setAlarm(shard.tip);
     } catch {
       // The shard is rejecting writes and reports that itself, so just retry later.
       this.#nextAt = Number.POSITIVE_INFINITY;
@@ -108,11 +139,11 @@ export class BatchMaintenanceRunner implements AlarmTarget {
 
   #runNext(tx: Transaction): boolean {
     if (this.#links.continue(tx)) return true;
-    const task = firstTask(tx);
-    if (task === undefined || task.at > this.#deps.clock.now()) return false;
+    const task = this.#dueTask(tx);
+    if (task === undefined) return false;
     tx.useReserve();
     tx.delete(task.key);
-    const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(eventOffsetFromKeySuffix(task.key)));
+    const batch = readJsonRow<BatchRow>(tx, task.batchKey);
     if (batch === undefined) return true;
     if (task.at !== SWEEP_AT) {
       const {
@@ -127,6 +158,18 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     return true;
   }
 
+  #dueTask(view: ReadView): Task | undefined {
+    const { clock, outbox } = this.#deps;
+    const now = clock.now();
+    for (const [table, at] of this.#firstTaskAt) {
+      if (at > now) continue;
+      const task = outbox.ownsTable(table) ? firstTask(view, table) : undefined;
+      if (task !== undefined && task.at <= now) return task;
+      this.#noteFirstTask(table, task);
+    }
+    return undefined;
+  }
+
   /**
    * Sends check requests for those child events in one chunk of the batch that have no recorded
    * outcome. Each request goes to the shard of the children's topic. Returns whether more chunks
@@ -134,11 +177,11 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    */
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
     const { namespaceId, number, lastTopicId } = batch;
-    const names = readJsonRow<BatchChildTopicAndId[]>(tx, batchRowKeys.chunk(number, chunk)) ?? [];
+    const names = readJsonRow<BatchChildTopicAndId[]>(tx, batchRowKeys.chunk(batch, chunk)) ?? [];
     const byTopic = new Map<string, BatchChildrenCheckRequest["children"][number][]>();
     for (const [at, [topic, id]] of names.entries()) {
       const index = chunk * BATCH_CHILDREN_PER_CHUNK + at;
-      if (tx.get(batchRowKeys.end(number, index)) === undefined)
+      if (tx.get(batchRowKeys.end(batch, index)) === undefined)
         pushToMapList(byTopic, topic, [index, id]);
     }
     const sweep = { number, lastTopicId, cancels: batch.cancelsRest && batch.dead > 0 };
@@ -155,7 +198,9 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    */
   sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: BatchChildrenCheckRequest): void {
     const { changes, stateOf, outbox } = this.#deps;
-    const { number, lastTopicId = 0 } = sweep;
+    const { namespaceId, number, lastTopicId = 0 } = sweep;
+    // Only the meta shard knows of a purge, and it checks the children of all deleted topics.
+    const about = { namespaceId, number, isPurged: areTopicsBeingPurged(tx, namespaceId) };
     const cancelled: EventLocation[] = [];
     for (const [index, id] of sweep.children) {
       if (sweep.cancels) this.#deps.largeBatches.backlog.publishNow(tx, topic, id);
@@ -167,7 +212,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
       const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
       if (topic === undefined || state === undefined || !isUnfinished(state)) {
         if (isLinked) tx.delete(key);
-        outbox.send(tx, { kind: "ended", number, index, end: { state: "cancelled" } });
+        outbox.send(tx, { kind: "ended", ...about, index, end: { state: "cancelled" } });
       } else if (sweep.cancels) {
         cancelled.push(...changes.locationsOf(topic, id, tx));
       }
@@ -179,23 +224,28 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    * Replies whether a batch's join event (which runs after all its children) still exists or its id
    * is still remembered. This runs on the shard of that event's topic.
    */
-  probe(tx: Transaction, topic: Topic | undefined, join: { id: string; number: number }): void {
+  probe(tx: Transaction, topic: Topic | undefined, join: BatchAddress & { id: string }): void {
     const { changes, stateOf, outbox } = this.#deps;
-    const { id, number } = join;
+    const { namespaceId, id, number } = join;
     const found = topic && (stateOf(tx, topic, id) ?? changes.isKnown(topic.ref, Buffer.from(id)));
-    outbox.send(tx, { kind: "probed", number, isKnown: Boolean(found) });
+    const reply = { isKnown: Boolean(found), retentionMs: topic?.settings.retentionMs };
+    outbox.send(tx, { kind: "probed", namespaceId, number, ...reply });
   }
 
-  probed(tx: Transaction, batch: BatchRow, isJoinKnown: boolean): void {
-    if (isJoinKnown) return this.planExpiry(tx, batch);
-    const start = batchRowKeys.batch(batch.number);
+  probed(tx: Transaction, batch: BatchRow, join: JoinProbeReply): void {
+    if (join.isKnown) return this.planExpiry(tx, batch, join.retentionMs);
+    const start = batchRowKeys.batch(batch);
     tx.deleteRange(start, prefixUpperBound(start));
-    tx.delete(batchRowKeys.name(batch.namespaceId, batch.id));
+    tx.delete(batchRowKeys.name(tableOfBatch(batch), batch));
   }
 
-  #plan(tx: Transaction, at: number, number: number): void {
-    tx.put(batchRowKeys.task(at, number), encodeJsonRowValue(0));
-    tx.onApplied(() => this.#wakeAt(at));
+  #plan(tx: Transaction, at: number, batch: BatchAddress): void {
+    const table = tableOfBatch(batch);
+    tx.put(batchRowKeys.task(at, batch), encodeJsonRowValue(0));
+    tx.onApplied(() => {
+      this.#firstTaskAt.set(table, Math.min(at, this.#firstTaskAt.get(table) ?? at));
+      this.#wakeAt(at);
+    });
   }
 
   #wakeAt(at: number): void {
@@ -209,9 +259,11 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 }
 
-function firstTask(view: ReadView): { key: Key; at: number; chunk: number } | undefined {
-  const [row] = view.range(batchTasksPrefix, prefixUpperBound(batchTasksPrefix), { limit: 1 });
+function firstTask(view: ReadView, table: Key): Task | undefined {
+  const prefix = batchRowKeys.tasks(table);
+  const [row] = view.range(prefix, prefixUpperBound(prefix), { limit: 1 });
   if (row === undefined) return undefined;
   const [key, value] = row;
-  return { key, at: readKeyU48(key, batchTasksPrefix.length), chunk: decodeJsonRowValue(value) };
+  const batchKey = batchRowKeys.numbered(table, eventOffsetFromKeySuffix(key));
+  return { key, batchKey, at: readKeyU48(key, prefix.length), chunk: decodeJsonRowValue(value) };
 }

@@ -5,11 +5,12 @@
  * The join is published together with the children, but held (INDEFINITE_DUE_TIME). So permissions,
  * quotas and its id are checked at the start, and nothing can reject it when the last child ends.
  *
- * With several shards, a batch's rows are on the meta shard, and the links of its children are
- * stored with their topics. The two sides exchange the messages of outbox.ts.
+ * With several shards, a batch's rows are on its namespace's home, and the links of its children
+ * are stored with their topics. The two sides exchange the messages of outbox.ts.
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { KEY_U48_MAX } from "../../../base/key.ts";
 import { pushToMapList } from "../../../base/maps.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -30,6 +31,7 @@ import type { Topic } from "../topics/topic.ts";
 import { BatchMaintenanceRunner } from "./batch-maintenance.ts";
 import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
 import type {
+  BatchAddress,
   BatchRow,
   BatchState,
   BatchChildOutcome,
@@ -43,6 +45,12 @@ import {
   childIdInUseError,
   readJsonRow,
   isBatchStarted,
+  findBatch,
+  FIRST_HOME_BATCH_NUMBER,
+  homeBatchTable,
+  isSharedBatch,
+  readBatchesBefore,
+  tableOfBatch,
 } from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
@@ -123,7 +131,6 @@ export function createBatchDefinition(
 export interface BatchCoordinatorDependencies extends BatchMaintenanceDependencies {
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
   isRunStored(view: ReadView, topic: Topic, id: string): boolean;
-  readonly isMeta: () => boolean;
 }
 
 export class BatchCoordinator {
@@ -131,6 +138,7 @@ export class BatchCoordinator {
   readonly #deps: BatchCoordinatorDependencies;
   readonly #list = new EventList();
   #lastNumber = 0;
+  #lastSharedNumber = 0;
 
   constructor(deps: BatchCoordinatorDependencies) {
     this.#deps = deps;
@@ -143,8 +151,9 @@ export class BatchCoordinator {
    */
   start(tx: Transaction, batch: NewBatch | EncodedBatch): boolean {
     const { namespaceId, join } = batch;
-    if (isBatchStarted(tx, batch)) return false;
-    const number = this.newNumber(tx);
+    if (isBatchStarted(batch, findBatch(tx, batch))) return false;
+    const isShared = this.#deps.capabilities?.supports("homeBatches") === false;
+    const number = isShared ? this.newSharedNumber(tx) : this.newNumber(tx, namespaceId, tx.now);
     if ("reserved" in batch) {
       for (const children of batch.reserved)
         this.#deps.largeBatches.commit(tx, { ...children, namespaceId, number });
@@ -160,10 +169,17 @@ export class BatchCoordinator {
 
   /**
    * Allocates a batch number. Like addChildren(), addJoin() and record(), this is a step of start()
-   * that is public because the steps may run on different shards.
+   * that is public because the steps may run on different shards. Numbers follow the time, so
+   * that none is used again although an empty table keeps no counter.
    */
-  newNumber(view: ReadView): number {
-    return (this.#lastNumber = Math.max(this.#lastNumber, storedNumber(view)) + 1);
+  newNumber(view: ReadView, namespaceId: number, now: number): number {
+    const [newest] = readBatchesBefore(view, homeBatchTable(namespaceId), KEY_U48_MAX);
+    const last = Math.max(this.#lastNumber, newest?.number ?? 0);
+    return (this.#lastNumber = Math.max(last + 1, FIRST_HOME_BATCH_NUMBER + Math.floor(now)));
+  }
+
+  newSharedNumber(view: ReadView): number {
+    return (this.#lastSharedNumber = Math.max(this.#lastSharedNumber, storedNumber(view)) + 1);
   }
 
   addChildren(tx: Transaction, { number, events, indexes, ...how }: NewBatchChildren): void {
@@ -198,14 +214,15 @@ export class BatchCoordinator {
     { children: _, ...batch }: BatchDefinition,
     names: EncodedChildNames,
   ): void {
-    const { namespaceId, id, number } = batch;
-    const name = batchRowKeys.name(namespaceId, id);
+    const { id, number, lastTopicId = this.#deps.catalog.lastTopicId(tx) } = batch;
+    const name = batchRowKeys.name(tableOfBatch(batch), batch);
     if (tx.get(name) !== undefined) throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
-    tx.put(batchRowKeys.counter, encodeJsonRowValue(Math.max(number, storedNumber(tx))));
+    if (isSharedBatch(batch))
+      tx.put(batchRowKeys.counter, encodeJsonRowValue(Math.max(number, storedNumber(tx))));
     tx.put(name, encodeJsonRowValue(number));
-    for (const [chunk, row] of names.rows.entries()) tx.put(batchRowKeys.chunk(number, chunk), row);
+    for (const [chunk, row] of names.rows.entries()) tx.put(batchRowKeys.chunk(batch, chunk), row);
     const counts = { total: names.total, done: 0, dead: 0, cancelled: 0 };
-    this.#store(tx, { ...batch, ...counts, lastTopicId: this.#deps.catalog.lastTopicId(tx) });
+    this.#store(tx, { ...batch, ...counts, lastTopicId });
   }
 
   /**
@@ -221,9 +238,9 @@ export class BatchCoordinator {
     // succeed on a full disk.
     if (end.state !== "dead" && end.result === undefined) tx.useReserve();
     const { outbox, catalog, clock } = this.#deps;
-    if (!("step" in link))
-      return outbox.send(tx, { kind: "ended", number: link[0], index: link[1], end });
     const namespaceId = catalog.namespaceOf(event.topicId);
+    if (!("step" in link))
+      return outbox.send(tx, { kind: "ended", namespaceId, number: link[0], index: link[1], end });
     const action = { kind: "childEnded", link, end, at: Math.min(clock.now(), tx.now) } as const;
     return outbox.send(tx, { kind: "run", namespaceId, topic: link.topic, id: link.id, action });
   }
@@ -240,13 +257,16 @@ export class BatchCoordinator {
     const link = decodeJsonRowValue<Link>(stored);
     // A message to a run or to another shard gets its number in the operation.
     if ("step" in link) return id;
-    if (!this.#deps.isMeta()) {
+    const { catalog, outbox } = this.#deps;
+    const [number, index] = link;
+    const batch = { namespaceId: catalog.namespaceOf(topicId), number };
+    // A home can move before the draft is applied.
+    if (outbox.linked !== undefined || !outbox.ownsTable(tableOfBatch(batch))) {
       draft.delete(key);
       return link;
     }
-    const [number, index] = link;
-    const end = batchRowKeys.end(number, index);
-    if (draft.get(batchRowKeys.batch(number)) === undefined || draft.get(end) !== undefined)
+    const end = batchRowKeys.end(batch, index);
+    if (draft.get(batchRowKeys.batch(batch)) === undefined || draft.get(end) !== undefined)
       return id;
     draft.delete(key);
     draft.put(end, cancelledRow);
@@ -255,6 +275,7 @@ export class BatchCoordinator {
 
   /** Completes draftCancelled() in the operation that has applied the draft. */
   countDrafted(tx: Transaction, topicId: number, children: Iterable<DraftedChild>): void {
+    const namespaceId = this.#deps.catalog.namespaceOf(topicId);
     const counts = new Map<number, number>();
     const remote = new Map<number, number[]>();
     for (const child of children) {
@@ -262,27 +283,29 @@ export class BatchCoordinator {
       else if (typeof child === "number") counts.set(child, (counts.get(child) ?? 0) + 1);
       else pushToMapList(remote, child[0], child[1]);
     }
-    for (const [number, indexes] of remote) this.#sendCancelled(tx, number, indexes);
+    for (const [number, indexes] of remote)
+      this.#sendCancelled(tx, { namespaceId, number }, indexes);
     for (const [number, count] of counts) {
       // Deleting the batch would have made the draft invalid.
-      const batch = must(readJsonRow<BatchRow>(tx, batchRowKeys.batch(number)));
+      const batch = must(readJsonRow<BatchRow>(tx, batchRowKeys.batch({ namespaceId, number })));
       tx.useReserve();
       this.#store(tx, { ...batch, cancelled: batch.cancelled + count });
     }
   }
 
-  #sendCancelled(tx: Transaction, number: number, indexes: readonly number[]): void {
+  /** Queues the messages even for this shard, because counting all children would hold the thread. */
+  #sendCancelled(tx: Transaction, batch: BatchAddress, indexes: readonly number[]): void {
     const { outbox, capabilities } = this.#deps;
     tx.useReserve();
     // An earlier release knows only the message for a single child.
     if (capabilities?.supports("largeBatches") === false) {
       for (const index of indexes)
-        outbox.send(tx, { kind: "ended", number, index, end: cancelled });
+        outbox.queue(tx, { kind: "ended", ...batch, index, end: cancelled });
       return;
     }
     for (let from = 0; from < indexes.length; from += BATCH_CHILDREN_PER_CHUNK) {
       const chunk = indexes.slice(from, from + BATCH_CHILDREN_PER_CHUNK);
-      outbox.send(tx, { kind: "cancelled", number, indexes: chunk });
+      outbox.queue(tx, { kind: "cancelled", ...batch, indexes: chunk });
     }
   }
 
@@ -297,13 +320,22 @@ export class BatchCoordinator {
       else this.#release(tx, topic, message);
       return;
     }
-    const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(message.number));
+    const batch = readJsonRow<BatchRow>(tx, batchRowKeys.batch(message));
     if (batch === undefined) return;
-    if (message.kind === "ended")
-      this.#count(tx, batch, { indexes: [message.index], end: message.end });
-    else if (message.kind === "cancelled") this.#count(tx, batch, { ...message, end: cancelled });
-    else if (message.kind === "probed") maintenance.probed(tx, batch, message.isKnown);
-    else if (!allChildrenEnded(batch)) maintenance.planSweep(tx, batch.number);
+    if (message.kind === "ended") {
+      const { index, end, isPurged } = message;
+      this.#count(tx, isPurged === true ? { ...batch, isPurged } : batch, {
+        indexes: [index],
+        end,
+      });
+    } else if (message.kind === "cancelled") this.#count(tx, batch, { ...message, end: cancelled });
+    else if (message.kind === "probed") maintenance.probed(tx, batch, message);
+    else if (!allChildrenEnded(batch)) this.#recheck(tx, batch, message.lastTopicId);
+  }
+
+  #recheck(tx: Transaction, batch: BatchRow, lastTopicId: number | undefined): void {
+    if (lastTopicId !== undefined) this.#store(tx, { ...batch, lastTopicId });
+    this.maintenance.planSweep(tx, batch);
   }
 
   #count(
@@ -311,11 +343,10 @@ export class BatchCoordinator {
     batch: BatchRow,
     { indexes, end }: { indexes: readonly number[]; end: BatchChildOutcome },
   ): void {
-    const { number } = batch;
     const row = encodeJsonRowValue(end);
     let count = 0;
     for (const index of indexes) {
-      const key = batchRowKeys.end(number, index);
+      const key = batchRowKeys.end(batch, index);
       // Do not count a child twice. Batch maintenance has already counted it if its topic was deleted
       // while this message was in flight.
       if (tx.get(key) !== undefined) continue;
@@ -325,13 +356,18 @@ export class BatchCoordinator {
     if (count === 0) return;
     this.#store(tx, { ...batch, [end.state]: batch[end.state] + count });
     const isFirstFailure = end.state === "dead" && batch.dead === 0;
-    if (isFirstFailure && batch.cancelsRest) this.maintenance.planSweep(tx, number);
+    if (isFirstFailure && batch.cancelsRest) this.maintenance.planSweep(tx, batch);
   }
 
   #store(tx: Transaction, batch: BatchRow): void {
-    tx.put(batchRowKeys.batch(batch.number), encodeJsonRowValue(batch));
+    tx.put(batchRowKeys.batch(batch), encodeJsonRowValue(batch));
     if (!allChildrenEnded(batch)) return;
-    this.#deps.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
+    if (batch.isPurged !== true)
+      this.#deps.outbox.send(tx, {
+        kind: "release",
+        namespaceId: batch.namespaceId,
+        ...batch.join,
+      });
     this.maintenance.planExpiry(tx, batch);
   }
 

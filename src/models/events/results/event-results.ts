@@ -72,6 +72,7 @@ export interface EventResultStoreDependencies extends Omit<
   "stateOf" | "outbox"
 > {
   readonly isMeta: OutboxDependencies["isMeta"];
+  readonly isOnlyShard: OutboxDependencies["isOnlyShard"];
   readonly groups: GroupRegistry;
   readonly open: Iterable<Delivery>;
   /** Publishes encoded events without checking for duplicate ids or quotas. */

@@ -51,8 +51,9 @@ export class LinkRechecker {
   begin(tx: Transaction, topic: Topic, isRemoved: boolean): boolean {
     // A closed topic is the copy that a move has left behind. Its events continue on another shard.
     if (topic.jobs.hasBatches !== true || topic.away !== undefined) return false;
-    for (const { number } of topic.backlog) this.#deps.outbox.send(tx, { kind: "recheck", number });
     const { id: topicId, namespaceId, name } = topic;
+    for (const { number } of topic.backlog)
+      this.#deps.outbox.send(tx, { kind: "recheck", namespaceId, number });
     const recheck = { topicId, namespaceId, topic: name, from: batchRowKeys.links(topicId) };
     return this.#checkPage(tx, recheck, isRemoved ? undefined : topic);
   }
@@ -103,7 +104,7 @@ export class LinkRechecker {
       outbox.send(tx, { kind: "run", namespaceId, topic: link.topic, id: link.id, action });
     }
     if (links.length > 0) tx.useReserve();
-    for (const number of numbers) outbox.send(tx, { kind: "recheck", number });
+    for (const number of numbers) outbox.send(tx, { kind: "recheck", namespaceId, number });
     const from = links[limit]?.[0];
     if (from === undefined) return false;
     tx.put(batchRowKeys.recheck(topicId), encodeJsonRowValue({ ...recheck, from }));

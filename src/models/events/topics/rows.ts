@@ -43,6 +43,7 @@
  *   36 task progress   topic id, task id u32                                JSON
  *   37 workflow        topic id, part u8, …                                 runs/run-keys.ts
  *   38 child backlog   topic id, batch number u48, position u32             child-set.ts
+ *   39 home batch      namespace id u32, part u8, …                         JSON (batch-rows.ts)
  *
  * Topics of the namespace "global" are rows of kind 1, those of others of kind 14.
  *
@@ -118,6 +119,7 @@ export const committedTxStepRowPrefix: Key = rowKindPrefix(35);
 export const bulkTaskProgressPrefix: Key = rowKindPrefix(36);
 export const workflowRowPrefix: Key = rowKindPrefix(37);
 export const childBacklogRowPrefix: Key = rowKindPrefix(38);
+export const homeBatchRowPrefix: Key = rowKindPrefix(39);
 
 /** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
 export const perTopicPrefixes: readonly Key[] = [

@@ -102,10 +102,9 @@ function checkRunsHere({ engine, conversation }: TransactStream, operation: stri
   throw error;
 }
 
-/** The meta shard has the series index, the batches and the definitions of buckets. */
+/** The meta shard has the series index and the definitions of buckets. */
 function needsMetaShard(operation: string): boolean {
-  if (isDeferredOperation(operation))
-    return operation === "series.write" || operation === "events.startBatch";
+  if (isDeferredOperation(operation)) return operation === "series.write";
   if (TransactionCursorRegistry.has(operation) || !operation.startsWith("bucket.")) return false;
   return findOperation(operation).operation.owner === undefined;
 }

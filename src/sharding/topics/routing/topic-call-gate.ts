@@ -24,6 +24,8 @@ export interface TopicCallScope {
    */
   readonly topics: () => readonly (TopicLocation | undefined)[] | undefined;
   readonly isPublish?: boolean;
+  /** A commit without topics changes batches. Any other such call runs on the meta shard. */
+  readonly isCommit?: boolean;
   /**
    * Whether the call may block indefinitely, like a long poll. A move does not wait for such a
    * call, which ends when the old shard stops serving the topic.
@@ -141,7 +143,8 @@ export class TopicCallGate {
         return this.held(hold.topicId);
     }
     const { links, feed } = this.#deps;
-    const isLeased = feed?.isOnLease === true && topics?.[0] && !topics.includes(undefined);
+    const hasOwner = topics?.length !== 0 || scope.isCommit === true;
+    const isLeased = feed?.isOnLease === true && hasOwner && topics?.includes(undefined) === false;
     let starting = isLeased ? undefined : links.whenUp(META_SHARD);
     for (const topic of topics ?? []) {
       if (topic !== undefined) starting ??= this.creating.get(topic.id);

@@ -7,6 +7,7 @@
  * Without a link to the meta shard, it keeps the whole topics of the other shards while its lease
  * lasts (catalog-feed.ts).
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { outcomeOfFailedCall } from "../../../base/outcome.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
@@ -64,7 +65,7 @@ export class TopicLocationDirectory {
   readonly #copy: CatalogCopy<Messages> | undefined;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
   readonly #byId = new Map<number, TopicLocation>();
-  readonly #byName = new Map<string, TopicLocation>();
+  readonly #byName = new Map<number, Map<string, TopicLocation>>();
   /** The locations from before the meta shard went down, kept until it sends new ones. */
   readonly #former = new Map<number, TopicLocation>();
   #hold: Hold;
@@ -132,7 +133,15 @@ export class TopicLocationDirectory {
     const { links, model } = this.#deps;
     if (links.own === META_SHARD) return model.catalog.find(topicRef(namespaceId, name));
     this.#checkLease();
-    return this.#byName.get(`${namespaceId} ${name}`);
+    return this.#byName.get(namespaceId)?.get(name);
+  }
+
+  /** Lists the topics of a namespace, including those that find() omits without the meta shard. */
+  lastKnownIn(namespaceId: number): TopicLocation[] {
+    const { links, model } = this.#deps;
+    if (links.own === META_SHARD) return [...model.catalog.topicsIn(namespaceId)];
+    if (this.#former.size === 0) return [...(this.#byName.get(namespaceId)?.values() ?? [])];
+    return [...this.#former.values()].filter((topic) => topic.namespaceId === namespaceId);
   }
 
   byId(topicId: number): TopicLocation | undefined {
@@ -216,15 +225,16 @@ export class TopicLocationDirectory {
   #setLocation(location: TopicLocation): void {
     this.#forget(location.id);
     this.#byId.set(location.id, location);
-    this.#byName.set(`${location.namespaceId} ${location.name}`, location);
+    getOrCreate(this.#byName, location.namespaceId, () => new Map()).set(location.name, location);
     if (isRemoteTopic(location)) this.#routes.remoteTopics.set(location.id, location);
   }
 
   #forget(topicId: number): void {
     const location = this.#byId.get(topicId);
     if (location === undefined) return;
-    const name = `${location.namespaceId} ${location.name}`;
-    if (this.#byName.get(name) === location) this.#byName.delete(name);
+    const named = this.#byName.get(location.namespaceId);
+    if (named?.get(location.name) === location) named.delete(location.name);
+    if (named?.size === 0) this.#byName.delete(location.namespaceId);
     this.#byId.delete(topicId);
     this.#routes.remoteTopics.delete(topicId);
   }

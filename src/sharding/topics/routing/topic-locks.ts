@@ -7,6 +7,7 @@
 import { encodeKeyText, encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { eventsPrefix } from "../../../models/events/topics/rows.ts";
+import { readWriteSetsConflict } from "../../locks/row-locks.ts";
 import type { RowLockTable } from "../../locks/row-locks.ts";
 import { DocumentReadWriteSet } from "../../locks/document-read-write-set.ts";
 
@@ -47,6 +48,14 @@ export class TopicLocks {
     if (this.#held.isIdle) return true;
     const footprint = readWriteSetOf([topicId]);
     return this.#held.isFree(footprint) && !this.#held.isClaimed(footprint);
+  }
+
+  /** Unlike isFree(), this also sees the locks while a prepared transaction is being finished. */
+  isLocked(topicId: number): boolean {
+    if (this.#held.isIdle) return false;
+    const footprint = readWriteSetOf([topicId]);
+    const isHeld = this.#held.footprints.some((each) => readWriteSetsConflict(each, footprint));
+    return isHeld || this.#held.isClaimed(footprint);
   }
 
   /**

@@ -21,7 +21,7 @@ import type { LocalShardServices } from "../../links/local-shard.ts";
 import type { ApplyDraft, DraftedTopicChanges } from "./drafted-changes.ts";
 import { singleChunksOf } from "./grouped-publishes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
-import { applyTopicChange } from "./topic-change.ts";
+import { applyTopicChange, batchOfChange } from "./topic-change.ts";
 import type { ShardTopicChange, TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import { must } from "../../../base/assert.ts";
@@ -117,7 +117,8 @@ export class CommittedChangeApplier {
   #apply(tx: Transaction, change: PreparedTopicChange, applyDraft?: ApplyDraft): TopicChangeResult {
     const { model } = this.#deps;
     if (change.tried?.error !== undefined) return change.tried;
-    if (!model.catalog.byId(change.topicId ?? 0)) return this.#withoutTopic(tx, change);
+    if (!batchOfChange(change) && !model.catalog.byId(change.topicId ?? 0))
+      return this.#withoutTopic(tx, change);
     try {
       return this.#withoutQuota(() => {
         if (change.kind === "settle") return this.#settle(tx, change);
@@ -183,7 +184,7 @@ export class CommittedChangeApplier {
   #withoutTopic(tx: Transaction, change: PreparedTopicChange): TopicChangeResult {
     const { outbox } = this.#deps.model.results;
     if (change.kind === "children" || change.kind === "reserved")
-      outbox.send(tx, { kind: "recheck", number: change.number });
+      outbox.send(tx, { kind: "recheck", namespaceId: change.namespaceId, number: change.number });
     if (change.kind === "message") outbox.send(tx, change.message);
     return change.tried ?? {};
   }

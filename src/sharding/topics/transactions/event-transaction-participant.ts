@@ -14,6 +14,12 @@ import { eventsAuditEntry } from "../../../engine/operations/audit-texts.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
+import {
+  batchRowKeys,
+  isSharedBatch,
+  tableOfBatch,
+} from "../../../models/events/results/batch-rows.ts";
+import type { BatchAddress } from "../../../models/events/results/batch-rows.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 import { invalidWriteSizeError } from "../../../shard/operation.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -35,6 +41,7 @@ import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import {
   applyTopicChange,
+  batchOfChange,
   eventIdsAffectedBy,
   topicNameOfChange,
   withRunId,
@@ -163,6 +170,10 @@ export class EventTransactionParticipant {
 
   #hold(branch: TransactionBranch, change: ShardTopicChange): void {
     const topic = this.#topicOf(change);
+    const batch = batchOfChange(change);
+    if (batch !== undefined) branch.hold(batchRowKeys.batch(batch));
+    if (change.kind === "record")
+      branch.hold(batchRowKeys.name(tableOfBatch(change.batch), change.batch));
     if (topic === undefined) return;
     const hasOffset = change.foreseen !== undefined && change.kind === "publish";
     const ids = hasOffset ? undefined : eventIdsAffectedBy(this.#deps.model, change);
@@ -177,9 +188,14 @@ export class EventTransactionParticipant {
    */
   #topicOf(change: ShardTopicChange): Topic | undefined {
     const {
-      model: { catalog },
+      model: { catalog, results },
       links,
     } = this.#deps;
+    const batch = batchOfChange(change);
+    if (batch !== undefined) {
+      if (results.outbox.ownsTable(tableOfBatch(batch))) return undefined;
+      throw transactionAbortedError(abortReasonTopicsChanged);
+    }
     const name = topicNameOfChange(change);
     const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
     const origin =
@@ -272,6 +288,7 @@ export class EventTransactionParticipant {
     const { namespaceId: id, namespace: name, expected, foreseen } = change;
     if (name !== undefined) this.#deps.host.namespaces.check(tx, { id, name });
     this.#topicOf(change);
+    if (change.kind === "record") this.#checkNumber(tx, change.batch);
     const result = this.#resultOf(tx, change, applyDraft);
     if (foreseen !== undefined && comparableResult(foreseen) !== comparableResult(result))
       throw transactionAbortedError(abortReasonTopicsChanged);
@@ -279,6 +296,13 @@ export class EventTransactionParticipant {
       checkDuplicatePrediction(expected, must(result.receipt).duplicate, change.event);
     }
     return result;
+  }
+
+  /** A batch's number is allocated in memory, before a possible restart, move or upgrade. */
+  #checkNumber(tx: Transaction, batch: BatchAddress): void {
+    const isOutdated = isSharedBatch(batch) && this.#deps.links.supports("homeBatches");
+    if (isOutdated || tx.get(batchRowKeys.batch(batch)) !== undefined)
+      throw transactionAbortedError(abortReasonTopicsChanged);
   }
 
   #resultOf(tx: Transaction, change: ShardTopicChange, applyDraft: ApplyDraft): TopicChangeResult {

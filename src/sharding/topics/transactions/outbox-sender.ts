@@ -74,28 +74,31 @@ export class OutboxSender {
     const { host, links } = this.#deps;
     const others = host.routes.map.shards.filter((shard) => shard !== META_SHARD);
     for (const shard of others) await links.whenUp(shard);
-    await this.#flushOn(others);
+    await this.#flushOn(others, META_SHARD);
   }
 
   /**
    * Like flushAll(), but skips shards that are down, ignores errors, and gives up after a timeout.
    */
-  async catchUp(): Promise<void> {
+  async catchUp(senders = this.#deps.links.others, last: number = META_SHARD): Promise<void> {
     const { clock, links } = this.#deps;
+    const linked = senders.filter(
+      (shard) => shard !== last && links.linkToken(shard) !== undefined,
+    );
     await awaitWithTimeout(
       clock,
       CATCH_UP_MS_MAX,
-      this.#flushOn(links.others).catch(() => {}),
+      this.#flushOn(linked, last).catch(() => {}),
     );
   }
 
-  async #flushOn(shards: readonly number[]): Promise<void> {
+  async #flushOn(shards: readonly number[], last: number): Promise<void> {
     const upgraded = shards.filter((shard) =>
       this.#deps.links.shardSupports(shard, "topicRouting"),
     );
     await allSettledOrThrow(upgraded.map((shard) => this.#service.call(shard, "flush")));
-    // Flush the local outbox last, because the other shards' messages can add to it.
-    await this.#flush();
+    // The other shards' messages can add to the outbox of their receiver.
+    await this.#service.call(last, "flush");
   }
 
   #wake(): void {

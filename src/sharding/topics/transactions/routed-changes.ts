@@ -8,7 +8,6 @@
  */
 import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import type { Key } from "../../../base/key.ts";
 import { pushToMapList } from "../../../base/maps.ts";
 import { unknownOutcomeError } from "../../../base/outcome.ts";
 import { finishSteps } from "../../../base/steps.ts";
@@ -16,14 +15,12 @@ import { SHARD_RESTART_WAIT_MS_MAX } from "../../../cluster/shard-link-manager.t
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
-import { checkIdFormat } from "../../../engine/events/batch-queries.ts";
 import { GROUP_EVENTS_MIN } from "../../../engine/events/publish-group.ts";
 import type { AnyEventInput } from "../../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../../engine/events/results-api.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
-import { batchRowKeys, isBatchStarted } from "../../../models/events/results/batch-rows.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { activeTraceFields } from "../../../ports/trace-context.ts";
@@ -45,7 +42,9 @@ import type { EventTransactionParticipant } from "./event-transaction-participan
 import { groupChanges } from "./group-changes.ts";
 import { isRemoteTopic } from "../routing/topic-location-directory.ts";
 import type { TopicLocationDirectory } from "../routing/topic-location-directory.ts";
-import { changesToCreateJobBatch, splitChangeByShard, topicNameOfChange } from "./topic-change.ts";
+import type { BatchHomes } from "../batches/batch-homes.ts";
+import { TransactionBatches } from "./transaction-batches.ts";
+import { batchOfChange, splitChangeByShard, topicNameOfChange } from "./topic-change.ts";
 import type { PendingTopicChange, ShardTopicChange, TopicChange } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import { isUnassignedTopic, shardsOfTopic } from "../routing/topic-location.ts";
@@ -62,6 +61,7 @@ export interface TopicChangeRouterDependencies extends TopicRoutingDependencies 
   readonly routes: TopicCallGate;
   readonly places: TopicLocationDirectory;
   readonly preparedEvents: EventTransactionParticipant;
+  readonly batchHomes: BatchHomes;
   readonly loads: LoadCollector;
   readonly placement: ShardRpcClient<TopicPlacerCalls>;
 }
@@ -80,11 +80,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
    * while they move.
    */
   readonly #mentioned: TopicChange[] = [];
-  /**
-   * The job batches that this transaction creates, each identified by the key of the row for its
-   * name.
-   */
-  readonly #batches = new Set<Key>();
+  readonly #batches: TransactionBatches;
   readonly #awaited: { shard: number; link: unknown; name: string; heard: Promise<true> }[] = [];
   #bytes = 0;
 
@@ -95,6 +91,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   ) {
     this.#deps = deps;
     this.#coordinator = coordinator;
+    this.#batches = new TransactionBatches(deps);
     this.#isLocked = coordinator.isLocked;
     this.#needsMetaShard = !deps.links.supports("topicRouting");
     this.#names = found?.topics?.names ?? new Map();
@@ -112,27 +109,9 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     return added;
   }
 
-  /** Adds the changes that create a batch, unless it already exists. Runs on the meta shard. */
+  /** Makes the commit create a batch, unless it already exists. */
   addBatch(namespaceId: number, batch: BatchInput | ReservedBatch): void {
-    const {
-      shard: { tip, now },
-      model,
-    } = this.#deps;
-    checkIdFormat("Batch id", batch.id);
-    const name = batchRowKeys.name(namespaceId, batch.id);
-    if (this.#batches.has(name) || this.#isStarted(namespaceId, batch)) return;
-    this.#batches.add(name);
-    const number = model.results.batches.newNumber(tip);
-    for (const change of changesToCreateJobBatch(batch, { namespaceId, number, now }))
-      this.add(change);
-  }
-
-  #isStarted(namespaceId: number, batch: BatchInput | ReservedBatch): boolean {
-    try {
-      return isBatchStarted(this.#deps.shard.tip, { ...batch, namespaceId });
-    } catch (error) {
-      return this.#fail(error);
-    }
+    this.#batches.add(namespaceId, batch, this.#added.length);
   }
 
   mention(change: TopicChange): void {
@@ -183,8 +162,9 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   }
 
   async committing(commit: () => Promise<CommitResult>): Promise<CommitResult> {
-    const { preparedEvents, placement, shard } = this.#deps;
+    const { preparedEvents, placement } = this.#deps;
     try {
+      if (!this.#batches.isEmpty) this.#added = await this.#batches.insertInto(this.#added);
       if (this.#mayGroup) await this.#group();
       const created = this.#newTopics();
       const committed = await this.#route(commit);
@@ -193,8 +173,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
       return committed;
     } catch (error) {
       if (this.#coordinator.deferred === this) this.#coordinator.rollback();
-      const isStarted = [...this.#batches].some((name) => shard.tip.get(name) !== undefined);
-      if (isStarted && isCronosError(error, "ALREADY_EXISTS"))
+      if (isCronosError(error, "ALREADY_EXISTS") && (await this.#batches.wereStartedMeanwhile()))
         throw transactionAbortedError(abortReasonTopicsChanged);
       throw this.#isLocked ? convertAbortToNotRunError(error) : error;
     } finally {
@@ -220,7 +199,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
 
   async #route(commit: () => Promise<CommitResult>): Promise<CommitResult> {
     const { routes } = this.#deps;
-    const target = { topics: this.#topics };
+    const target = { topics: this.#topics, isCommit: true };
     const work = async (): Promise<CommitResult | undefined> => {
       const shares = this.#shares(this.#added);
       if (shares === undefined) return undefined;
@@ -322,6 +301,8 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   }
 
   #partsOf(change: TopicChange) {
+    const ofBatch = this.#batches.partsOf(change);
+    if (ofBatch !== undefined) return ofBatch;
     const topic = this.#topicOf(change);
     if (topic !== undefined) this.#deps.loads.of("topic", topic.id).isTransacted = true;
     // During a rolling upgrade, require the topic to move to the meta shard first. The older
@@ -340,10 +321,11 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
       if (ids.size > 0 || created.length > 0) await links.whenUp(META_SHARD);
       for (const id of ids) await placement.call(META_SHARD, "gather", id);
       if (created.length > 0) await placement.call(META_SHARD, "settled", created);
+      await this.#batches.whenAvailable(this.#all);
     } catch (error) {
       throw convertUnknownOutcomeToAbort(error);
     }
-    await routes.run({ topics: this.#topics }, async () => {});
+    await routes.run({ topics: this.#topics, isCommit: true }, async () => {});
   }
 
   #newTopics(): TopicRef[] {
@@ -361,7 +343,10 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     return [...this.#added.map(({ change }) => change), ...this.#mentioned];
   }
 
-  readonly #topics = () => [...new Set(this.#all.map((change) => this.#topicOf(change)))];
+  readonly #topics = () => {
+    const onTopics = this.#all.filter((change) => batchOfChange(change) === undefined);
+    return [...new Set(onTopics.map((change) => this.#topicOf(change)))];
+  };
 
   #topicOf(change: TopicChange): TopicLocation | undefined {
     const { places } = this.#deps;

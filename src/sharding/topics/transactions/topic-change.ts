@@ -22,6 +22,7 @@ import type {
   NewBatchChildren,
   ReservedBatch,
 } from "../../../models/events/results/batches.ts";
+import type { BatchAddress } from "../../../models/events/results/batch-rows.ts";
 import type { OutboxMessage } from "../../../models/events/results/outbox.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { idsOfGroup, publishGroup, splitGroup } from "./grouped-publishes.ts";
@@ -70,7 +71,9 @@ export type JobBatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | ({ readonly kind: "reserved" } & CommittedChildren)
   | { readonly kind: "join"; readonly event: AnyEventInput }
-  | { readonly kind: "record"; readonly batch: BatchDefinition }
+  | { readonly kind: "record"; readonly batch: BatchDefinition; readonly topics: readonly string[] }
+  /** Makes the meta shard send `lastTopicId` to a batch whose transaction creates topics. */
+  | { readonly kind: "newTopics"; readonly number: number }
   | { readonly kind: "message"; readonly message: OutboxMessage };
 
 export interface TopicChangeResult {
@@ -100,7 +103,7 @@ export type ShardTopicChange = TopicChange & {
 
 /**
  * Returns the name of the change's topic. Returns undefined if the change has only a delivery id,
- * or has no topic and so runs on the meta shard.
+ * or has no topic.
  */
 export function topicNameOfChange(change: TopicChange): string | undefined {
   if ("event" in change) return change.event.topic;
@@ -108,6 +111,12 @@ export function topicNameOfChange(change: TopicChange): string | undefined {
   if (change.kind === "run") return change.command.request.topic;
   const named = change.kind === "message" ? change.message : change;
   return "topic" in named ? named.topic : undefined;
+}
+
+/** Returns the batch whose rows the change writes. Such a change runs on the shard of that batch. */
+export function batchOfChange(change: TopicChange): BatchAddress | undefined {
+  if (change.kind === "record") return change.batch;
+  return change.kind === "message" && !("topic" in change.message) ? change.message : undefined;
 }
 
 /**
@@ -125,7 +134,7 @@ export function eventIdsAffectedBy(
     return change.chunks.length > 1 ? undefined : [...idsOfGroup(change)].flat();
   if (change.kind === "children") return change.events.map(({ id }) => id);
   if (change.kind === "message") return "id" in change.message ? [change.message.id] : undefined;
-  if (change.kind === "record") return [];
+  if (change.kind === "record" || change.kind === "newTopics") return [];
   if (change.kind === "reserved") return undefined;
   if (change.kind === "run") {
     const { request } = withRunId(model, change.command);
@@ -162,7 +171,10 @@ export function applyTopicChange(
   else if (change.kind === "reserved") model.largeBatches.commit(tx, change);
   else if (change.kind === "join") results.batches.addJoin(tx, change);
   else if (change.kind === "record") results.batches.record(tx, change.batch);
-  else results.receive(tx, change.message);
+  else if (change.kind === "newTopics") {
+    const lastTopicId = model.catalog.lastTopicId(tx);
+    results.outbox.send(tx, { kind: "recheck", namespaceId, number: change.number, lastTopicId });
+  } else results.receive(tx, change.message);
   return {};
 }
 
@@ -207,7 +219,7 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
 
 /**
  * Returns the changes that create a job batch: one for the child jobs in each topic, one for the
- * event that follows them (the join event), and one for the batch's record on the meta shard.
+ * event that follows them (the join event), and one for the batch's record.
  */
 export function changesToCreateJobBatch(
   given: BatchInput | ReservedBatch,
@@ -215,10 +227,12 @@ export function changesToCreateJobBatch(
 ): TopicChange[] {
   const cancelsRest = "reserved" in given ? given.cancelsRest : given.onFailure === "cancel-rest";
   const batch = createBatchDefinition({ ...given, namespaceId, cancelsRest }, number, now);
+  const children = changesOfChildren(given, { namespaceId, number });
+  const topics = children.flatMap((change) => topicNameOfChange(change) ?? []);
   return [
-    ...changesOfChildren(given, { namespaceId, number }),
+    ...children,
     { kind: "join", namespaceId, event: given.join },
-    { kind: "record", namespaceId, batch },
+    { kind: "record", namespaceId, batch, topics },
   ];
 }
 

@@ -1,0 +1,174 @@
+/**
+ * Locates the batches of a namespace. They move with its ordered map (map-mover.ts), so the slot map
+ * names their shard. A prepared transaction locks a batch under the keys of its rows.
+ */
+import type { Key } from "../../../base/key.ts";
+import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
+import type { ShardPlacement } from "../../../engine/layout/placement.ts";
+import {
+  batchRowKeys,
+  batchTablesOf,
+  findBatch,
+  homeBatchTable,
+  isBatchStarted,
+  namespaceIdOfBatchTable,
+  sharedBatchTable,
+} from "../../../models/events/results/batch-rows.ts";
+import type { BatchName } from "../../../models/events/results/batch-rows.ts";
+import { prefixUpperBound } from "../../../models/events/topics/rows.ts";
+import type { LocalShardServices } from "../../links/local-shard.ts";
+import { DocumentReadWriteSet } from "../../locks/document-read-write-set.ts";
+import type { OrderedMapMover } from "../../moves/map-mover.ts";
+import { repeatCall } from "../../routing/repeat-call.ts";
+import { outdatedSlotMapError } from "../../routing/routes.ts";
+import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
+import type { TopicLocationDirectory } from "../routing/topic-location-directory.ts";
+import { isUnassignedTopic, topicsByShard } from "../routing/topic-location.ts";
+import type { TopicLocks } from "../routing/topic-locks.ts";
+import type { BatchSource, BatchTableRef, RoutedBatchTable } from "./batch-reader.ts";
+import { SharedBatchList } from "./shared-batch-list.ts";
+
+export interface BatchHomesDependencies extends TopicRoutingDependencies {
+  readonly host: Pick<LocalShardServices, "routes" | "held">;
+  readonly maps: Pick<OrderedMapMover, "fetch" | "has" | "onArrived">;
+  readonly heldTopics: TopicLocks;
+  readonly places: TopicLocationDirectory;
+  readonly outboxes: { catchUp(senders: readonly number[], last: number): Promise<void> };
+}
+
+interface WantedBatch extends BatchName {
+  readonly join: { readonly topic: string };
+}
+
+interface Calls {
+  number(routed: RoutedBatchTable, batch: WantedBatch): number | undefined;
+  arrived(routed: RoutedBatchTable): void;
+}
+
+export function shardOfBatchTable(map: ShardPlacement, table: Key): number {
+  const namespaceId = namespaceIdOfBatchTable(table);
+  return namespaceId === undefined ? META_SHARD : map.ownerOfMap(namespaceId);
+}
+
+export class BatchHomes implements BatchSource {
+  readonly #deps: BatchHomesDependencies;
+  readonly #shared: SharedBatchList;
+  readonly #service: ShardRpcClient<Calls>;
+
+  constructor(deps: BatchHomesDependencies) {
+    const { links, model, maps, heldTopics, shard } = (this.#deps = deps);
+    this.#shared = new SharedBatchList(deps);
+    this.#service = links.offer<Calls>("batch homes", {
+      number: (_from, routed, batch) => this.#numberHere(routed, batch),
+      arrived: (_from, routed) => this.#whenArrived(routed),
+    });
+    model.results.outbox.linked = {
+      hasBatchesOf: (namespaceId) => maps.has(namespaceId),
+      isTopicLocked: (topicId) => heldTopics.isLocked(topicId),
+    };
+    const resumeTasks = (): void => model.results.batches.maintenance.load(shard.tip);
+    maps.onArrived.add(resumeTasks);
+    resumeTasks();
+  }
+
+  shardOf(table: Key): number {
+    return shardOfBatchTable(this.#deps.host.routes.map, table);
+  }
+
+  tablesOf(namespaceId: number): readonly Key[] {
+    return batchTablesOf(namespaceId).filter((table) =>
+      table === sharedBatchTable
+        ? this.#shared.mayInclude(namespaceId)
+        : this.#deps.links.shardSupports(this.shardOf(table), "homeBatches"),
+    );
+  }
+
+  /** Returns a number for a new batch, or undefined if it exists. Throws like isBatchStarted(). */
+  async newNumber(batch: WantedBatch): Promise<number | undefined> {
+    const { namespaceId } = batch;
+    const numberIn = (table: Key) =>
+      this.route({ namespaceId, table }, (shard, routed) =>
+        this.#service.call(shard, "number", routed, batch),
+      );
+    const target = (await this.#shared.isGrowing())
+      ? sharedBatchTable
+      : homeBatchTable(namespaceId);
+    for (const table of this.tablesOf(namespaceId))
+      if (table !== target && (await numberIn(table)) === undefined) return undefined;
+    return numberIn(target);
+  }
+
+  /** Waits while the table's shard restarts, or the table moves. */
+  async whenAvailable(ref: BatchTableRef): Promise<void> {
+    await this.route(ref, async (shard, routed) => {
+      if (ref.table !== sharedBatchTable) await this.#service.call(shard, "arrived", routed);
+    });
+  }
+
+  async route<T>(
+    ref: BatchTableRef,
+    call: (shard: number, routed: RoutedBatchTable) => Promise<T>,
+  ): Promise<T> {
+    const { links, host } = this.#deps;
+    let version = 0;
+    const attempt = async (): Promise<T> => {
+      await links.whenUp(this.shardOf(ref.table));
+      ({ version } = host.routes.map);
+      return call(this.shardOf(ref.table), { ...ref, version });
+    };
+    const afterMove = async (): Promise<boolean> => {
+      await host.routes.whenVersion(version + 1);
+      return host.routes.map.version > version;
+    };
+    return repeatCall(this.#deps, attempt, { isRead: true, afterMove });
+  }
+
+  async serve<T>(routed: RoutedBatchTable, read: () => T): Promise<T> {
+    await this.#whenArrived(routed);
+    await this.#whenUnlocked(routed.table);
+    // A transaction releases its locks before its last record is durable. If that write fails, the
+    // durable rows are still valid.
+    await this.#deps.shard.tipDurable().catch(() => {});
+    this.#checkOwned(routed);
+    return read();
+  }
+
+  catchUp({ namespaceId, table }: BatchTableRef): Promise<void> {
+    const { places, outboxes } = this.#deps;
+    const topics = places.lastKnownIn(namespaceId).filter((topic) => !isUnassignedTopic(topic));
+    return outboxes.catchUp([...topicsByShard(topics).keys()], this.shardOf(table));
+  }
+
+  async #numberHere(routed: RoutedBatchTable, batch: WantedBatch): Promise<number | undefined> {
+    const { shard, model } = this.#deps;
+    const { table, namespaceId } = routed;
+    await this.#whenArrived(routed);
+    await this.#whenUnlocked(batchRowKeys.name(table, batch));
+    this.#checkOwned(routed);
+    if (isBatchStarted(batch, findBatch(shard.tip, batch, [table]))) {
+      // The caller reports success without writing anything.
+      await shard.tipDurable();
+      return undefined;
+    }
+    const { batches } = model.results;
+    if (table === sharedBatchTable) return batches.newSharedNumber(shard.tip);
+    return batches.newNumber(shard.tip, namespaceId, shard.now);
+  }
+
+  async #whenArrived({ namespaceId, table, version }: RoutedBatchTable): Promise<void> {
+    if (table === sharedBatchTable) return;
+    await this.#deps.host.routes.whenVersion(version);
+    await this.#deps.maps.fetch(namespaceId);
+  }
+
+  async #whenUnlocked(prefix: Key): Promise<void> {
+    const rows = new DocumentReadWriteSet();
+    rows.reads.deleteRange(prefix, prefixUpperBound(prefix));
+    await this.#deps.host.held.whenFree(rows, () => {});
+  }
+
+  #checkOwned({ table }: BatchTableRef): void {
+    if (!this.#deps.model.results.outbox.ownsTable(table)) throw outdatedSlotMapError();
+  }
+}
