@@ -33,6 +33,8 @@ export const announcedCapabilities = [
   "deadLettersByName",
   /** Clients send their calls to the shard that has the data. */
   "directCalls",
+  /** Every process accepts audited calls and listings of events, and forwards its audit log. */
+  "eventCallsAtHome",
   /** A transaction sends its events to a shard in groups. */
   "groupedEvents",
   /** A hash can be stored under an id instead of its key. */

@@ -42,7 +42,8 @@ export function routingKeyOfCall(
   if (owner === "topic" || owner === "delivery") {
     const argument = first?.fields?.values["topic"] ?? first;
     const topic = scope.topic ?? argument?.text ?? readUnvalidatedField(request, "topic");
-    return typeof topic === "string" ? ["topic", namespace, topic] : undefined;
+    if (typeof topic === "string") return ["topic", namespace, topic];
+    return operation.at === "any" ? undefined : ["namespace", namespace, ""];
   }
   if (owner === "map" || owner === "namespace") return [owner, namespace, ""];
   if (owner === "bucket") return ["bucket", namespace, first?.text ?? "", second?.bytes];

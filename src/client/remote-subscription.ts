@@ -266,10 +266,10 @@ export class RemoteSubscription implements PullSubscription {
 
   /**
    * Returns the direct connection to the topic's shard, if any. A private subscription stays on the
-   * main connection, because switching would end it.
+   * connection on which it began, because switching would end it.
    */
   #currentOwner(): Client | undefined {
-    return this.#isPrivate ? undefined : this.#deps.calls.ownerOf(this.#request.topic);
+    return this.#deps.calls.ownerOf(this.#request.topic);
   }
 
   /**
@@ -304,7 +304,8 @@ export class RemoteSubscription implements PullSubscription {
     stream.on("data", (message: Buffer) => {
       if (this.#stream !== stream || this.#end !== undefined) return;
       this.#received(message);
-      if (this.#checking === 0 && this.#currentOwner() !== this.#owner) this.#followTopic(stream);
+      const maySwitch = this.#checking === 0 && !this.#isPrivate;
+      if (maySwitch && this.#currentOwner() !== this.#owner) this.#followTopic(stream);
     });
     stream.on("error", (failure: ServiceError) => this.#lost(stream, errorFromStatus(failure)));
     stream.on("end", () => {

@@ -28,8 +28,6 @@ export interface Route {
   readonly layout: BucketShardLayout | undefined;
 }
 
-type Kind = OperationOwner | "namespace";
-
 export class PlacementMap {
   readonly #deps: PlacementMapDependencies;
 
@@ -44,7 +42,7 @@ export class PlacementMap {
 
   /** `namespace` is a path or an id. `name` is the key, bucket, topic or delivery id. */
   route(
-    row: { readonly owner?: Kind | undefined } | undefined,
+    row: { readonly owner?: OperationOwner | undefined } | undefined,
     namespace: string | number | undefined,
     name: string,
   ): Route {
@@ -53,7 +51,11 @@ export class PlacementMap {
     return { shard: other === undefined ? first : META_SHARD, layout };
   }
 
-  #layoutOf(kind: Kind, namespace: string | number | undefined, name: string): Route["layout"] {
+  #layoutOf(
+    kind: OperationOwner,
+    namespace: string | number | undefined,
+    name: string,
+  ): Route["layout"] {
     const { namespaces, shard, routes, links, buckets, topics, loadBalancer } = this.#deps;
     if (kind === "key") return { shards: [routes.map.ownerOf(hashSlotOfLatin1(name))] };
     if (kind === "delivery") {

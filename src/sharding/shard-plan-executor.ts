@@ -45,7 +45,7 @@ interface Movers {
   readonly maps: OrderedMapMover;
   readonly points: PointMover;
   readonly outcomes: CommitOutcomeService;
-  readonly outboxes: { flushAll(): Promise<void> };
+  readonly outboxes: readonly { flushAll(): Promise<void> }[];
   readonly placer: Placer;
   readonly pauser: TransactionPauser;
 }
@@ -226,8 +226,9 @@ export class ShardPlanExecutor {
     const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
     await allSettledOrThrow(drains);
     const settled = map.settled();
-    // The batches of a leaving shard have sent messages until they moved with the ordered maps.
-    if (settled.shards.length < map.shards.length) await this.#outboxes.flushAll();
+    // A leaving shard may have queued messages until its last rows moved.
+    if (settled.shards.length < map.shards.length)
+      for (const each of this.#outboxes) await each.flushAll();
     for (const leaving of map.shards.slice(settled.shards.length))
       await this.#outcomes.takeOver(leaving);
     await this.#store(settled, (tx) => this.#placer.followHomes(tx, map));

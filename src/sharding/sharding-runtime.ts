@@ -54,6 +54,7 @@ import { KeyMover } from "./moves/key-mover.ts";
 import type { LocalShardServices, LocalShardDependencies } from "./links/local-shard.ts";
 import { requiredShardProcessCount, withShardCount } from "./placement/plan.ts";
 import { createTransactionsHost } from "./transactions/transactions-host.ts";
+import { AuditForwarder } from "./links/audit-forwarder.ts";
 import { CatalogFeed } from "./links/catalog-feed.ts";
 import { ShardVerifier } from "./links/shard-verifier.ts";
 import { createRoutedKeysApi } from "./keys/routed-keys.ts";
@@ -233,7 +234,7 @@ export class ShardingRuntime implements CrossShardServices {
     this.documents = new ShardedDocumentService({ ...this.#host, ...placing, documents });
     const placers = {
       placer: (this.placer = placing.itemPlacer),
-      outboxes: topics.outboxes,
+      outboxes: [topics.outboxes, new AuditForwarder(own, engine.users.changes)],
       pauser: this.#host.transactionPauser,
     };
     this.balancer = new ShardPlanExecutor(own, { keys: mover, maps, points, outcomes, ...placers });

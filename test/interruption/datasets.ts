@@ -261,6 +261,8 @@ export const events: Dataset = {
       if (name === topic) facts.push([`topic ${name}`, { paused, maxAttempts }]);
       facts.push(...(await topicFacts(db, name)));
     }
+    for (const batch of (await db.events.listBatches()).items)
+      facts.push([`batch ${batch.id}`, batch]);
     return facts;
   },
   move: (world) => {

@@ -3,12 +3,13 @@
  *
  *   row key               value
  *   "O" 2, number u48     JSON of AuditRecord
+ *   "O" 3, shard u8       the last AuditRecord that the meta shard has received from that shard
  *
  * An entry is written after the change, in a separate transaction. Applications call some of the
  * audited operations constantly, so repeats are rate-limited to keep them from evicting other
  * entries.
  */
-import { keyAfterPrefix, encodeKeyU48, readKeyU48 } from "../../base/key.ts";
+import { keyAfterPrefix, encodeKeyU48, encodeKeyU8, readKeyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { encodeJsonRowValue, decodeJsonRowValue } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -16,6 +17,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
 const prefix: Key = "O\x02";
+const receivedPrefix: Key = "O\x03";
 export const AUDIT_ENTRIES_MAX = 10_000;
 /** Old entries are deleted in batches of this size. */
 const TRIM_STEP = 100;
@@ -55,6 +57,9 @@ export interface AuditRecord extends AuditEntry {
 }
 
 export class AuditLog {
+  onRecorded: () => void = () => {};
+  /** Waits for the entries that other shards have recorded. */
+  catchUp: (() => Promise<void>) | undefined;
   readonly #shard: Shard;
   readonly #clock: Pick<Clock, "now">;
   /** A cache of all entries, including those not yet durable, oldest first. list() fills it. */
@@ -78,8 +83,36 @@ export class AuditLog {
     const ids = entry.ids?.slice(0, IDS_MAX).map(truncate);
     const noted = { ...entry, ids, detail: entry.detail && truncate(entry.detail), user };
     // The write is deferred because the caller may be running inside a shard hook.
-    const written = Promise.resolve().then(() => this.#shard.execute((tx) => this.#add(tx, noted)));
+    const written = Promise.resolve().then(() =>
+      this.#shard.execute((tx) => this.#add(tx, { ...noted, time: this.#clock.now() })),
+    );
     await written.catch(() => undefined);
+    this.onRecorded();
+  }
+
+  oldest(): AuditRecord | undefined {
+    const [first] = this.#shard.durable.range(prefix, end, { limit: 1 });
+    return first && decodeJsonRowValue(first[1]);
+  }
+
+  /** Adds an entry of another shard, unless that shard repeats it after a lost reply. */
+  receive(shard: number, entry: AuditRecord): Promise<void> {
+    const key = receivedPrefix + encodeKeyU8(shard);
+    const value = encodeJsonRowValue(entry);
+    return this.#shard.execute((tx) => {
+      const last = tx.get(key);
+      if (last !== undefined && value.equals(last)) return;
+      tx.useReserve(key.length + value.length);
+      tx.put(key, value);
+      this.#add(tx, entry);
+    });
+  }
+
+  remove({ number }: AuditRecord): Promise<void> {
+    return this.#shard.execute((tx) => {
+      tx.delete(prefix + encodeKeyU48(number));
+      this.#cached = undefined;
+    });
   }
 
   /**
@@ -90,6 +123,7 @@ export class AuditLog {
     isWanted: (change: AuditRecord) => boolean,
     { limit, before = Infinity }: { readonly limit: number; readonly before?: number | undefined },
   ): Promise<readonly AuditRecord[]> {
+    if (this.catchUp !== undefined) await this.catchUp();
     this.#cached ??= Array.from(this.#shard.tip.range(prefix, end), ([, value]) => {
       return decodeJsonRowValue<AuditRecord>(value);
     });
@@ -101,10 +135,10 @@ export class AuditLog {
     return found;
   }
 
-  #add(tx: Transaction, noted: Omit<AuditRecord, "number" | "time">): void {
+  #add(tx: Transaction, noted: Omit<AuditRecord, "number">): void {
     const [last] = tx.range(prefix, end, { reverse: true, limit: 1 });
     const number = last === undefined ? 1 : readKeyU48(last[0], prefix.length) + 1;
-    const change = { ...noted, number, time: this.#clock.now() };
+    const change = { ...noted, number };
     const value = encodeJsonRowValue(change);
     // Reserved space is used so that operator actions are audited even on a full disk.
     tx.useReserve(value.length + 64);

@@ -19,11 +19,12 @@ import type { OperationArguments, OperationDefinition } from "./operation.ts";
  *
  *   topic    on the shard of its topic
  *   run      likewise, but without `merge` a divided topic is first consolidated
- *   meta     on the meta shard
- *   custom   the meta shard's router has a method for it
+ *   local    in the caller's process
+ *   meta     the meta shard's router has a method for it
+ *   custom   likewise, but other processes send it directly to a shard that has all of its topics
  *   any      every process has a method for it (sharding/topics/direct-events.ts)
  */
-export type EventOperationRouting = "topic" | "run" | "meta" | "custom" | "any";
+export type EventOperationRouting = "topic" | "run" | "local" | "meta" | "custom" | "any";
 
 /** How the results from the shards of a divided topic are combined (divided-topic.ts). */
 export type ShardResultMergeStrategy = "first" | "sum" | "topic" | "group" | "custom";
@@ -65,9 +66,7 @@ export function defineEventOperation(
     const more = { keysAreTopics: true, changesAllTopics, includes: includes?.(args) ?? [] };
     return [{ ...namespaceAccessRequest(namespace, rule), keys, ...more }];
   };
-  // The audit log is on the meta shard.
-  const needsMeta = routing.at === "meta" || routing.at === "custom" || audit !== undefined;
-  const owner = needsMeta ? undefined : (facts.owner ?? "topic");
+  const owner = routing.at === "meta" ? undefined : (facts.owner ?? "topic");
   const own = { rule, topics, owner, writes: () => writes, needs } as const;
   return { ...takes, ...routing, ...(audit && { audit }), ...own };
 }

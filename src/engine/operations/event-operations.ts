@@ -94,6 +94,7 @@ const ofReplay = markSignatureSynchronous(
 const custom = { at: "custom" } as const;
 const anyProcess = { at: "any" } as const;
 const atHome = { at: "any", owner: "namespace" } as const;
+const local = { at: "local" } as const;
 const meta = { at: "meta" } as const;
 const atTopic = { at: "topic", merge: "custom" } as const;
 /**
@@ -123,12 +124,12 @@ const events = {
     takes: defineCallSignature({ events: shapes.eventListShape, options: publishOptions }),
   }),
   subscribe: defineEventOperation(subscribe, extractRequestTopic, {
-    ...meta,
+    ...local,
     takes: markSignatureSynchronous(defineCallSignature({ options: shapes.subscribeOptionsShape })),
     includes: seeking,
   }),
   work: defineEventOperation(subscribe, extractRequestTopic, {
-    ...meta,
+    ...local,
     takes: markSignatureSynchronous(
       defineCallSignature({ options: shapes.workOptionsShape, handler: functionShape }),
     ),
@@ -302,7 +303,7 @@ const schedules = {
     },
   ),
   previewSchedule: defineEventOperation(readRule("previewschedule"), extractNoTopics, {
-    ...meta,
+    ...local,
     takes: defineCallSignature({
       schedule: shapes.schedulePreviewInputShape,
       options: optional(shapes.schedulePreviewOptionsShape),
@@ -328,7 +329,7 @@ const topics = {
     }),
   }),
   deleteTopic: defineEventOperation(adminRule("deletetopic"), topicExtractorForArgument(0), {
-    ...custom,
+    ...meta,
     takes: defineCallSignature({ topic: textShape }),
     audit: defineAuditCallback<"deleteTopic">(([topic], isDone) => {
       return isDone && { operation: "deleted the topic", topic };
@@ -343,7 +344,7 @@ const topics = {
     takes: ofSomeTopic,
   }),
   schedulerStatus: defineEventOperation(readRule("schedulerstatus"), extractNoTopics, {
-    ...custom,
+    ...meta,
     takes: defineCallSignature({ partition: optional(int32Shape) }),
   }),
   runRetention: defineEventOperation(adminRule("runretention"), extractRequestTopic, {

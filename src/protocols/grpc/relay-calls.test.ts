@@ -111,7 +111,7 @@ test("direct paths are served locally, and only for operations with an owner", a
     ["DataService", "Call", result, status.OK],
     ["EventService", "GetEvent", { topic: "t", message_id: "1" }, status.OK],
     ["DataService", "Call", { operation: "namespaces.list" }, status.INVALID_ARGUMENT],
-    ["TopicService", "PauseTopic", { topic: "t" }, status.UNIMPLEMENTED],
+    ["TopicService", "DeleteTopic", { topic: "t" }, status.UNIMPLEMENTED],
   ] as const) {
     assert.equal(await codeOf(service, rpc, request), code, rpc);
   }

@@ -74,3 +74,32 @@ test("any process reads new, divided and whole topics, and needs no meta shard f
   );
   assert.equal(await world.done(other.getRun({ topic: "workflow.w", id: "none" })), undefined);
 });
+
+test("listings and hints that pass through the meta shard name only visible topics", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("orders", 1);
+  await world.create("secrets", 2);
+  const limited = world.eventsAt(1).withTopics((topic) => topic !== "secrets");
+  assert.deepEqual(
+    (await world.done(limited.listTopics())).map(({ topic }) => topic),
+    ["orders"],
+  );
+  const typo = { topic: "secrest", ids: ["1"] };
+  await assert.rejects(world.done(world.eventsAt(1).cancel(typo)), /did you mean secrets/);
+  assert.equal(await world.done(limited.cancel(typo)), 0);
+});
+
+for (const process of [1, 2]) {
+  test(`a replay in process ${process} fails instead of ending early when its topic moves`, async (t) => {
+    const world = await TopicShards.start(t, { delayMsMax: 3 });
+    await world.create("t", 1);
+    await world.publish("t", 3);
+    const replay = (topic: string) =>
+      world.eventsAt(process).replay({ topic, speed: 1 })[Symbol.asyncIterator]();
+    await assert.rejects(world.done(replay("missing").next()), { code: "NOT_FOUND" });
+    const events = replay("t");
+    assert.equal((await world.done(events.next())).done, false);
+    await world.move("t", 0);
+    await assert.rejects(world.done(events.next()), { code: "UNAVAILABLE" });
+  });
+}

@@ -5,22 +5,29 @@
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { unknownDeliveryError } from "../../models/events/deliveries/delivery-errors.ts";
 import { decodeUnverifiedTopicPartition } from "../../models/events/groups/delivery-id.ts";
+import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { activeTraceFields } from "../../ports/trace-context.ts";
 import type {
   DeliveryTopic,
+  EncodedEvent,
   EncodedSubscribeOptions,
   EncodedEventSubscriber,
   EncodedEventSubscription,
 } from "../../engine/events/encoded-events.ts";
 import type { EventPollHandle, EventPollOptions } from "../../engine/events/event-poll.ts";
-import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
+import type {
+  BatchReceipt,
+  PublishReceipt,
+  ReplayOptions,
+} from "../../engine/events/events-api.ts";
 import type { EventsService, NamespaceEventsOptions } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publishing/publish-call.ts";
 import type { BatchReader, BatchViewer } from "./batches/batch-reader.ts";
 import type { PublishRouter } from "./publishing/publish-router.ts";
 import { CrossShardSubscription } from "./streams/cross-shard-subscription.ts";
 import type { TopicStreamDependencies } from "./streams/cross-shard-subscription.ts";
+import { CrossShardTopicReplay } from "./streams/cross-shard-topic-replay.ts";
 import { startCrossShardEventPoll } from "./streams/cross-shard-event-poll.ts";
 import type {
   TopicCallArguments,
@@ -90,16 +97,12 @@ export class DirectToShardEventCalls {
     });
   }
 
-  /**
-   * cancel() and reschedule() forward the call to the meta shard for routing. Redis protocol
-   * commands use them if their topic left this shard after they were routed here.
-   */
-  async cancel(...args: TopicCallArguments<"cancel">) {
-    return this.#deps.calls.route(this.scope.namespaceId(), "cancel", args);
+  replay(options: ReplayOptions) {
+    return this.#replay(this.local.replay(options), options, decodeEvent);
   }
 
-  async reschedule(...args: TopicCallArguments<"reschedule">) {
-    return this.#deps.calls.route(this.scope.namespaceId(), "reschedule", args);
+  replayEncoded(options: ReplayOptions) {
+    return this.#replay(this.local.replayEncoded(options), options, (event) => event);
   }
 
   /** Needs the meta shard only to create a topic. */
@@ -118,7 +121,7 @@ export class DirectToShardEventCalls {
     name: Name,
     args: TopicCallArguments<Name>,
   ): Promise<TopicCallResult<Name>> {
-    const { routes, links, calls, checkCurrent } = this.#deps;
+    const { routes, links, checkCurrent } = this.#deps;
     checkCurrent();
     const done = await routes.at(
       () => this.#find(topic),
@@ -130,8 +133,28 @@ export class DirectToShardEventCalls {
     );
     if (done !== undefined) return done.result;
     // The call has left the gate, because the meta shard may have to move the topic first.
-    await links.whenUp(META_SHARD);
-    return calls.route(this.scope.namespaceId(), name, args);
+    return this.#throughMetaShard(name, args);
+  }
+
+  /** Runs an operation on all topics of the namespace. It needs no other shard if they are here. */
+  async atAllTopics<Name extends TopicCallName>(
+    name: Name,
+    args: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
+    const { routes, links, places, checkCurrent } = this.#deps;
+    checkCurrent();
+    // An older meta shard would list topics that the user may not see.
+    links.requireSupport("eventCallsAtHome", `run ${name}() on shard ${links.own}`);
+    const topics = () =>
+      places.lastKnownIn(this.scope.namespaceId()).map(({ id }) => places.byId(id));
+    const isHere = (topic: TopicLocation | undefined) =>
+      topic?.away === links.own && topic.homes === undefined;
+    const done = await routes.run({ topics }, async () => {
+      const found = topics();
+      const areHere = found.length > 0 && found.every(isHere);
+      return areHere ? { result: await this.on(links.own, name, args) } : undefined;
+    });
+    return done === undefined ? this.#throughMetaShard(name, args) : done.result;
   }
 
   async atRun<Name extends keyof RunsApi>(
@@ -250,6 +273,43 @@ export class DirectToShardEventCalls {
     if (shard === links.own)
       return calls.runLocally(this.local, name, args) as TopicCallResult<Name>;
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
+  }
+
+  /** Listings and hints about typos name other topics, so the call carries the visible ones. */
+  async #throughMetaShard<Name extends TopicCallName>(
+    name: Name,
+    args: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
+    const { links, calls, places } = this.#deps;
+    const { isVisible } = this.scope;
+    const namespaceId = this.scope.namespaceId();
+    await links.whenUp(META_SHARD);
+    if (isVisible === undefined || !links.shardSupports(META_SHARD, "eventCallsAtHome"))
+      return calls.route(namespaceId, name, args);
+    await places.catchUp();
+    const topics = places
+      .lastKnownIn(namespaceId)
+      .map((topic) => topic.name)
+      .filter(isVisible);
+    return calls.route({ namespaceId, topics }, name, args);
+  }
+
+  /**
+   * Returns a replay that reads from the topic's shards. Creating the local replay `own` has
+   * already validated the options. On the meta shard, it also reports a missing topic.
+   */
+  #replay<Event>(
+    own: AsyncIterable<Event>,
+    options: ReplayOptions,
+    convert: (event: EncodedEvent) => Event,
+  ): AsyncIterable<Event> {
+    return {
+      [Symbol.asyncIterator]: () => {
+        const isMissing = this.#deps.links.own === META_SHARD && !this.#find(options.topic);
+        if (isMissing) return own[Symbol.asyncIterator]();
+        return new CrossShardTopicReplay(this.streamParts, options, convert);
+      },
+    };
   }
 
   get #viewer(): BatchViewer {

@@ -20,7 +20,7 @@ const routedApi = createApiFromOperations<
   EventOperation
 >(eventOperations, (name, { at, topics }) => {
   const call = createMethodInvoker(name);
-  if (at === "meta") return ({ local }, args) => call(local, args);
+  if (at === "local") return ({ local }, args) => call(local, args);
   if (at === "run") {
     return (router, args) =>
       router.atRun(name as keyof RunsApi, args as TopicCallArguments<keyof RunsApi>);
@@ -37,8 +37,11 @@ const routedApi = createApiFromOperations<
   const { prototype } = at === "any" ? DirectToShardEventCalls : MetaShardEventRouter;
   assert(name in prototype, `The router must have the method ${name}`);
   return (router, args) => {
-    assert(name in router, `${name}() must be called on the meta shard`);
-    return call(router, args);
+    if (name in router) return call(router, args);
+    assert(at === "custom", `${name}() must be called on the meta shard`);
+    const [topic] = topics(args);
+    const named = [name as TopicCallName, args as TopicCallArguments<TopicCallName>] as const;
+    return topic === undefined ? router.atAllTopics(...named) : router.at(topic, ...named);
   };
 });
 
@@ -51,7 +54,7 @@ export function createMetaShardEventsApi(
   return scoped(routedApi(router), router, (other) => createMetaShardEventsApi(deps, other));
 }
 
-/** Returns the events API of the other shards, which lacks the "custom" operations. */
+/** Returns the events API of the other shards, which lacks the "meta" operations. */
 export function createNonMetaShardEventsApi(
   deps: DirectEventCallDependencies,
   local: EventsService,

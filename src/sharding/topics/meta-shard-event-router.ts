@@ -2,16 +2,13 @@
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
-import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type {
-  EncodedEvent,
   EncodedSubscribeOptions,
   EncodedEventSubscriber,
 } from "../../engine/events/encoded-events.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
-import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import { DirectToShardEventCalls } from "./direct-events.ts";
 import type { DirectEventCallDependencies } from "./direct-events.ts";
 import { DividedTopicFanOut } from "./divided/divided-topic.ts";
@@ -19,7 +16,6 @@ import type { DividedTopicDependencies } from "./divided/divided-topic.ts";
 import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./divided/merge-results.ts";
 import type { NewTopicPlacer } from "./moves/new-topic-placer.ts";
 import type { OutboxSender } from "./transactions/outbox-sender.ts";
-import { CrossShardTopicReplay } from "./streams/cross-shard-topic-replay.ts";
 import { CrossShardSubscription } from "./streams/cross-shard-subscription.ts";
 import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./routing/topic-calls.ts";
 import {
@@ -41,7 +37,7 @@ export interface EventRouterDependencies
 
 type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
-/** Has a method for each operation that the operation table marks with `at: "custom"`. */
+/** Has a method for each operation that the operation table marks as "custom" or "meta". */
 export class MetaShardEventRouter extends DirectToShardEventCalls {
   readonly #deps: EventRouterDependencies;
 
@@ -50,11 +46,11 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     this.#deps = deps;
   }
 
-  override async cancel(...args: TopicCallArguments<"cancelEvents">) {
+  async cancel(...args: TopicCallArguments<"cancelEvents">) {
     return (await this.at(args[0].topic, "cancelEvents", args)).changed;
   }
 
-  override async reschedule(...args: TopicCallArguments<"rescheduleEvents">) {
+  async reschedule(...args: TopicCallArguments<"rescheduleEvents">) {
     return (await this.at(args[0].topic, "rescheduleEvents", args)).changed;
   }
 
@@ -150,14 +146,6 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     return opened;
   }
 
-  replay(options: ReplayOptions) {
-    return this.#replay(this.local.replay(options), options, decodeEvent);
-  }
-
-  replayEncoded(options: ReplayOptions) {
-    return this.#replay(this.local.replayEncoded(options), options, (event) => event);
-  }
-
   async listTopics() {
     return mergeByKey(await this.#list("listTopics", []), ({ topic }) => topic, mergeTopicInfo);
   }
@@ -221,24 +209,6 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     if (!isNew) return done;
     const ref = topicRef(this.#namespaceId, topic);
     return done.finally(() => this.#deps.placer.settled([ref]));
-  }
-
-  /**
-   * Returns a replay that reads from the topic's shards. Creating the local replay `own` has
-   * already validated the options. If the topic does not exist, `own` is used instead, to report
-   * the error.
-   */
-  #replay<Event>(
-    own: AsyncIterable<Event>,
-    options: ReplayOptions,
-    convert: (event: EncodedEvent) => Event,
-  ): AsyncIterable<Event> {
-    return {
-      [Symbol.asyncIterator]: () => {
-        if (this.#find(options.topic) === undefined) return own[Symbol.asyncIterator]();
-        return new CrossShardTopicReplay(this.streamParts, options, convert);
-      },
-    };
   }
 
   /**

@@ -53,10 +53,7 @@ type ShardedTopicsDependencies = EventParticipantDependencies &
   Pick<DirectEventCallDependencies, "checkCurrent">;
 
 export class ShardedTopicService {
-  /**
-   * The routed events API. The meta shard supports all calls, and other shards only the calls of
-   * DirectToShardEventCalls.
-   */
+  /** The routed events API. Only the meta shard supports the operations marked "meta". */
   readonly events: NamespaceEventsApi;
   /**
    * Decides which shards store each topic, and starts moves. Undefined except on the meta shard.
@@ -76,7 +73,7 @@ export class ShardedTopicService {
     const parts = { ...given, heldTopics: new TopicLocks(given.held) };
     const routes = new TopicCallGate(parts, parts.gate);
     const calls = new TopicCallDispatcher(parts);
-    const copies = new TopicCopier(parts);
+    const copies = new TopicCopier(parts, routes);
     const streams = new TopicStreamService(parts);
     const { fireLag } = parts.events.scope.parts.options;
     this.#metrics = new MetricsCollector({ ...parts, onFireLag: (ms, n) => fireLag.add(ms, n) });

@@ -139,9 +139,13 @@ async function handleJob(tx: RemoteTransaction, delivery: EventDelivery): Promis
   await tx.events.ack(delivery);
 }
 
-function jobCases(access: Access): Case[] {
+const startBatch: Statement = (tx) => {
   const join = { topic: "other", id: "join", at: LATER, payload: "j" };
-  const batch = between((tx) => tx.events.startBatch({ id: "b", children: newEvents(3), join }));
+  return tx.events.startBatch({ id: "b", children: newEvents(3), join });
+};
+
+function jobCases(access: Access): Case[] {
+  const batch = between(startBatch);
   return [
     {
       name: "transaction of a worker",
@@ -169,6 +173,12 @@ const homeCases: readonly Case[] = [
     data: [documents, events],
     canAbort: true,
     ...atHome(async (db) => inTransaction(db, homeOrder)),
+  },
+  {
+    name: "startBatch at home",
+    data: [documents, events],
+    canAbort: true,
+    ...atHome(async (db) => inTransaction(db, [...homeOrder, startBatch])),
   },
   {
     name: "atomic() at home",

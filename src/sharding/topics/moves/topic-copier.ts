@@ -38,6 +38,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { readShardIdentity } from "../../../engine/layout/rows.ts";
 import type { ShardIdentity } from "../../../engine/layout/rows.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
+import type { TopicCallGate } from "../routing/topic-call-gate.ts";
 import { RowMover } from "../../moves/row-mover.ts";
 import type { CopyProgress, CopiedRowBatch } from "../../moves/row-sender.ts";
 import { selectMovingTopicRows } from "./moving-topic.ts";
@@ -82,7 +83,7 @@ export interface TopicCopyCalls {
   suspendWebhooks(topicId: number): void;
   /**
    * Stops new deliveries, on the source or a target. Returns false if deliveries that cannot
-   * survive the move are still unacknowledged.
+   * survive the move are still unacknowledged, or a client of this process replays the topic.
    */
   quiet(topicId: number): boolean;
   /**
@@ -128,7 +129,7 @@ export class TopicCopier {
   /** The topic whose deliveries were stopped. */
   #quiesced: Topic | undefined;
 
-  constructor(deps: TopicRoutingDependencies) {
+  constructor(deps: TopicRoutingDependencies, { readers }: Pick<TopicCallGate, "readers">) {
     const { links, shard, model } = deps;
     this.#deps = deps;
     if (links.own !== META_SHARD) {
@@ -160,7 +161,7 @@ export class TopicCopier {
         const { id } = this.#topic(topicId);
         await Promise.all([deps.webhooks.suspend(id), deps.bindings.suspend(id)]);
       },
-      quiet: (_from, topicId) => this.#quiesce(topicId),
+      quiet: async (_from, topicId) => (await this.#quiesce(topicId)) && !readers.has(topicId),
       close: (_from, topicId) => {
         const close = () => this.#close(topicId);
         const held = deps.heldTopics;

@@ -34,7 +34,8 @@ export interface TopicCallTarget {
 
 interface Calls {
   call(scope: TopicCallTarget, name: TopicCallName, args: readonly unknown[]): unknown;
-  route(namespaceId: number, name: TopicCallName, args: readonly unknown[]): unknown;
+  /** Release 0.2.0 knows only the id of the namespace as the scope. */
+  route(scope: TopicCallTarget | number, name: TopicCallName, args: readonly unknown[]): unknown;
   counts(): ReturnType<EventsService["counts"]>;
 }
 
@@ -63,11 +64,12 @@ export class TopicCallDispatcher {
         const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
         return this.runLocally(own, name, args);
       },
-      route: (...[, namespaceId, name, args]) => {
-        return createMethodInvoker(name)(
-          must(this.routed).inNamespace(() => stillThere(namespaceId)),
-          args,
-        );
+      route: (...[, scope, name, args]) => {
+        const { namespaceId, topics } = typeof scope === "number" ? { namespaceId: scope } : scope;
+        const all = must(this.routed).inNamespace(() => stillThere(namespaceId));
+        const shown = new Set(topics);
+        const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
+        return createMethodInvoker(name)(own, args);
       },
       counts: () => events.countsInSlices(),
     });
@@ -111,11 +113,11 @@ export class TopicCallDispatcher {
 
   /** Sends a call to the meta shard, which routes it to the topic. */
   route<Name extends TopicCallName>(
-    namespaceId: number,
+    scope: TopicCallTarget | number,
     name: Name,
     args: TopicCallArguments<Name>,
   ) {
-    return this.#service.call(META_SHARD, "route", namespaceId, name, args) as Promise<
+    return this.#service.call(META_SHARD, "route", scope, name, args) as Promise<
       TopicCallResult<Name>
     >;
   }

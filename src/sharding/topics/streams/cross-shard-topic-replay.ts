@@ -4,13 +4,13 @@
  * replayed.
  */
 import { CronosError } from "../../../base/errors.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { readScheduleTime } from "../../../models/events/messages/schedule-time.ts";
-import { topicRef } from "../../../models/events/messages/topic-ref.ts";
-import type { Topic } from "../../../models/events/topics/topic.ts";
 import type { EncodedEvent } from "../../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import type { TopicStreamDependencies } from "./cross-shard-subscription.ts";
-import { shardOfEachPartition, shardsOfTopic } from "../routing/topic-location.ts";
+import { shardOfPartition, shardsOfTopic } from "../routing/topic-location.ts";
+import type { TopicLocation } from "../routing/topic-location.ts";
 
 /** The current page from one shard. An empty page means that the shard has no more events. */
 interface Source {
@@ -27,7 +27,9 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
   readonly #convert: (event: EncodedEvent) => Event;
   readonly #id: number;
   /** The topic and its location when the replay began. It is set only while the replay runs. */
-  #begun: (Pick<Topic, "homes"> & { topic: Topic; shards: readonly number[] }) | undefined;
+  #begun:
+    | (Pick<TopicLocation, "homes"> & { topic: TopicLocation; shards: readonly number[] })
+    | undefined;
   #sources: Source[] = [];
   #left: number;
   /** The time at which a paced replay returned its first event, and that event's schedule time. */
@@ -87,36 +89,52 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
   }
 
   #begin(): Promise<void> {
-    const { routes, model, namespaceId } = this.#deps;
-    const ref = topicRef(namespaceId, this.#options.topic);
-    return routes.run({ topics: () => [model.catalog.find(ref)], isWait: true }, async () => {
-      if (this.#isOver) return;
-      const topic = model.catalog.get(ref);
-      const shards = shardsOfTopic(topic, this.#options.partition);
-      this.#begun = { topic, homes: topic.homes, shards };
-      this.#sources = shards.map((shard) => ({ shard, page: [], at: 0 }));
-      routes.readers.set(topic.id, (routes.readers.get(topic.id) ?? 0) + 1);
-      const options = this.#isPacedHere ? { ...this.#options, speed: 0 } : this.#options;
-      await Promise.all(this.#sources.map((source) => this.#read(source, options)));
-    });
+    const { routes, places, namespaceId } = this.#deps;
+    const name = this.#options.topic;
+    return routes.run(
+      { topics: () => [places.find(namespaceId, name)], isWait: true },
+      async () => {
+        if (places.find(namespaceId, name) === undefined) await this.#catchUp();
+        if (this.#isOver) return;
+        const topic = this.#current(places.find(namespaceId, name)?.id ?? 0);
+        if (topic === undefined) throw new CronosError("NOT_FOUND", `Topic ${name} does not exist`);
+        const shards = shardsOfTopic(places.byId(topic.id), this.#options.partition);
+        this.#begun = { topic, homes: topic.homes, shards };
+        this.#sources = shards.map((shard) => ({ shard, page: [], at: 0 }));
+        routes.readers.set(topic.id, (routes.readers.get(topic.id) ?? 0) + 1);
+        const options = this.#isPacedHere ? { ...this.#options, speed: 0 } : this.#options;
+        await Promise.all(this.#sources.map((source) => this.#read(source, options)));
+      },
+    );
   }
 
   async #read(source: Source, options?: ReplayOptions): Promise<void> {
-    const { streams, model, namespaceId, isCopy } = this.#deps;
+    const { streams, links, places, namespaceId, isCopy } = this.#deps;
     const address = { id: this.#id, namespaceId };
     source.page = await streams.service.call(source.shard, "replay", address, options);
     source.at = 0;
+    // Another shard may have dropped the topic's rows before this process has learned of the move.
+    if (source.shard !== links.own) await this.#catchUp();
     const begun = this.#begun;
-    const now = begun && model.catalog.byId(begun.topic.id);
-    if (now === undefined || (now === begun?.topic && now.homes === begun.homes)) return;
+    if (begun === undefined || places.lastKnown(begun.topic.id) === undefined) return;
+    const now = this.#current(begun.topic.id);
+    if (now === begun.topic && now.homes === begun.homes) return;
     // On a follower, compare the partitions' shards by value. It keeps reloading its catalog, so a
     // new topic object does not mean that the topic has moved.
-    if (
-      isCopy === true &&
-      String(shardOfEachPartition(now)) === String(begun && shardOfEachPartition(begun.topic))
-    )
-      return;
+    if (isCopy === true && layoutOf(now) === layoutOf(begun.topic)) return;
     throw new CronosError("UNAVAILABLE", "Replay ended: its topic has moved to another shard");
+  }
+
+  /** Returns an object that every move replaces. A local topic outlasts a restart of shard 0. */
+  #current(topicId: number): TopicLocation | undefined {
+    const { model, places, links } = this.#deps;
+    const location = places.byId(topicId);
+    const isHere = location?.away === links.own && location.homes === undefined;
+    return isHere ? model.catalog.byId(topicId) : location;
+  }
+
+  async #catchUp(): Promise<void> {
+    if (this.#deps.links.own !== META_SHARD) await this.#deps.places.catchUp();
   }
 
   #earliest(): Source | undefined {
@@ -138,6 +156,10 @@ export class CrossShardTopicReplay<Event> implements AsyncIterator<Event, undefi
       this.#wakeUp = () => resolve(timer.cancel());
     });
   }
+}
+
+function layoutOf(topic: TopicLocation | undefined): string {
+  return String(topic?.homes ?? shardOfPartition(topic));
 }
 
 function timeOf(source: Source): number {

@@ -88,7 +88,7 @@ export interface EventChangeCalls {
   isKnown(topic: TopicRef, id: string): boolean;
   /** Sends the results to the coordinator once the changes are durable. */
   applied(id: string, results: readonly TopicChangeResult[]): void;
-  /** Sends an audit entry to the meta shard. */
+  /** Release 0.2.0 sends its audit entries to the meta shard with this call. */
   audit(actor: AuditActor, entry: AuditEntry): void;
 }
 
@@ -327,7 +327,7 @@ export class EventTransactionParticipant {
         const entry = eventsAuditEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
         if (entry === false) continue;
         const namespace = this.#deps.host.namespaces.pathOf(change.namespaceId);
-        this.service.notify(META_SHARD, "audit", change.actor, { ...entry, namespace });
+        void this.#deps.audit.record(change.actor, { ...entry, namespace });
       }
     });
   }
