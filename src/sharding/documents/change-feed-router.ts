@@ -89,11 +89,11 @@ export class ChangeFeedRouter {
     const begun = starter.begin(scope, request.includesPending === true);
     const first = begun && (await begun);
     if (histories.of(scope)?.id !== placement?.id) throw historyMovedError(context.namespaceName);
-    if (placement === undefined) return new BucketChangeFeed(parts, context, { ...request, first });
-    const renew = (): void => starter.renew(scope);
-    const feed = new BucketChangeFeed({ ...parts, renew }, context, { ...request, first });
+    const deps = placement === undefined ? parts : { ...parts, renew: () => starter.renew(scope) };
+    const feed = new BucketChangeFeed(deps, context, { ...request, first });
     // A crash could otherwise give the number in the feed's token to another change.
-    await shard.tipDurable().catch((error: unknown) => {
+    const stored = placement === undefined ? context.settled() : shard.tipDurable();
+    await starter.confirmed(scope, stored).catch((error: unknown) => {
       feed.close();
       throw error;
     });

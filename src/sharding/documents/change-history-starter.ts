@@ -55,6 +55,8 @@ export class ChangeHistoryStarter {
   readonly #begun = new Map<WatchedScope, Promise<number | undefined>>();
   /** For each scope, resolves when this shard's handover of its recent changes is durable. */
   readonly #handovers = new Map<WatchedScope, Promise<void>>();
+  /** The new watches that some shard may not have received yet. */
+  readonly #unconfirmed = new Map<Promise<unknown>, WatchedScope>();
 
   constructor(host: BucketShardDependencies, outbox: ChangeStreamOutbox) {
     this.#host = host;
@@ -103,6 +105,19 @@ export class ChangeHistoryStarter {
     return begun;
   }
 
+  /**
+   * Waits for `own` and the confirmations of overlapping watches. A watch is visible before a slow
+   * shard has it, and a second stream that relied on it would miss that shard's changes.
+   */
+  async confirmed(scope: WatchedScope, own: Promise<void> | undefined): Promise<void> {
+    const earlier = [...this.#unconfirmed].filter(([, other]) => scopesOverlap(scope, other));
+    if (own !== undefined) {
+      this.#unconfirmed.set(own, scope);
+      await own.finally(() => this.#unconfirmed.delete(own));
+    }
+    await Promise.allSettled(earlier.map(([confirmation]) => confirmation));
+  }
+
   /** Extends a watch in a namespace's history in the background, at most once an hour. */
   renew(scope: WatchedScope): void {
     const { parts, shard } = this.#host;
@@ -111,7 +126,7 @@ export class ChangeHistoryStarter {
     if ((watched.get(scope)?.until ?? 0) >= shard.now + CHANGE_RETENTION_MS) return;
     if (historyStartOf(watched, scope) === undefined) return;
     this.#register(scope, id)
-      .then((until) => this.#write((tx) => parts.changes.confirmWatch(tx, scope, until)))
+      .then((until) => this.#write(scope, (tx) => parts.changes.confirmWatch(tx, scope, until)))
       // The feed tries again in an hour.
       .catch(() => {});
   }
@@ -121,7 +136,7 @@ export class ChangeHistoryStarter {
     const shards = this.#otherShards;
     const first = await this.#outbox.delayChangesUntil(this.#store(scope, shards));
     if (!(await this.#isHandedOver(scope, shards)))
-      await this.#write((tx) => parts.changes.forgetPast(tx, scope));
+      await this.#write(scope, (tx) => parts.changes.forgetPast(tx, scope));
     await shard.tipDurable();
     return first;
   }
@@ -140,7 +155,7 @@ export class ChangeHistoryStarter {
     const first = await this.#store(scope, shards, shard.now + CONFIRM_MS).finally(resume);
     const isComplete = withRecent && (await this.#isHandedOver(scope, shards));
     const until = await this.#register(scope, id);
-    await this.#write((tx) => {
+    await this.#write(scope, (tx) => {
       if (!isComplete) changes.forgetPast(tx, scope);
       changes.confirmWatch(tx, scope, until);
     });
@@ -179,7 +194,7 @@ export class ChangeHistoryStarter {
     const others = (await this.#replies(handed)) ?? [{ rows: [], lostAt: shard.now }];
     const storesRecent = shards.length > 0 || log === sharedChangeLog;
     const options = { others, until, storesRecent: storesRecent && !parts.isDiskFull() };
-    return this.#write((tx) => {
+    return this.#write(scope, (tx) => {
       const before = nextChangeNumber(tx, log);
       parts.changes.watch(tx, scope, options);
       for (const { number, time } of readChangesFrom(tx, before + 1, log)) {
@@ -192,7 +207,7 @@ export class ChangeHistoryStarter {
   async #handOver(scope: WatchedScope, bytesMax: number, id = 0): Promise<EncodedRecentChanges> {
     const { shard, parts } = this.#host;
     this.#handovers.delete(scope);
-    const part = await this.#write((tx) => {
+    const part = await this.#write(scope, (tx) => {
       this.#checkHistory(scope, id);
       return parts.changes.handOver(tx, scope, bytesMax);
     });
@@ -217,14 +232,16 @@ export class ChangeHistoryStarter {
     );
   }
 
-  async #write<T>(operation: (tx: Transaction) => T): Promise<T> {
+  async #write<T>(scope: WatchedScope, operation: (tx: Transaction) => T): Promise<T> {
     const { shard } = this.#host;
     this.#outbox.isBeginning = true;
     try {
-      return withoutQuotas(shard, () => shard.run(operation));
+      const result = withoutQuotas(shard, () => shard.run(operation));
+      void this.confirmed(scope, this.#host.feed.takeConfirmation());
+      return result;
     } catch (error) {
       if (!(error instanceof RowsLockedError)) throw error;
-      return error.rerun(() => this.#write(operation));
+      return error.rerun(() => this.#write(scope, operation));
     } finally {
       this.#outbox.isBeginning = false;
     }

@@ -171,3 +171,23 @@ for (const [name, change] of Object.entries(waitingChanges)) {
     await all.until(done);
   });
 }
+
+for (const protocol of ["MongoDB", "the library"]) {
+  test(`a first watch through ${protocol} delays only streams while a shard is frozen`, async (t) => {
+    const { db, all } = await tenant(t);
+    const { documents, shardParts } = all.engine(0);
+    const watch = () => documents.openFeed(shardParts.openSession().context, { bucket: "b" });
+    const stream = { aggregate: "b", pipeline: [{ $changeStream: {} }], cursor: {} };
+    const { clock } = must(all.processes[1]);
+    clock.pause();
+    const first = protocol === "MongoDB" ? db.send(stream) : watch();
+    await all.settle();
+    // MongoDB's stream first waits for the shard's recent changes.
+    await all.time.advance(protocol === "MongoDB" ? 11_000 : 1_000);
+    const second = watch();
+    assert.equal(await all.isPending(all.connect(0).call(`SET ${all.keys()[0]} 1`)), false);
+    assert.equal(await all.isPending(Promise.race([first, second])), true);
+    clock.resume();
+    await all.until(Promise.all([first, second]));
+  });
+}
