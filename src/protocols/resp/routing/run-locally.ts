@@ -101,6 +101,15 @@ export function clientNamespaceExists({ session }: RespClient): boolean {
   return tryOrUndefined(() => session.namespace) !== undefined;
 }
 
+/** Whether this shard has a copy of the bucket's definition. Its lease covers no other names. */
+function namesCopiedBucket({ server, session }: RespClient, { args }: ParsedCommand): boolean {
+  const { documents } = server.engine;
+  if (documents.shardNumber === META_SHARD) return false;
+  const { buckets, shard } = documents.shardParts.parts;
+  const find = () => buckets.catalog.find(shard.tip, session.namespace.id, String(args[0]));
+  return tryOrUndefined(find) !== undefined;
+}
+
 /** Runs a command once its keys are unlocked. See CommandAdmission.admit(). */
 export function runWhenKeysUnlocked(
   { client, branch, version }: LocalShardSession,
@@ -124,7 +133,9 @@ export function runWhenKeysUnlocked(
   };
   const { documents } = client.server.engine;
   const defined =
-    command.spec.group === "document" ? documents.whenDefined(branch.isOptimistic) : undefined;
+    command.spec.group === "document"
+      ? documents.whenDefined(branch.isOptimistic || namesCopiedBucket(client, command))
+      : undefined;
   const isInside = isExec || client.session.transaction !== undefined;
   const coming = defined ?? (isInside ? moveTopicsToMetaShard(client, commands) : undefined);
   return coming === undefined ? admit() : coming.then(admit);
