@@ -11,13 +11,13 @@ import {
   startAtHome,
   streamCommand,
 } from "../support/home-histories.ts";
-import { keyedDocuments } from "../support/sharded-buckets.ts";
+import { errorCodeOf, keyedDocuments } from "../support/sharded-buckets.ts";
 import type { BucketShards, PlainDocument } from "../support/sharded-buckets.ts";
 
 const everywhere = [{ allChangesForCluster: true }, { aggregate: 1, $db: "admin" }] as const;
 const HOUR_MS = 3_600_000;
 
-function insert(db: BucketShards, _id: number, other: PlainDocument = {}) {
+function insert(db: BucketShards, _id: number | string, other: PlainDocument = {}) {
   return db.run({ insert: "b", documents: [{ _id }], ...other }, 1);
 }
 
@@ -197,4 +197,50 @@ test("a history is kept while it is watched, and leaves no rows a day later", as
     (await db.ask(streamCommand({ resumeAfter })))["codeName"],
     "ChangeStreamHistoryLost",
   );
+});
+
+test("a feed in another process outlasts a clean stop of its history's shard", async (t) => {
+  const db = await startAtHome(t, 1);
+  const engine = db.all.engine(0);
+  const opened = engine.documents.openFeed(engine.openSession().context, { bucket: "b" });
+  const read = (await db.all.until(Promise.resolve(opened))).next(1, Infinity);
+  await settleMoves(db);
+  db.all.engine(1).documents.shardParts.parts.signal.close();
+  await db.all.time.advance(5);
+  await db.all.restart(1);
+  await insert(db, 7);
+  assert.equal((await db.all.until(read))[0]?.id, 7);
+});
+
+test("BUCKET.WATCH waits at the home, also through a move", async (t) => {
+  const db = await startAtHome(t, 1);
+  const client = db.all.connect(2);
+  const waiting = client.call("BUCKET.WATCH b");
+  await settleMoves(db);
+  await moveHome(db, 2);
+  await insert(db, "first");
+  const [token, changes] = (await db.all.until(waiting)) as [string, unknown];
+  assert.match(String(changes), /first/);
+  db.all.kill(0);
+  await db.all.until(client.call('BUCKET.INSERT b DOCS {"_id":"second"}'));
+  assert.match(String(await db.all.until(client.call(`BUCKET.WATCH b AFTER ${token}`))), /second/);
+});
+
+test("a history counts towards its quota once, until its bucket is dropped", async (t) => {
+  const db = await startAtHome(t, 0);
+  const quota = { kind: "namespaces", name: "global" } as const;
+  await db.all.until(db.all.engine(0).limits.set(quota, { storageBytes: 290_000 }));
+  const stream = await openStream(db);
+  const fits = async (bucket: string, bytes: number): Promise<boolean> => {
+    const reply = await db.ask({ insert: bucket, documents: [{ text: "x".repeat(bytes) }] });
+    await settleMoves(db);
+    return errorCodeOf(reply) === undefined;
+  };
+  assert.ok(await fits("b", 100_000));
+  await moveHome(db, 1);
+  assert.deepEqual([await fits("c", 10_000), await fits("c", 150_000)], [true, false]);
+  await db.run({ drop: "b" });
+  await stream.read();
+  for (let seconds = 0; seconds < 130; seconds++) await db.all.time.advance(1_000);
+  assert.ok(await fits("c", 250_000));
 });

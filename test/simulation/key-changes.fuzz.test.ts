@@ -246,6 +246,8 @@ for (const seed of seeds(1, 30)) {
     for (const bucket of ["items", "locks"]) await db.divide(bucket, "k");
     const itemEvents = await watch(db, "items");
     const lockEvents = await watch(db, "locks");
+    // The change history follows the home.
+    await db.all.until(db.all.shards(0).balancer.moveNamespace("global", seed % 3));
     const clients = new Clients(db);
     const faults = new ShardFaults(db.all, 400);
     const running = Promise.all([

@@ -53,7 +53,10 @@ export class ChangeFeedRouter {
       next: (...[from, id, count, waitMs]) => {
         const feed = this.#served.get(from)?.get(id);
         if (feed === undefined) throw shardDownError(links.own);
-        const read = feed.next(count, waitMs);
+        const read = feed.next(count, waitMs).catch((error: unknown) => {
+          // The reader continues with this shard's next process.
+          throw host.parts.signal.isClosed ? shardDownError(links.own) : error;
+        });
         return encodeWireReply(read.then((changes) => [changes, feed.position]));
       },
       close: (from, id) => {
