@@ -11,7 +11,6 @@ import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { TransactionBranchAddress } from "../transactions/branches.ts";
 import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
-import type { HistoryOutboxes } from "./history-outboxes.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { IdReservationTable } from "./id-reservations.ts";
 import type { IdReservation } from "./id-reservations.ts";
@@ -37,11 +36,15 @@ export interface TransactionalIdLookupReply {
   readonly changes: readonly WrittenDocument[];
 }
 
+interface Outbox {
+  catchUp(): Promise<unknown> | undefined;
+}
+
 type Host = DocumentShardDependencies & { readonly partSnapshots: BucketSnapshotRegistry };
 
 export class DuplicateIdLookupService {
   readonly #host: Host;
-  readonly #outbox: HistoryOutboxes;
+  readonly #outbox: Outbox;
   readonly #autocommit = new IdReservationTable();
   /**
    * The _id reservations of each transaction, whose statements can run concurrently and compete for
@@ -54,7 +57,7 @@ export class DuplicateIdLookupService {
   /** Recently deleted rows. No other shard may insert such a row until its promise resolves. */
   readonly #deleted = new Map<Key, Promise<void>>();
 
-  constructor(host: Host, outbox: HistoryOutboxes) {
+  constructor(host: Host, outbox: Outbox) {
     this.#host = host;
     this.#outbox = outbox;
   }
