@@ -181,6 +181,11 @@ const homeCases: readonly Case[] = [
     ...atHome(async (db) => inTransaction(db, [...homeOrder, startBatch])),
   },
   {
+    name: "audited call at home",
+    data: [documents, events],
+    ...atHome(async (db) => alone(() => db.events.cancel({ topic, prefix: "pending" }))),
+  },
+  {
     name: "atomic() at home",
     data: [documents, events],
     ...atHome(async (db) =>

@@ -11,6 +11,7 @@ import type { EventDelivery } from "../../../src/engine/events/events-api.ts";
 import type { RemoteTransaction } from "../../../src/engine/library/async-transaction-api.ts";
 import type { Database } from "../../../src/engine/library/database-api.ts";
 import type { Case, Outcome, Sending } from "../case.ts";
+import { topic } from "../datasets.ts";
 import type { World } from "../world/world.ts";
 import { errorOutcome } from "./error-outcome.ts";
 
@@ -72,6 +73,8 @@ export function atHome(
       const db = await connectGrpc(world);
       const converse = mock.method(must(world.processes[2]).shards, "spread");
       while (converse.mock.callCount() === 0) {
+        // The client locates the topic together with the namespace.
+        await db.events.eventState(topic, "due");
         await db.atomic((tx) => [tx.bucket("docs").findOne({ _id: 0 })]);
         await world.stepper.sleep(10);
       }
