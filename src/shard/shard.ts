@@ -392,7 +392,7 @@ export class Shard {
 
   /** Works like execute() for a step of a cleanup. One that is behind does not wait for the disk. */
   executeUpkeep<T>(backlog: UpkeepBacklog, operation: (tx: Transaction) => T): Promise<T> {
-    return this.#executeAfter(this.backpressure("bulk"), operation, !backlog.isBehind);
+    return this.#executeAfter(this.backpressure(), operation, !backlog.isBehind);
   }
 
   async #executeAfter<T>(

@@ -11,6 +11,7 @@ test("a long write waits for durability after every second slice", async () => {
   const shard = {
     tipDurable: wait("disk"),
     room: wait("room"),
+    roomForBulk: () => undefined,
     longWrites,
   } as unknown as Shard;
   const clock = new SimulatedClock();
