@@ -20,7 +20,7 @@ function routed(address?: string) {
   const tokens = ["a", "b", "c"];
   const { open, connected } = fakeProcesses({ server: tokens });
   const home = open("server");
-  const server = { owner: 1, asked: 0, isOld: false };
+  const server = { owner: 1, asked: 0, isOld: false, down: "" };
   const routes = new DirectShardRouter({
     clock,
     open,
@@ -31,7 +31,9 @@ function routed(address?: string) {
       if (server.isOld && wanted.some(([kind]) => kind === "namespace")) {
         throw new CronosError("INVALID_ARGUMENT", "Unknown kind");
       }
-      const processes = tokens.map((token) => ({ token, address }));
+      const processes = tokens.map((token) =>
+        token === server.down ? undefined : { token, address },
+      );
       const owners = wanted.map(() => server.owner);
       return {
         processes,
@@ -111,4 +113,26 @@ test("the direct paths that release 0.2.0 lacks are used only after the upgrade"
   server.isOld = false;
   await pass(1_000);
   assert.deepEqual(processes(), ["b", "b", "b", "b", "b"]);
+});
+
+test("a client connects to a restarted shard at once, however long it was down", async () => {
+  const { routes, server, processOf, pass } = routed();
+  const callFor = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= 100) {
+      processOf(topic);
+      await pass(100);
+    }
+  };
+  await callFor(5_000);
+  for (const downMs of [300, 5_000, 6_000]) {
+    const lost = must(routes.clientFor(topic));
+    Object.assign(multiplexingChannelOf(lost), { isReady: false });
+    server.down = "b";
+    routes.failed(lost);
+    await callFor(downMs);
+    assert.equal(processOf(topic), undefined);
+    server.down = "";
+    await callFor(400);
+    assert.equal(processOf(topic), "b");
+  }
 });

@@ -123,6 +123,8 @@ export class DirectShardRouter {
     if (table === undefined || (!table.isCluster && ifReady(client))) return;
     const clients = table.clients.map((each) => (each === client ? undefined : each));
     this.#table = { ...table, clients };
+    if (table.isCluster || !table.clients.includes(client) || this.#closing.signal.aborted) return;
+    this.#refreshAfter(REFRESH.firstMs);
   }
 
   close(): void {
@@ -133,6 +135,15 @@ export class DirectShardRouter {
 
   get #isBusy(): boolean {
     return this.#callsUntilBusy <= 0;
+  }
+
+  /** Whether a shard in use is restarting. Until it is connected, its calls need the meta shard. */
+  get #lacksOwner(): boolean {
+    if (this.#table?.isCluster !== false) return false;
+    const { owners, processes } = this.#table;
+    return [...owners.values()].some((shard = NO_OWNING_SHARD) => {
+      return shard !== NO_OWNING_SHARD && processes[shard] === undefined;
+    });
   }
 
   #shardFor(target: CallRoutingKey, rpc: string): number | undefined {
@@ -170,7 +181,8 @@ export class DirectShardRouter {
       this.#calls = 0;
       await this.#refreshOnce();
       if (this.#closing.signal.aborted) return;
-      this.#refreshAfter(backoffMs(REFRESH, this.#refreshes++));
+      const delayMs = backoffMs(REFRESH, this.#refreshes++);
+      this.#refreshAfter(this.#lacksOwner ? REFRESH.firstMs : delayMs);
     };
     this.#timer?.cancel();
     this.#timer = this.#deps.clock.after(ms, () => void refresh());
