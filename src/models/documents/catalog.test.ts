@@ -40,7 +40,10 @@ test("the catalog returns the definition that is stored in the given view", asyn
 test("ids are never reused, and the length of names is limited", async () => {
   const { shard } = await openTestShard();
   const catalog = new BucketCatalog();
-  assert.deepEqual([shard.run((tx) => catalog.allocateId(tx)), shard.run((tx) => catalog.allocateId(tx))], [1, 2]);
+  assert.deepEqual(
+    [shard.run((tx) => catalog.allocateId(tx)), shard.run((tx) => catalog.allocateId(tx))],
+    [1, 2],
+  );
   for (const name of ["", "x".repeat(256), "a\0b"]) {
     const create = () => shard.run((tx) => catalog.create(tx, { namespaceId: 1, name, uuid }));
     assert.throws(create, (error) => mongoCodeOf(error) === 73);
