@@ -10,7 +10,7 @@ import { until } from "../support/until.ts";
 
 test("a watch continues while shard 0 is frozen, and open() accepts its tokens", async (t) => {
   const servers = shardedServers(t);
-  const server = await servers.start(["--processes", "2"]);
+  const server = await servers.start(["--processes", "2", "--change-history", "home"]);
   await server.logged("All keys are on their shards", "ever");
   const db = await connect(must(server.ready.grpc));
   t.after(() => db.close());

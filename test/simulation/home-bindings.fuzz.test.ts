@@ -81,7 +81,12 @@ test("a binding gathers a divided topic, and stops on its shard when it is delet
 
 for (const seed of seeds(2, 30)) {
   test(`a binding writes each event once in faults during moves, seed ${seed}`, async (t) => {
-    const db = await BucketShards.start(t, { seed, delayMsMax: 2, scattersGlobal: false });
+    const db = await BucketShards.start(t, {
+      seed,
+      delayMsMax: 2,
+      scattersGlobal: false,
+      changeHistory: "home",
+    });
     const { random } = db.all;
     const count = 400;
     await db.run({ insert: "b", documents: [{ _id: 0, n: 0 }] });

@@ -241,7 +241,12 @@ function checkItems(
 for (const seed of seeds(1, 30)) {
   test(`ids stay unique and visible while shard keys change, seed ${seed}`, async (t) => {
     const isolation = seed % 2 === 0 ? "serializable" : "snapshot";
-    const db = await BucketShards.start(t, { seed, isolation, delayMsMax: 2 });
+    const db = await BucketShards.start(t, {
+      seed,
+      isolation,
+      delayMsMax: 2,
+      changeHistory: "home",
+    });
     await db.run({ insert: "items", documents: ids.map((_id) => ({ _id, name: _id })) });
     for (const bucket of ["items", "locks"]) await db.divide(bucket, "k");
     const itemEvents = await watch(db, "items");

@@ -114,7 +114,8 @@ const runs = [...seeds(1, 30)].flatMap((seed) =>
 );
 for (const { seed, movesHome } of runs) {
   test(`buckets lose nothing in faults during moves${movesHome ? " of homes" : ""} and transactions, seed ${seed}`, async (t) => {
-    const db = await BucketShards.start(t, { seed, delayMsMax: 2 });
+    const changeHistory = movesHome ? "home" : "shared";
+    const db = await BucketShards.start(t, { seed, delayMsMax: 2, changeHistory });
     const watch = ($changeStream: PlainDocument) => {
       return db.run({ aggregate: "log", pipeline: [{ $changeStream }], cursor: {} });
     };

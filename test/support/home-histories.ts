@@ -5,7 +5,11 @@ import type { PlainDocument } from "./sharded-buckets.ts";
 
 /** Starts three shards with the empty bucket "b" at the given home of "global". */
 export async function startAtHome(t: TestContext, home: number): Promise<BucketShards> {
-  const db = await BucketShards.start(t, { scattersGlobal: false, delayMsMax: 2 });
+  const db = await BucketShards.start(t, {
+    scattersGlobal: false,
+    delayMsMax: 2,
+    changeHistory: "home",
+  });
   await moveHome(db, home);
   await db.run({ create: "b" });
   return db;

@@ -43,6 +43,8 @@ export interface SimulatedShardsOptions {
   readonly spread?: number;
   /** The mode of the load balancer. The default is "on". */
   readonly balancer?: BalancerMode;
+  /** Like --change-history. The default is "shared". */
+  readonly changeHistory?: "shared" | "home";
   /**
    * Whether the new topics and buckets of "global" go to the shards in turn instead of its home, so
    * that a test has data on all shards. The default is true.
@@ -197,6 +199,7 @@ export class SimulatedShards {
     limits.start();
     const { routing, shards, relayLink } = await serveShard(engine, { links, resp, address });
     shards.loadBalancer.mode = () => this.#plan.balancer ?? "on";
+    if (this.#plan.changeHistory === "home") shards.documents.enableHomeHistories();
     if (this.#plan.scattersGlobal !== false) scatterGlobal(shards);
     await listenResp({ ...resp, ...address, port: SHARED_PORT, routing, table: commandTable });
     Object.assign(life, { engine, shards, routing, relayLink });

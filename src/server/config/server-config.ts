@@ -60,6 +60,7 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   /** The schedule of automatic backups. If omitted, there are none. */
   readonly backups?: BackupSchedule;
   readonly balancer: SettingValues["balancer"];
+  readonly changeHistory: SettingValues["change-history"];
   readonly processes: ProcessCountSetting;
   readonly shardPorts: ShardPortsSetting;
   /** The cluster settings. If omitted, the server is standalone. */
@@ -183,6 +184,7 @@ export function buildServerConfig(values: SettingValues, processCount = 1): Serv
     ...backupSchedule(values),
     processes: values.processes,
     balancer: values.balancer,
+    changeHistory: values["change-history"],
     shardPorts: values["shard-ports"],
     ...clusterConfig(values),
     isDetached: values.detach,

@@ -29,6 +29,12 @@ export const shardSettings = {
     check: enumValidator(balancerModes),
     reload: "yes",
   },
+  "change-history": {
+    form: "place",
+    default: "shared",
+    help: "Where shards store watched changes: shared (on shard 0) or home (with each namespace)",
+    check: enumValidator(["shared", "home"] as const),
+  },
 } as const;
 
 export function parseProcessCount(text: string): ProcessCountSetting | undefined {

@@ -242,6 +242,7 @@ export class ShardProcess {
     reports.sendTo(context);
     context.metrics.observeShards(() => shards.report());
     shards.loadBalancer.mode = () => context.configNow().balancer;
+    if (this.#config.changeHistory === "home") shards.documents.enableHomeHistories();
     shards.topics.onMoved = (moved) => context.log.info(moved, "Topic has moved");
     await this.#planner.lead(engine, shards);
     const control = new ShardAdminService({

@@ -35,12 +35,22 @@ export class HistoryPlacer {
   #lastRound: Promise<unknown> = Promise.resolve();
   #isCheckWanted = false;
   #isChecking = false;
+  #isEnabled = false;
 
   constructor(host: Host) {
     this.#host = host;
     this.#documentShardsOf = createNamespaceShardLookup(host.parts.buckets.catalog, host.shard.tip);
     host.routes.onChange(this.checkSoon);
     host.links.onUp(this.checkSoon);
+  }
+
+  /**
+   * Lets histories leave the shared log. The operator has to ask for this, because programs may rely
+   * on one order of all namespaces' changes. Histories that have left follow their homes regardless.
+   */
+  enable(): void {
+    this.#isEnabled = true;
+    this.checkSoon();
   }
 
   /** Called when a home, a bucket's shard or the watched scopes may have changed. */
@@ -99,7 +109,7 @@ export class HistoryPlacer {
     const placement = parts.changes.histories.of(namespace);
     // While all namespaces are watched, the shared log needs every change anyway.
     const mayLeave = links.supports("homeHistories") && !parts.changes.retainedHistory("");
-    if (placement === undefined && !mayLeave) return undefined;
+    if (placement === undefined && !(this.#isEnabled && mayLeave)) return undefined;
     const { shard = META_SHARD } = placement ?? {};
     const id = this.#idOf(namespace);
     const isDrained = (each: number): boolean => each !== META_SHARD && !owners().includes(each);

@@ -131,6 +131,11 @@ export class ShardedDocumentService implements DocumentRouter {
     parts.changes.isSharded = (scope) => this.#hasPlacedBucket(scope);
   }
 
+  /** See HistoryPlacer.enable(). It has an effect only on the meta shard. */
+  enableHomeHistories(): void {
+    this.#historyPlacer?.enable();
+  }
+
   /** Whether commands on documents may need other shards than the meta shard. */
   get hasRemoteBuckets(): boolean {
     return this.#host.catalog.hasRemoteBuckets;

@@ -201,6 +201,7 @@ export class SimulatedProcess {
     const links = { own: this.#shard, network, addressOf: String, onFault, isNode: true };
     this.#served = await serveShard(this.engine, { links, resp, address: undefined });
     this.shards.loadBalancer.mode = () => "off";
+    this.shards.documents.enableHomeHistories();
     return this.#served;
   }
 
