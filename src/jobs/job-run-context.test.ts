@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { collectItems, openLibrary } from "../../test/support/library-database.ts";
 import { CronosError } from "../base/errors.ts";
 import type { EventDelivery } from "../engine/events/events-api.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { defineJob } from "./define-job.ts";
 import { JobRunContext } from "./job-run-context.ts";
 import type { JobStore } from "./job-store.ts";
@@ -30,7 +31,8 @@ test("children() reads a page again after a lost connection", async () => {
   const failures = [new CronosError("UNAVAILABLE", "Connection was lost")];
   const items = [{ topic: "t", id: "1", state: "done" }];
   const listBatchChildren = async () => (failures[0] ? Promise.reject(failures.pop()) : { items });
-  const store = { data: () => ({ events: { listBatchChildren } }) } as unknown as JobStore;
+  const clock = new SimulatedClock(0);
+  const store = { clock, data: () => ({ events: { listBatchChildren } }) } as unknown as JobStore;
   const event = { meta: { "cronos.batch": "b" } } as unknown as EventDelivery;
   assert.deepEqual(await collectItems(new JobRunContext(store, event, {}).children()), items);
 });

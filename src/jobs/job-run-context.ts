@@ -86,7 +86,7 @@ export class JobRunContext implements Run {
     do {
       const query = { id, after, limit: CHILDREN_PER_PAGE };
       const read = () => this.#store.data().events.listBatchChildren(query);
-      const page: Page<BatchChild> = await retryUntilAvailable(read, this.signal);
+      const page: Page<BatchChild> = await retryUntilAvailable(this.#store, read, this.event);
       for (const child of page.items) {
         if (child.state === "cancelled") yield { ...child, error: "Job was cancelled" };
         else if (child.result === undefined) yield child;

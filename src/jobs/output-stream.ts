@@ -120,7 +120,7 @@ export class OutputWriter {
       return true;
     };
     try {
-      await retryUntilAvailable(write, signal, onRefused);
+      await retryUntilAvailable(this.#store, write, { signal, mayRetry: onRefused });
     } finally {
       this.#refusedMs = this.refusedMs;
       this.#refusedAt = undefined;
@@ -143,7 +143,7 @@ export async function* readOutputStream(
       .events.readOutput({ ...source, stream, after }, { waitMs: Infinity, signal });
   };
   for (;;) {
-    const { chunks, isFinished } = await retryUntilAvailable(read, signal);
+    const { chunks, isFinished } = await retryUntilAvailable(store, read, { signal });
     if (chunks.length === 0 && isFinished) return;
     for (const { number, step, restarts, attempt, chunk } of chunks) {
       signal?.throwIfAborted();

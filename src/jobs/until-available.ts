@@ -1,43 +1,70 @@
 /** Retries an idempotent call while the database is unreachable or busy. */
 import { isCronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { sleep } from "../ports/sleep.ts";
+import type { DatabaseClock } from "../engine/library/database-api.ts";
 import { limitDefinitions } from "../engine/limits/limit-names.ts";
 import type { CronosError } from "../base/errors.ts";
 
 const PAUSE_MS = 250;
+const DATABASE_PAUSE_MS_MAX = 86_400_000;
 
-/**
- * The delays between retries use the real clock, because a simulated clock would not advance while
- * the call waits.
- */
 const realClock = new RealClock();
 
+interface WithClock {
+  readonly clock: DatabaseClock;
+}
+
+interface RetryOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly mayRetry?: (error: CronosError) => boolean;
+}
+
 export async function retryUntilAvailable<T>(
+  { clock }: WithClock,
   call: () => Promise<T>,
-  signal?: AbortSignal,
-  mayRetry: (error: CronosError) => boolean = () => true,
+  { signal, mayRetry }: RetryOptions,
 ): Promise<T> {
-  for (;;) {
+  for (let databaseMs = PAUSE_MS; ;) {
     try {
       return await call();
     } catch (error) {
-      if (!isCronosError(error) || error.kind !== "retry" || !mayRetry(error)) throw error;
+      if (!isCronosError(error) || error.kind !== "retry" || mayRetry?.(error) === false)
+        throw error;
     }
-    const alive = realClock.keepAlive();
-    await sleep(realClock, PAUSE_MS);
-    alive.cancel();
+    // Without backoff, a simulated day with an exceeded quota would take 345,600 attempts.
+    if ((await pause(clock, databaseMs)) === "database")
+      databaseMs = Math.min(databaseMs * 2, DATABASE_PAUSE_MS_MAX);
     signal?.throwIfAborted();
   }
+}
+
+/**
+ * Waits on both clocks, and returns the one that ended the pause. A simulated clock may stand still
+ * while the call waits, or advance by hours within the real pause.
+ */
+function pause(clock: DatabaseClock, databaseMs: number): Promise<"real" | "database"> {
+  return new Promise((resolve) => {
+    const endBy = (which: "real" | "database") => (): void => {
+      for (const timer of timers) timer.cancel();
+      resolve(which);
+    };
+    const timers = [
+      realClock.keepAlive(),
+      realClock.after(PAUSE_MS, endBy("real")),
+      clock.after(databaseMs, endBy("database")),
+    ];
+  });
 }
 
 /**
  * Waits for a limit on requests instead of failing. It is for the later requests of one library
  * call: a caller that tried again would spend each new allowance on the earlier requests.
  */
-export function waitForRequestRate<T>(call: () => Promise<T>): Promise<T> {
-  // Only the message of a remote error names its limit.
-  return retryUntilAvailable(call, undefined, ({ code, message }) => {
-    return code === "LIMIT_EXCEEDED" && message.includes(limitDefinitions.requestsPerSecond.unit);
-  });
+export function waitForRequestRate<T>(store: WithClock, call: () => Promise<T>): Promise<T> {
+  return retryUntilAvailable(store, call, { mayRetry: exceedsRequestRate });
+}
+
+/** Only the message of a remote error names its limit. */
+function exceedsRequestRate({ code, message }: CronosError): boolean {
+  return code === "LIMIT_EXCEEDED" && message.includes(limitDefinitions.requestsPerSecond.unit);
 }

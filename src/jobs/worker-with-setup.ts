@@ -25,7 +25,7 @@ export function startWorkerWithSetup(store: JobStore, plan: WorkerWithSetupOptio
   const closing = new AbortController();
   let isPrepared = false;
   const prepare = () => Promise.all([plan.prepare(), store.home.load?.()]).catch(asTemporary);
-  const prepared = retryUntilAvailable(prepare, closing.signal).then(() => (isPrepared = true));
+  const prepared = retryUntilAvailable(store, prepare, closing).then(() => (isPrepared = true));
   // Avoid an unhandled rejection if work() throws before the handler below is attached.
   prepared.catch(() => {});
   const handler: HandlerWithSetup = (event) => {
@@ -36,7 +36,7 @@ export function startWorkerWithSetup(store: JobStore, plan: WorkerWithSetupOptio
     );
   };
   handler.restoreSettings = async () => {
-    await retryUntilAvailable(prepare, closing.signal).catch((error: unknown) => {
+    await retryUntilAvailable(store, prepare, closing).catch((error: unknown) => {
       if (!closing.signal.aborted) throw error;
     });
   };

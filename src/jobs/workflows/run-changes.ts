@@ -24,7 +24,7 @@ import { waitForRequestRate } from "../until-available.ts";
 /** Returns false if a run with this id exists. */
 export async function startRun(store: JobStore, request: StartRunRequest): Promise<boolean> {
   if (await isDocumentRun(store, request)) return false;
-  return waitForRequestRate(() => store.data().events.startRun(request));
+  return waitForRequestRate(store, () => store.data().events.startRun(request));
 }
 
 export async function signalRun(store: JobStore, signal: PreparedSignal): Promise<boolean> {
@@ -35,32 +35,32 @@ export async function signalRun(store: JobStore, signal: PreparedSignal): Promis
   } catch (error) {
     if (!isCronosError(error, "NOT_FOUND")) throw error;
   }
-  const isDocument = await waitForRequestRate(() => isDocumentRun(store, request));
-  if (!isDocument) return waitForRequestRate(() => events.signalRun(request));
-  return waitForRequestRate(() => store.write((tx) => signalDocument(tx, signal)));
+  const isDocument = await waitForRequestRate(store, () => isDocumentRun(store, request));
+  if (!isDocument) return waitForRequestRate(store, () => events.signalRun(request));
+  return waitForRequestRate(store, () => store.write((tx) => signalDocument(tx, signal)));
 }
 
 export async function cancelRun(store: JobStore, request: CancelRunRequest): Promise<boolean> {
   const { events } = store.data();
   if (await events.cancelRun({ ...request, isStoredOnly: true })) return true;
-  const isDocument = await waitForRequestRate(() => isDocumentRun(store, request));
+  const isDocument = await waitForRequestRate(store, () => isDocumentRun(store, request));
   if (!isDocument) return events.cancelRun(request);
-  return waitForRequestRate(() => store.write((tx) => cancelDocument(tx, request)));
+  return waitForRequestRate(store, () => store.write((tx) => cancelDocument(tx, request)));
 }
 
 export async function retryRun(store: JobStore, request: RetryRunRequest): Promise<boolean> {
   const document = await findDocument(store, request);
   if (document !== undefined && document.claims !== null)
     return retryDocument(store, request, document);
-  const isRetried = await waitForRequestRate(() => store.data().events.retryRun(request));
+  const isRetried = await waitForRequestRate(store, () => store.data().events.retryRun(request));
   if (isRetried && document !== undefined) await reopenDocument(store.data(), request, document);
   return isRetried;
 }
 
 export async function forkRun(store: JobStore, request: ForkRunRequest): Promise<boolean> {
   if (await isDocumentRun(store, { topic: request.topic, id: request.newId })) return false;
-  const document = await waitForRequestRate(() => findDocument(store, request));
+  const document = await waitForRequestRate(store, () => findDocument(store, request));
   if (document === undefined || document.claims === null)
-    return waitForRequestRate(() => store.data().events.forkRun(request));
+    return waitForRequestRate(store, () => store.data().events.forkRun(request));
   return forkDocument(store, request, document);
 }

@@ -25,7 +25,11 @@ export class WorkflowRunHandle<Out> extends JobHandle<Out> {
     for (let previous: number | undefined; ;) {
       const ended = await this.wait(options);
       if (ended?.result !== undefined) return decodeValue(ended.result) as Out;
-      const run = await retryUntilAvailable(() => findRun(this.#store, this.#run), options.signal);
+      const run = await retryUntilAvailable(
+        this.#store,
+        () => findRun(this.#store, this.#run),
+        options,
+      );
       if (run === undefined)
         throw new JobError("cancelled", `${name} has expired, or was never started`);
       const { state, result, error, stop, revision } = run;

@@ -170,7 +170,8 @@ export class RunSession {
   }
 
   protected call<T>(call: (data: ReturnType<JobStore["data"]>) => Promise<T>): Promise<T> {
-    return retryUntilAvailable(() => call(this.worker.store.data()), this.event.signal);
+    const { store } = this.worker;
+    return retryUntilAvailable(store, () => call(store.data()), this.event);
   }
 
   #request(options: SaveOptions, unsaved: readonly StepChange[]): SaveRunRequest {

@@ -85,9 +85,9 @@ function apply(
   const pending = pendingRun(store, tx, request);
   // Calls on one run keep their order, even if they are not awaited.
   const reply = pending.lastCall.then(async () => {
-    if (await waitForRequestRate(() => isDocumentRun(store, request))) return inDocument();
+    if (await waitForRequestRate(store, () => isDocumentRun(store, request))) return inDocument();
     if (pending.isCancelled === true) return false;
-    const expected = await waitForRequestRate(() => predictReply(store, command, pending));
+    const expected = await waitForRequestRate(store, () => predictReply(store, command, pending));
     await tx.events.changeRun({ ...command, expected });
     if (command.operation === "startRun") pending.isStarted = true;
     if (command.operation === "cancelRun" && expected === true) pending.isCancelled = true;

@@ -63,7 +63,7 @@ export function startWorkflowWorker(
       cache.clear();
     },
     handle: async (event) => {
-      if (!isAnnounced) await retryUntilAvailable(announce, event.signal);
+      if (!isAnnounced) await retryUntilAvailable(store, announce, event);
       const execution = await openExecution(worker, event, cache.take(event.id));
       if (execution === undefined) return;
       await executeDelivery(execution);
@@ -125,8 +125,9 @@ async function openExecution(
   cached: WorkflowExecution | undefined,
 ): Promise<WorkflowExecution | undefined> {
   const claimed = await retryUntilAvailable(
+    worker.store,
     () => claim(worker, event, cached?.history),
-    event.signal,
+    event,
   );
   if (claimed === undefined) return undefined;
   const current = cached?.history.epoch === claimed.epoch ? cached : undefined;
