@@ -82,6 +82,26 @@ test("a MULTI that has arrived behind a waiting command also waits for the allow
   });
 });
 
+test("a large MULTI whose EXEC waits does not count as a stalled sender", async (t) => {
+  const options = await listenerOptions(t);
+  const listener = await listenResp({ ...options, table: commandTable, nodeName: "a" });
+  const admin = await RespConnection.open(listener.port);
+  const client = await RespConnection.open(listener.port);
+  t.after(() => {
+    for (const each of [admin, client]) each.close();
+    return listener.close();
+  });
+  const begin = t.mock.method(options.clients.allowance, "begin");
+  await client.check("MULTI", "+OK\r\n");
+  await client.check(["SET", "k", "x".repeat(LARGE_BYTES)], "+QUEUED\r\n");
+  await admin.check("CLIENT PAUSE 60000 WRITE", "+OK\r\n");
+  const request = begin.mock.calls.at(-1)?.result;
+  assert.equal(request?.isComplete, false);
+  client.ask("EXEC");
+  await until(() => request?.isComplete === true).finally(() => admin.ask("CLIENT UNPAUSE"));
+  await client.expect("*1\r\n+OK\r\n");
+});
+
 testOnEachTransport("a large gRPC reply counts until it is sent", async (t) => {
   const options = await listenerOptions(t);
   const { allowance } = options.clients;

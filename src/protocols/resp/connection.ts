@@ -360,7 +360,7 @@ export class RespServerConnection implements ClientConnection {
     }
     const spec = this.#lastSpec;
     // The commands from MULTI to EXEC count as one request.
-    if (this.client.queue === undefined || spec?.name === "EXEC") this.#allowance.start();
+    if (this.client.queue === undefined || spec?.name === "exec") this.#allowance.start();
     if (spec === undefined && looksLikeHttp(name)) {
       this.#server.httpWarning.closed(this.client.remoteAddress);
       this.destroy();
