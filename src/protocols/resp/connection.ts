@@ -497,7 +497,10 @@ export class RespServerConnection implements ClientConnection {
       this.#blocked = this.#delaysPushes = false;
       if (this.#isClosed) return this.#spans?.end();
       if (this.#pushes.length > 0) this.#writePushes();
+      // Without this, QUIT would close the socket, and a push would be sent, before the reply.
+      this.#executing = true;
       const done = next?.();
+      this.#executing = false;
       if (done === undefined) this.#work();
       else this.#wait(done);
     };
