@@ -82,3 +82,23 @@ test("RowCache returns copies", () => {
   cache.add("nothing", null);
   assert.equal(cache.get("nothing"), null);
 });
+
+test("RowCache grows in small steps, and keeps its rows current meanwhile", () => {
+  const cache = new RowCache(8 * 1024 * 1024);
+  const count = 40_000;
+  for (let number = 0; number < count; number++) {
+    const before = cache.bytes;
+    cache.add(keyOf(number), Buffer.alloc(100, "old"));
+    // The longer value needs a new entry.
+    if (number % 2 === 0) cache.changed(keyOf(number / 2), Buffer.alloc(108, "new"));
+    assert.ok(cache.bytes - before < 1.5 * 1024 * 1024);
+  }
+  let hits = 0;
+  for (let number = 0; number < count; number++) {
+    const found = cache.get(keyOf(number));
+    if (found === undefined) continue;
+    hits++;
+    assert.equal(found?.length, number < count / 2 ? 108 : 100);
+  }
+  assert.ok(hits > 0.99 * count, `${hits}`);
+});
