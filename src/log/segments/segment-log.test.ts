@@ -140,3 +140,14 @@ test("SegmentLog.read() resumes where the last reader stopped", async () => {
   }
   await log.close();
 });
+
+test("SegmentLog does not let a write wait for a whole step of preallocation", async () => {
+  const disk = new SimulatedDisk(new SeededRandom(1));
+  const log = await openOn(disk);
+  // This ends during the step from 3.75 to 7.75 MiB.
+  while (disk.usedBytes < 4 * MiB) await append(log, 1, MiB / 64);
+  await append(log, 1, 4 * MiB);
+  assert.ok(disk.usedBytes < 7.5 * MiB, `${disk.usedBytes} bytes`);
+  await log.close();
+  assert.equal((await openOn(disk)).head, log.head);
+});

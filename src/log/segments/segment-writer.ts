@@ -6,8 +6,8 @@
  *
  * Space is preallocated in the background by writing zeros in steps. A synced write into existing
  * blocks takes half the time of one that extends the file, because the file system has no metadata
- * to commit. A write waits for a step that it would overlap, and a step never touches written
- * bytes, so zeros cannot overwrite data.
+ * to commit. A write that would overlap a step ends it and waits for its current piece, and a step
+ * never touches written bytes, so zeros cannot overwrite data.
  *
  * While writes are large, nothing is preallocated and they extend the file: zeros would double the
  * bytes written, to save a commit of metadata that is small beside such a write.
@@ -63,6 +63,7 @@ export class SegmentWriter {
   #allocatedEnd: number;
   #stepBytes = firstStepBytes;
   #step: Promise<void> | undefined;
+  #isStepEnding = false;
   /** The average size of recent writes. */
   #writeBytes = 0;
   /** For how many writes in a row that average has been large. */
@@ -132,7 +133,7 @@ export class SegmentWriter {
   /** Appends the chunks, whose total size is `byteLength`, and advances the offset. */
   async write(chunks: readonly Uint8Array[], byteLength: number): Promise<void> {
     const end = this.#offset + byteLength;
-    if (end > this.#allocatedEnd && this.#step !== undefined) await this.#step;
+    if (end > this.#allocatedEnd && this.#step !== undefined) await this.#endStep();
     await this.#file.write(chunks, this.#offset);
     this.#offset = end;
     this.#writeBytes += (byteLength - this.#writeBytes) / 4;
@@ -193,10 +194,19 @@ export class SegmentWriter {
 
   /** Closes a finished segment after releasing its unused preallocated space. */
   async complete(): Promise<void> {
-    await this.#step;
+    await this.#endStep();
     // Ignore a failure, because leftover zeros only waste space.
     await this.#file.truncate(this.#offset).catch(() => {});
     await this.#file.close();
+  }
+
+  /**
+   * Ends the running step after its current piece. A whole step takes up to a hundred turns of the
+   * event loop, each of which may contain a slice of other work.
+   */
+  #endStep(): Promise<void> | undefined {
+    this.#isStepEnding = true;
+    return this.#step;
   }
 
   /** Preallocates more space in the background when less than half of one increment is left. */
@@ -207,6 +217,7 @@ export class SegmentWriter {
     const start = this.#allocatedEnd;
     const end = Math.min(start + this.#stepBytes, this.options.segmentBytes);
     if (end <= start) return;
+    this.#isStepEnding = false;
     this.#step = this.#writeZeros(start, end).finally(() => {
       this.#step = undefined;
     });
@@ -228,8 +239,9 @@ export class SegmentWriter {
         const piece = zeros.subarray(0, length);
         await this.#file.write([piece], at, hint);
         at += piece.length;
+        this.#allocatedEnd = at;
+        if (this.#isStepEnding) break;
       }
-      this.#allocatedEnd = end;
       this.#stepBytes = Math.min(2 * this.#stepBytes, stepBytesMax);
     } catch {
       // Stop preallocating, which is only an optimization. If the disk is full, a later write
