@@ -38,6 +38,8 @@ export interface KeyRange {
 export interface ReadSet {
   readonly keys: Iterable<Key>;
   readonly ranges: readonly KeyRange[];
+  /** A range that contains all of them. If nothing in it was written, they are not visited. */
+  readonly bounds?: KeyRange;
 }
 
 /**
@@ -145,6 +147,7 @@ export class CommitHistory implements WriteSink {
     if (seen < this.#floor) return "too-old";
     for (const generation of [this.#older, this.#newer]) {
       for (const part of generation.partsAfter(seen)) {
+        if (reads.bounds !== undefined && !part.mayBeWrittenIn(reads.bounds, seen)) continue;
         for (const key of doubtfulKeys(reads.keys, part, seen))
           if (part.isWritten(key, seen) && isConflict(key)) return { key };
         for (const range of mergeRanges(doubtfulRanges(reads.ranges, part, seen))) {

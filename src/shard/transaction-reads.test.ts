@@ -102,3 +102,27 @@ test("InteractiveTransaction.savepoint() keeps assumptions but drops their corre
   await unchecked.commit();
   assert.deepEqual(corrected, []);
 });
+
+test("InteractiveTransaction.assume(): of many conditions, exactly the doubtful ones are checked", async () => {
+  const { shard } = await openWithRows();
+  const ascending = Array.from({ length: 1100 }, (_, n) => `k${1000 + n}`);
+  for (const keys of [ascending, ascending.toReversed()]) {
+    for (const at of [0, 255, 256, 300, 1024, 1099]) {
+      const transaction = shard.begin();
+      const checked = new Set<number>();
+      for (const [n, key] of keys.entries()) {
+        transaction.get(key);
+        const holds = () => checked.add(n).has(n);
+        transaction.assume(
+          key,
+          n === 600 ? { holds, isCheckedIfUnchanged: () => true } : { holds },
+        );
+      }
+      const key = keys[at] as Key;
+      await shard.execute(at === 300 ? (tx) => tx.deleteRange(key, `${key}\0`) : put(key));
+      transaction.put("z", bytes("1"));
+      await transaction.commit();
+      assert.deepEqual(checked, new Set([at, 600]));
+    }
+  }
+});

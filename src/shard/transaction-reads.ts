@@ -32,6 +32,19 @@ import { nextSlice } from "../ports/scheduler.ts";
  */
 const REFRESHES_MAX = 3;
 const FEW_ASSUMPTIONS = 256;
+const GROUP_ASSUMPTIONS = 256;
+
+/**
+ * Consecutive conditions, which a commit can rule out together. Their smallest and largest key are
+ * tracked as they are added, because the commit cannot pause.
+ */
+interface AssumptionGroup {
+  readonly keys: Key[];
+  first: Key;
+  last: Key;
+  /** Whether one of them may have to be checked even if its row is unchanged. */
+  isAlwaysVisited: boolean;
+}
 
 /** The snapshot that a transaction reads, with access to the writes made since. */
 export interface TransactionSnapshot {
@@ -100,6 +113,7 @@ export class TransactionReadTracker implements ReadSet {
    * part.
    */
   readonly #assumptions: (readonly [Key, RowPrecondition])[] = [];
+  readonly #assumptionGroups: AssumptionGroup[] = [];
   /**
    * Whether the transaction must stay on its snapshot, because rows that it has read differ, or may
    * differ, in newer states.
@@ -177,6 +191,7 @@ export class TransactionReadTracker implements ReadSet {
    */
   assume(key: Key, assumption: RowPrecondition): (holds?: RowPrecondition["holds"]) => void {
     const at = this.#assumptions.push([key, assumption]) - 1;
+    this.#addToGroup(key, assumption);
     this.#comparison?.add(key);
     return (holds = () => true) => {
       this.#assumptions[at] = [key, { holds }];
@@ -211,17 +226,31 @@ export class TransactionReadTracker implements ReadSet {
   #doubtfulAssumptions(): readonly (readonly [Key, RowPrecondition])[] {
     const all = this.#assumptions;
     if (!this.#hasFullHistory || all.length <= FEW_ASSUMPTIONS) return all;
-    const written = new Set<Key>();
-    // Destructuring the entries would take several times as long, in code that rarely runs.
-    this.#snapshot.conflict({ keys: all.map((entry) => entry[0]), ranges: [] }, (key) => {
-      written.add(key);
-      return false;
+    return this.#assumptionGroups.flatMap(({ keys, first, last, isAlwaysVisited }, index) => {
+      const written = new Set<Key>();
+      const bounds = { start: first, end: `${last}\0` };
+      this.#snapshot.conflict({ keys, ranges: [], bounds }, (key) => {
+        written.add(key);
+        return false;
+      });
+      if (written.size === 0 && !isAlwaysVisited) return [];
+      // Destructuring the entries would take several times as long, in code that rarely runs.
+      return all
+        .slice(index * GROUP_ASSUMPTIONS, (index + 1) * GROUP_ASSUMPTIONS)
+        .filter((entry) => entry[1].isCheckedIfUnchanged?.() === true || written.has(entry[0]));
     });
-    return all.filter((entry) => {
-      return (
-        entry[1].isCheckedIfUnchanged?.() === true || (written.size > 0 && written.has(entry[0]))
-      );
-    });
+  }
+
+  #addToGroup(key: Key, assumption: RowPrecondition): void {
+    let group = this.#assumptionGroups.at(-1);
+    if (group === undefined || group.keys.length === GROUP_ASSUMPTIONS) {
+      group = { keys: [], first: key, last: key, isAlwaysVisited: false };
+      this.#assumptionGroups.push(group);
+    }
+    group.keys.push(key);
+    if (key > group.last) group.last = key;
+    else if (key < group.first) group.first = key;
+    if (assumption.isCheckedIfUnchanged !== undefined) group.isAlwaysVisited = true;
   }
 
   /**
@@ -292,6 +321,7 @@ export class TransactionReadTracker implements ReadSet {
     this.queries.clear();
     this.unchecked = undefined;
     this.#assumptions.length = 0;
+    this.#assumptionGroups.length = 0;
     this.#snapshot.release();
   }
 
