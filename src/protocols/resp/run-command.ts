@@ -79,7 +79,8 @@ export function recordCommandDuration(
   ran.recordDuration(ms, clients.stats.keepsHistograms);
   const { name, spec, args } = command;
   if (spec.name === "exec") return;
-  if (clients.slowLog.isSlow(ms)) clients.slowLog.add(ms, () => [name, ...args], client);
+  // Spreading the arguments of a large command would take many times as long.
+  if (clients.slowLog.isSlow(ms)) clients.slowLog.add(ms, () => [name].concat(args), client);
   if (clients.latency.thresholdMs === 0) return;
   clients.latency.add(spec.flags.includes("fast") ? "fast-command" : "command", ms);
 }
