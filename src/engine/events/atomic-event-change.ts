@@ -16,6 +16,8 @@ export interface AtomicEventChangeRequest {
   readonly selector: EventSelector;
   /** The new time of the events. If it is undefined, they are cancelled. */
   readonly at?: number | undefined;
+  /** Whether a publish follows that replaces the cancelled events. */
+  readonly isReplacing?: boolean;
   /** Whether a debounced publish follows, so that only pending events are prepared. */
   readonly isForDebounce?: boolean;
 }
@@ -43,7 +45,7 @@ export class AtomicEventChange implements CommitPreparation {
   }
 
   async prepare(): Promise<void> {
-    const { at, isForDebounce } = this.#request;
+    const { at, isForDebounce, isReplacing = false } = this.#request;
     const change =
       at === undefined
         ? ({ kind: "cancel" } as const)
@@ -52,8 +54,8 @@ export class AtomicEventChange implements CommitPreparation {
       isForDebounce === true
         ? () => (this.#predecessors = new DraftedPredecessorIndex())
         : undefined;
-    this.#prepared =
-      change && (await this.#model.changes.preparer.prepare(this.#selector, change, newCollector));
+    const request = change && { selector: this.#selector, change, isReplacing, newCollector };
+    this.#prepared = request && (await this.#model.changes.preparer.prepare(request));
   }
 
   /** Changes the events in the running operation, and returns their number. */

@@ -40,7 +40,12 @@ export class DraftedReplacement {
     const { model, clock } = this.#deps;
     const { namespaceId, topic, options } = this.#target;
     const ids = await runInSlices(this.#collect(chunks), clock);
-    const request = { namespaceId, selector: { topic, ids }, isForDebounce: isDebounced(options) };
+    const request = {
+      namespaceId,
+      selector: { topic, ids },
+      isReplacing: true,
+      isForDebounce: isDebounced(options),
+    };
     this.#cancel = new AtomicEventChange(model, request, () => clock.now());
     if (this.#cancel.isNeeded) await this.#cancel.prepare();
   }

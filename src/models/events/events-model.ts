@@ -278,6 +278,7 @@ export class EventsModel implements DerivedState {
       clock: this.#clock,
       reads: this.reads,
       results: () => this.results,
+      draftEnds: (target) => this.runs.draftEnds(target),
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,
       dedup: this.dedup.index,

@@ -134,3 +134,38 @@ test("a cancel keeps its draft if a large batch is committed meanwhile", async (
   change.release();
   assert.deepEqual([count, await outcome()], [2 * COUNT, [COUNT, "ready"]]);
 });
+
+for (const shard of [0, 1]) {
+  test(`a drafted cancel of runs on shard ${shard} is complete after a kill`, async (t) => {
+    const { world, drafted } = await start(t, shard);
+    const topic = "workflow.w";
+    await world.create(topic, shard);
+    const runs = Array.from({ length: 20 }, (_, n) => ({ topic, id: `r${n}` }));
+    const children = runs.map((run) => ({ ...run, payload: "1" }));
+    const join = { topic: "joins", id: "b", payload: "x" };
+    await world.done(world.transact((it) => it.startBatch({ id: "b", children, join })));
+    for (const run of runs)
+      await world.done(world.events.signalRun({ ...run, name: "go", data: "1" }));
+    t.mock.method(ChangePreparer.prototype, "isLarge", () => true);
+    const { drafts } = world.all.engine(shard).shardParts.shard;
+    const build = drafts.build.bind(drafts);
+    let count = 0;
+    t.mock.method(drafts, "build", (...args: Parameters<typeof build>) => {
+      if (++count === 2) queueMicrotask(() => world.all.kill(shard));
+      return build(...args);
+    });
+    await world.done(
+      world.transact(async (events) => {
+        await events.publish({ topic: "u", id: "u", payload: "x" });
+        await events.cancel({ topic, prefix: "r" });
+      }),
+    );
+    await world.all.restart(shard);
+    await world.rest(1_000);
+    assert.deepEqual(drafted(), shard === 0 ? [20] : [20, 20]);
+    for (const run of runs)
+      assert.equal((await world.done(world.events.getRun(run)))?.state, "cancelled");
+    assert.equal((await world.done(world.events.getBatch("b")))?.cancelled, 20);
+    assert.equal(await world.done(world.events.eventState("joins", "b")), "ready");
+  });
+}

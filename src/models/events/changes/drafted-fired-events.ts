@@ -25,7 +25,7 @@ import { findFiredSpan, findFiredSpanNear } from "../topics/fired-search.ts";
 import { findBlock, RecentBlocks } from "../topics/lookup.ts";
 import type { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
-import type { CheckedEnds, DraftedEnd, DraftEnd } from "./drafted-children.ts";
+import type { CheckedEnds, DraftedEnd, DraftEnd } from "./drafted-ends.ts";
 import type { FiredEventEditorHooks, KnownFiredEvent } from "./fired-event-editor.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
@@ -86,7 +86,7 @@ export class DraftedFiredEvents {
     this.#added.set(partition, offsets);
   }
 
-  /** Removes the added events from their blocks. The draft must not write afterwards. */
+  /** Removes the added events from their blocks. */
   *write(draftEnd: DraftEnd): Steps<void> {
     for (const [partition, offsets] of this.#added) {
       this.#lastSpan = undefined;
@@ -108,10 +108,6 @@ export class DraftedFiredEvents {
     const known = new Map<Partition, DraftedEvent[]>();
     const rest = [...this.#rest];
     const added = new Map<Partition, number>();
-    for (const [partition, offsets] of this.#added) {
-      for (let offset = offsets.next(0); offset >= 0; offset = offsets.next(offset + 1))
-        rest.push({ partition, offset });
-    }
     for (const { partition, part, events, addedBytes } of this.#blocks) {
       if (!part.isDropped && events.some((it) => it.isDrafted !== states.isUnfinished(it)))
         this.#draft.drop(part);
@@ -174,7 +170,7 @@ export class DraftedFiredEvents {
         const bytes = block.event(offset - block.firstOffset);
         isChanged[offset - block.firstOffset] = 1;
         event.isDrafted = event.isEndDrafted = true;
-        event.end = draftEnd(bytes);
+        event.end = draftEnd(bytes, event);
         if (change.kind === "reschedule")
           event.copy = this.#list(withScheduleTime(bytes, change.at));
       }

@@ -20,7 +20,7 @@ import type { BlockChange } from "../topics/edited-block.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
-import type { CheckedEnds, DraftedEnd, DraftEnd } from "./drafted-children.ts";
+import type { CheckedEnds, DraftedEnd, DraftEnd } from "./drafted-ends.ts";
 import type { FiredEventStateReader } from "./fired-states.ts";
 import {
   findSpanAfter,
@@ -206,7 +206,7 @@ export class DraftedPendingEvents {
       for (let at = from; at < to; at++) {
         const offset = offsets[at] as number;
         if (block.isGone(offset - block.firstOffset)) continue;
-        this.#ends[at] = draftEnd(block.event(offset - block.firstOffset));
+        this.#ends[at] = draftEnd(block.event(offset - block.firstOffset), { partition, offset });
         predecessors?.add({ partition, offset }, block, part);
         if (this.#meter.add(0)) yield;
       }

@@ -67,7 +67,7 @@ interface ChangeRun {
 
 export interface ChangedEvent extends EventLocation {
   readonly hasFired: boolean;
-  /** Whether a draft has dealt with the event's link to a batch. */
+  /** Whether a draft has dealt with the event's run, and its link to a batch or step. */
   readonly isEndDrafted?: boolean | undefined;
 }
 
@@ -93,7 +93,7 @@ interface ChildBacklog {
 }
 
 export interface CancelRescheduleOptions
-  extends Hooks, Pick<ChangePreparerDependencies, "clock" | "results"> {
+  extends Hooks, Pick<ChangePreparerDependencies, "clock" | "results" | "draftEnds"> {
   readonly shard: Shard;
   readonly reads: LongReadRunner;
   readonly catalog: TopicCatalog;
@@ -314,6 +314,10 @@ export class CancelRescheduleService {
     });
   }
 
+  isUnfinishedAt(location: EventLocation): boolean {
+    return isUnfinished(eventStateAt(this.#shard.tip, this.#hooks.open, location));
+  }
+
   /** Returns the state of the event with this id, or undefined if there is no such event. */
   async stateOf(ref: TopicRef, id: string): Promise<EventState | undefined> {
     const location = await this.find(ref, id);
@@ -331,8 +335,7 @@ export class CancelRescheduleService {
     if (topic === undefined) return undefined;
     const { tip, durable } = this.#shard;
     const { places, hasMore } = findEventsById({ tip, view: durable }, this.#dedup, { topic, id });
-    const isOpen = (location: EventLocation): boolean =>
-      isUnfinished(eventStateAt(tip, this.#hooks.open, location));
+    const isOpen = (location: EventLocation): boolean => this.isUnfinishedAt(location);
     const known = newestEventLocation(durable, places);
     if (known !== undefined && places.length === 1 && !hasMore) return known;
     const open = places.filter(isOpen);

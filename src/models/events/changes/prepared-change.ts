@@ -2,12 +2,12 @@
  * Prepares an atomic cancel or reschedule of many events in time slices, so that the operation that
  * applies it is short. The rows of the events are rewritten in a draft (shard/write-draft.ts): first
  * for the pending events (drafted-pending-events.ts), then for those that have fired
- * (drafted-fired-events.ts). All rows are in small parts, so concurrent writes do not end the draft.
+ * (drafted-fired-events.ts). The rows of their runs and batches follow (drafted-ends.ts).
+ * All rows are in small parts, so concurrent writes do not end the draft.
  *
  * The operation selects the same events as it would without preparation. It adds to the draft:
  *
  *   the parts that concurrent writes have dropped
- *   the events of workflow runs            their change also changes the run
  *   events that were published meanwhile   found in the blocks after the partition's former end
  *
  * The draft for a debounced publish cancels only pending events, and keeps their times. The publish
@@ -25,7 +25,6 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { TopicRef, WithTopicRef } from "../messages/topic-ref.ts";
-import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import type { Delivery } from "../groups/group.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -36,8 +35,8 @@ import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { firstOffsetFromBlockKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import { CheckedEnds, endDrafter } from "./drafted-children.ts";
-import type { DraftedChild, DraftEnd } from "./drafted-children.ts";
+import { CheckedEnds } from "./drafted-ends.ts";
+import type { DraftedEnds, EndsToDraft } from "./drafted-ends.ts";
 import { DraftedFiredEvents } from "./drafted-fired-events.ts";
 import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
 import { DraftedPendingEvents } from "./drafted-pending-events.ts";
@@ -85,12 +84,9 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   readonly open: Iterable<Delivery>;
   results(): {
     readonly waiters: { has(partition: Partition): boolean; wakeAll(): void };
-    readonly batches: {
-      draftCancelled(draft: WriteDraft, topicId: number, id: string): DraftedChild | undefined;
-      countDrafted(tx: Transaction, topicId: number, children: Iterable<DraftedChild>): void;
-    };
     reportsEnds(topic: Topic): boolean;
   };
+  draftEnds(target: EndsToDraft): DraftedEnds | undefined;
   /** Changes fired events and those that the draft leaves out, and returns their number. */
   finish(
     tx: Transaction,
@@ -107,6 +103,8 @@ interface ChangePlan {
   readonly isDue: boolean;
   /** Whether an event may have a link to a batch or a run that waits for it. */
   readonly reportsEnds: boolean;
+  readonly hasBatches: boolean | undefined;
+  readonly draftedEnds: DraftedEnds | undefined;
   /** The `nextOffset` of each partition when the search began. */
   readonly ends: ReadonlyMap<Partition, number>;
   readonly pending: DraftedPendingEvents[];
@@ -123,7 +121,10 @@ interface ChangePlan {
 interface ChangeToPrepare {
   readonly selector: WithTopicRef<EventSelectorInput>;
   readonly change: EventChange;
-  readonly predecessors: PredecessorCollector | undefined;
+  /** Whether new events replace the cancelled ones. */
+  readonly isReplacing: boolean;
+  /** For a debounced publish. It is called for each attempt. */
+  readonly newCollector: (() => PredecessorCollector) | undefined;
 }
 
 export type PreparedChange = Drafted<ChangePlan>;
@@ -151,22 +152,13 @@ export class ChangePreparer {
     return count >= PREPARED_EVENTS_MIN;
   }
 
-  /**
-   * The caller must release the result's draft. For a debounced publish, it passes `newCollector`,
-   * which is called for each attempt.
-   */
-  async prepare(
-    selector: WithTopicRef<EventSelectorInput>,
-    change: EventChange,
-    newCollector?: () => PredecessorCollector,
-  ): Promise<PreparedChange | undefined> {
+  /** The caller must release the result's draft. */
+  async prepare(request: ChangeToPrepare): Promise<PreparedChange | undefined> {
     const { shard, backlog } = this.#deps;
     for (let attempt = 1; ; attempt++) {
       // The operation reports the failure, if it lasts.
-      await backlog.whenPublished(selector.topic)?.catch(() => {});
-      const prepared = await shard.drafts.build((draft) =>
-        this.#plan(draft, { selector, change, predecessors: newCollector?.() }),
-      );
+      await backlog.whenPublished(request.selector.topic)?.catch(() => {});
+      const prepared = await shard.drafts.build((draft) => this.#plan(draft, request));
       if (prepared === undefined || this.#isCurrent(prepared.result) || attempt === PLANS_MAX)
         return prepared;
       prepared.draft.release();
@@ -183,8 +175,8 @@ export class ChangePreparer {
   apply(tx: Transaction, prepared: PreparedChange, omitsRows = false): number | undefined {
     const { draft, result: plan } = prepared;
     if (this.#isRefusing || !this.#isCurrent(plan)) return undefined;
-    // A full disk decides by the rows.
-    omitsRows &&= this.#deps.shard.cause === undefined;
+    // A full disk decides by the rows, and the runs that are left to the operation read them.
+    omitsRows &&= this.#deps.shard.cause === undefined && plan.topic.jobs.hasRunRows !== true;
     this.#publishSelectedChildren(tx, plan);
     if (!draft.isValidAfter(tx)) return undefined;
     try {
@@ -221,19 +213,21 @@ export class ChangePreparer {
     // Search first, so that events that the draft makes due are not found again.
     const rest = predecessors === undefined ? findRest(tx, plan, fired.rest) : [];
     if (rest === undefined || wouldBreakOrder(tx, plan, rest)) return undefined;
+    plan.draftedEnds?.check(tx);
     if (!omitsRows && !draft.applyTo(tx)) return undefined;
     const written = pending.map((writeDropped) => writeDropped());
     const count = this.#applyPending(tx, plan, written);
     fired.onApplied();
+    plan.draftedEnds?.finishRuns(tx);
     const others = this.#deps.finish(tx, { known: fired.known, rest }, plan.change);
     // The last child releases the join, so this must follow a change of the join itself.
-    this.#deps.results().batches.countDrafted(tx, plan.topic.id, ends.children);
+    plan.draftedEnds?.report(tx, ends.kept);
     return count + others;
   }
 
   *#plan(
     draft: WriteDraft,
-    { selector, change, predecessors }: ChangeToPrepare,
+    { selector, change, isReplacing, newCollector }: ChangeToPrepare,
   ): Steps<ChangePlan | undefined> {
     const { shard, catalog } = this.#deps;
     const selection = compileEventSelector(selector);
@@ -241,12 +235,22 @@ export class ChangePreparer {
     if (topic === undefined || topic.away !== undefined) return undefined;
     const now = Math.min(this.#deps.wallNow(), shard.now);
     const isDue = change.kind === "reschedule" && change.at <= now;
+    const predecessors = newCollector?.();
+    const reportsEnds = this.#reportsEnds(topic);
+    const target = {
+      draft,
+      topic,
+      change: blockChangeOf(change, isDue ? shard.now : 0),
+      isReplacing,
+    };
     const plan: ChangePlan = {
       topic,
       selection,
-      change: blockChangeOf(change, isDue ? shard.now : 0),
+      change: target.change,
       isDue,
-      reportsEnds: this.#reportsEnds(topic),
+      reportsEnds,
+      hasBatches: topic.jobs.hasBatches,
+      draftedEnds: reportsEnds ? this.#deps.draftEnds(target) : undefined,
       ends: new Map(topic.partitions.map((partition) => [partition, partition.nextOffset])),
       pending: [],
       fired: new DraftedFiredEvents(this.#deps, draft, change),
@@ -254,15 +258,16 @@ export class ChangePreparer {
       often: new Set(),
       predecessors,
     };
-    const draftEnd = this.#endDrafter(draft, plan);
+    const draftEnd = plan.draftedEnds?.add ?? (() => undefined);
     const options = { ...plan, tip: shard.tip, draft, draftEnd };
     for (const [partition, selected] of yield* this.#select(plan)) {
       const pending = new DraftedPendingEvents(options, partition);
-      const others = isOfRuns(plan) ? selected : yield* pending.write(selected);
+      const others = yield* pending.write(selected);
       if (!pending.isEmpty) plan.pending.push(pending);
       if (predecessors === undefined) plan.fired.add(partition, others);
     }
-    if (!isOfRuns(plan)) yield* plan.fired.write(draftEnd);
+    yield* plan.fired.write(draftEnd);
+    if (plan.draftedEnds !== undefined) yield* plan.draftedEnds.write();
     return plan;
   }
 
@@ -306,13 +311,6 @@ export class ChangePreparer {
     return cause !== undefined && cause.code !== "DISK_FULL";
   }
 
-  /** A batch does not notice that a child is rescheduled. */
-  #endDrafter(draft: WriteDraft, { topic, reportsEnds, change }: ChangePlan): DraftEnd {
-    if (!reportsEnds || change.kind !== "cancel") return () => undefined;
-    const { batches } = this.#deps.results();
-    return endDrafter(draft, (id) => batches.draftCancelled(draft, topic.id, id));
-  }
-
   #reportsEnds(topic: Topic): boolean {
     return this.#deps.results().reportsEnds(topic);
   }
@@ -321,6 +319,7 @@ export class ChangePreparer {
     const { topic, ends, isDue, change } = plan;
     if (this.#deps.catalog.find(topic.ref) !== topic || topic.away !== undefined) return false;
     if (this.#reportsEnds(topic) !== plan.reportsEnds) return false;
+    if (topic.jobs.hasBatches !== plan.hasBatches) return false;
     // The clock may have been set back.
     if (isDue && change.kind === "reschedule" && change.at > this.#deps.wallNow()) return false;
     return [...ends.keys()].every((partition) => topic.partitionAt(partition.number) === partition);
@@ -356,11 +355,6 @@ export class ChangePreparer {
       tx.onDurable(() => void runInSlices(forgetIds(written, hooks), hooks.clock));
     return count;
   }
-}
-
-/** A change of a run's event also changes the run. */
-function isOfRuns({ topic, reportsEnds }: ChangePlan): boolean {
-  return reportsEnds && topic.name.startsWith(WORKFLOW_TOPIC_PREFIX);
 }
 
 /**
@@ -426,6 +420,7 @@ function findRest(
         if (block.isRemoved(k)) return undefined;
         const from = block.start(k);
         const isSelected = !block.isGone(k) && matches(block.bytes, from, from + block.length(k));
+        if (!block.isGone(k)) plan.draftedEnds?.onPublished(block.event(k));
         if (isSelected) rest.push({ partition, offset });
       }
     }

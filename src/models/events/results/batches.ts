@@ -17,7 +17,6 @@ import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { DraftedChild } from "../changes/drafted-children.ts";
 import type { DelayedEventFields, EventFields } from "../messages/event-encoder.ts";
 import { withAbsoluteDueTime } from "../messages/event-encoder.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
@@ -60,7 +59,12 @@ type NewEvent = EventFields | DelayedEventFields;
 type Link = BatchNumberAndChildIndex | StepLink;
 
 const cancelled: BatchChildOutcome = { state: "cancelled" };
-const cancelledRow = encodeJsonRowValue(cancelled);
+
+/**
+ * A cancelled child in a draft. It is the number of the batch for which the draft has recorded its
+ * end, or else the link that the draft has deleted, or the message if the end has a reason.
+ */
+export type DraftedChild = number | BatchNumberAndChildIndex | OutboxMessage;
 
 export interface NewBatch {
   readonly namespaceId: number;
@@ -247,29 +251,30 @@ export class BatchCoordinator {
 
   /**
    * Writes the rows that count() writes for a cancelled event, except for the batch's own row, which
-   * other children keep changing. Returns undefined if nothing waits for the event.
+   * other children keep changing. Returns undefined if nothing waits for the event, and the deleted
+   * link if a step does. It must be called at most once for an id.
    */
-  draftCancelled(draft: WriteDraft, topicId: number, id: string): DraftedChild | undefined {
+  draftCancelled(
+    draft: WriteDraft,
+    { topicId, id }: { topicId: number; id: string },
+    end: BatchChildOutcome,
+  ): DraftedChild | StepLink | "undrafted" | undefined {
     const key = batchRowKeys.link(topicId, id);
     const stored = draft.getChecked(key);
-    // An event with the same id may have deleted the link in a part that is dropped later.
-    if (stored === undefined) return this.#deps.shard.tip.get(key) === undefined ? undefined : id;
+    if (stored === undefined) return undefined;
     const link = decodeJsonRowValue<Link>(stored);
-    // A message to a run or to another shard gets its number in the operation.
-    if ("step" in link) return id;
+    draft.delete(key);
+    if ("step" in link) return link;
     const { catalog, outbox } = this.#deps;
     const [number, index] = link;
     const batch = { namespaceId: catalog.namespaceOf(topicId), number };
     // A home can move before the draft is applied.
-    if (outbox.linked !== undefined || !outbox.ownsTable(tableOfBatch(batch))) {
-      draft.delete(key);
-      return link;
-    }
-    const end = batchRowKeys.end(batch, index);
-    if (draft.get(batchRowKeys.batch(batch)) === undefined || draft.get(end) !== undefined)
-      return id;
-    draft.delete(key);
-    draft.put(end, cancelledRow);
+    if (outbox.linked !== undefined || !outbox.ownsTable(tableOfBatch(batch)))
+      return end.error === undefined ? link : { kind: "ended", ...batch, index, end };
+    const endKey = batchRowKeys.end(batch, index);
+    if (draft.get(batchRowKeys.batch(batch)) === undefined || draft.get(endKey) !== undefined)
+      return "undrafted";
+    draft.put(endKey, encodeJsonRowValue(end));
     return number;
   }
 
@@ -279,8 +284,9 @@ export class BatchCoordinator {
     const counts = new Map<number, number>();
     const remote = new Map<number, number[]>();
     for (const child of children) {
-      if (typeof child === "string") this.count(tx, { topicId, id: child }, cancelled);
-      else if (typeof child === "number") counts.set(child, (counts.get(child) ?? 0) + 1);
+      tx.useReserve();
+      if (typeof child === "number") counts.set(child, (counts.get(child) ?? 0) + 1);
+      else if ("kind" in child) this.#deps.outbox.queue(tx, child);
       else pushToMapList(remote, child[0], child[1]);
     }
     for (const [number, indexes] of remote)
@@ -288,7 +294,6 @@ export class BatchCoordinator {
     for (const [number, count] of counts) {
       // Deleting the batch would have made the draft invalid.
       const batch = must(readJsonRow<BatchRow>(tx, batchRowKeys.batch({ namespaceId, number })));
-      tx.useReserve();
       this.#store(tx, { ...batch, cancelled: batch.cancelled + count });
     }
   }
@@ -296,7 +301,6 @@ export class BatchCoordinator {
   /** Queues the messages even for this shard, because counting all children would hold the thread. */
   #sendCancelled(tx: Transaction, batch: BatchAddress, indexes: readonly number[]): void {
     const { outbox, capabilities } = this.#deps;
-    tx.useReserve();
     // An earlier release knows only the message for a single child.
     if (capabilities?.supports("largeBatches") === false) {
       for (const index of indexes)

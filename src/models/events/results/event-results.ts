@@ -187,11 +187,14 @@ export class EventResultStore {
       if (child !== undefined) children.push(child);
     }
     return () => {
-      for (const child of children) {
-        if (change.kind === "cancel") this.#reportEnd(tx, child, { state: "cancelled" });
-        else this.#deps.runs().eventRescheduled(tx, child);
-      }
+      for (const child of children) this.changed(tx, child, change);
     };
+  }
+
+  /** Reports a cancelled or rescheduled event to its run, and to what waits for it. */
+  changed(tx: Transaction, event: EndedEvent, change: EventChange): void {
+    if (change.kind === "cancel") this.#reportEnd(tx, event, { state: "cancelled" });
+    else this.#deps.runs().eventRescheduled(tx, event);
   }
 
   /**

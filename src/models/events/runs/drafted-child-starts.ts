@@ -4,33 +4,28 @@
  *
  * The rows are one part of the draft. If it is dropped, the operation sends the messages as usual.
  */
-import { assert } from "../../../base/assert.ts";
-import { shardTimeMs } from "../../../base/ids.ts";
 import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
-import { MutationArena } from "../../../log/mutation-arena.ts";
-import { OperationTransaction } from "../../../shard/operation.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DraftPart, WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import { readJsonRow } from "../results/batch-rows.ts";
 import type { RunMessage } from "../results/run-message.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { decodeJsonRowValue, encodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import { RunOperation } from "./open-run.ts";
-import type { RunCounts } from "./open-run.ts";
 import type { RunDependencies } from "./run-dependencies.ts";
-import { runRowKey, topicPartPrefix } from "./run-keys.ts";
+import { runRowKey } from "./run-keys.ts";
 import { isPlainStart, storePlainStart } from "./run-messages.ts";
+import { RunRehearsal } from "./run-rehearsal.ts";
+import type { Rehearsed } from "./run-rehearsal.ts";
 
 /** What a start counts as in a StepMeter, besides its input. */
 const START_BYTES = 2048;
 
 export interface ChildStartDependencies {
   readonly runs: RunDependencies;
+  readonly tip: ReadView;
   readonly catalog: TopicCatalog;
   /** Returns whether the sending operation would handle the message itself. */
   isLocal(view: ReadView, message: RunMessage): boolean;
@@ -45,7 +40,7 @@ interface StartsInTopic {
   /** One message of each kind. */
   readonly samples: Map<string, RunMessage>;
   readonly events: Map<string, EventFields>;
-  readonly addedRuns: Map<string, number>;
+  readonly rehearsed: Rehearsed<unknown>[];
 }
 
 export class DraftedChildStarts {
@@ -53,8 +48,7 @@ export class DraftedChildStarts {
   readonly #draft: WriteDraft;
   readonly #part: DraftPart;
   readonly #topics = new Map<string, StartsInTopic>();
-  readonly #hooks: (() => void)[] = [];
-  readonly #arena = new MutationArena();
+  readonly #rehearsal: RunRehearsal;
   readonly #undrafted: RunMessage[] = [];
   #all: readonly RunMessage[] = [];
   #newTopics = 0;
@@ -63,6 +57,7 @@ export class DraftedChildStarts {
   constructor(deps: ChildStartDependencies, draft: WriteDraft) {
     this.#deps = deps;
     this.#draft = draft;
+    this.#rehearsal = new RunRehearsal(deps.runs, draft, deps.tip);
     this.#part = draft.beginPart();
   }
 
@@ -94,11 +89,12 @@ export class DraftedChildStarts {
     const { topic } = starts;
     if (starts.events.has(id) || this.#deps.hasEvents(draft, topic, id)) return false;
     if (draft.get(runRowKey(topic.id, id)) !== undefined) return false;
-    const event = this.#store(starts, (op) => storePlainStart(op, action));
-    if (event === undefined) return false;
+    const start = this.#rehearsal.run(topic, (op) => storePlainStart(op, action));
+    if (start === undefined) return false;
     this.#topics.set(message.topic, starts);
     starts.samples.set(action.kind, message);
-    starts.events.set(id, event);
+    starts.events.set(id, start.result);
+    starts.rehearsed.push(start);
     draft.getChecked(runRowKey(topic.id, id));
     return true;
   }
@@ -119,15 +115,10 @@ export class DraftedChildStarts {
   /** Completes the starts, if check() has kept them. */
   finish(tx: Transaction): void {
     if (this.#part.isDropped) return;
-    for (const { topic, events, addedRuns } of this.#topics.values()) {
+    for (const { topic, events, rehearsed } of this.#topics.values()) {
       this.#deps.runs.events.publishAll(tx, topic, events.values());
-      if (addedRuns.size === 0) continue;
-      const key = topicPartPrefix(topic.id, "counts");
-      const counts = readJsonRow<Record<string, number>>(tx, key) ?? {};
-      for (const [state, added] of addedRuns) counts[state] = (counts[state] ?? 0) + added;
-      tx.put(key, encodeJsonRowValue(counts));
+      this.#rehearsal.finish(tx, topic, rehearsed);
     }
-    for (const hook of this.#hooks) tx.onApplied(hook);
   }
 
   #startsIn({ namespaceId, topic: name }: RunMessage): StartsInTopic | undefined {
@@ -135,7 +126,7 @@ export class DraftedChildStarts {
     const ref = topicRef(namespaceId, name);
     const known = catalog.find(ref);
     const topic = known ?? catalog.forecast(this.#draft, ref, this.#newTopics++);
-    return topic && { topic, samples: new Map(), events: new Map(), addedRuns: new Map() };
+    return topic && { topic, samples: new Map(), events: new Map(), rehearsed: [] };
   }
 
   #isCurrent(view: ReadView): boolean {
@@ -149,46 +140,4 @@ export class DraftedChildStarts {
     }
     return true;
   }
-
-  /**
-   * Runs `start` as an operation, and moves its writes to the draft. Returns undefined if it would
-   * first have to wake queued runs of its key.
-   */
-  #store<T>({ topic, addedRuns }: StartsInTopic, start: (op: RunOperation) => T): T | undefined {
-    const draft = this.#draft;
-    const { runs } = this.#deps;
-    // Other runs keep changing the counts, so the operation starts from none and yields a difference.
-    const countsKey = topicPartPrefix(topic.id, "counts");
-    let hasQueuedRuns = false;
-    const view: ReadView = {
-      get: (key) => (key === countsKey ? undefined : draft.getChecked(key)),
-      // The only range is a key's queue. Whatever adds to it also writes the key's checked row.
-      range: (from, to) => {
-        hasQueuedRuns ||= [...draft.range(from, to, { limit: 1 })].length > 0;
-        return [];
-      },
-    };
-    const tx = new OperationTransaction(view, Infinity, () => unexpected("use a stamp"));
-    tx.begin(this.#arena, shardTimeMs(runs.clock.now()));
-    const op = new RunOperation(tx, runs, topic);
-    const result = start(op);
-    if (hasQueuedRuns) return void tx.undo();
-    op.commit();
-    tx.peek({
-      put: (key, value) => {
-        if (key !== countsKey) return draft.put(key, value);
-        for (const [state, added] of Object.entries(decodeJsonRowValue<RunCounts>(value)))
-          addedRuns.set(state, (addedRuns.get(state) ?? 0) + added);
-      },
-      delete: (key) => draft.delete(key),
-      deleteRange: () => unexpected("delete a range"),
-    });
-    this.#hooks.push(...tx.takeAppliedHooks());
-    tx.undo();
-    return result;
-  }
-}
-
-function unexpected(action: string): never {
-  assert(false, `The drafted start of a child must not ${action}`);
 }

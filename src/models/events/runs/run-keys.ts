@@ -4,7 +4,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { prefixUpperBound, workflowRowPrefix } from "../topics/rows.ts";
-import { runStates } from "../run-data/run-types.ts";
+import { runStates, WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
 import type { RunState } from "../run-data/run-types.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -52,6 +52,11 @@ export function topicPartPrefix(topicId: number, part: keyof typeof topicParts):
 
 export function runRowKey(topicId: number, id: string): Key {
   return topicPartPrefix(topicId, "run") + encodeKeyText(id);
+}
+
+/** Whether the topic's events may belong to runs. */
+export function isWorkflowTopic({ name, isWhole }: Topic): boolean {
+  return isWhole && name.startsWith(WORKFLOW_TOPIC_PREFIX);
 }
 
 /** A run outlives its events, so its id can be in use although deduplication does not know it. */

@@ -79,11 +79,18 @@ export function setDeadline(row: RunRow, from: number): void {
 
 /** Makes a run that has not begun start when its event is due. */
 export function moveStart(op: RunOperation, id: string): void {
-  const row = op.find(id)?.row;
-  if (row === undefined || row.hasBegun === true || row.stop !== undefined) return;
+  const run = op.find(id);
+  if (run === undefined || !canMoveStart(run.row)) return;
   const event = op.deps.events.find(op.tx, op.topic, id);
-  if (event === undefined || event.end !== undefined) return;
-  row.startAt = Math.max(op.now, event.read().at);
+  if (event !== undefined && event.end === undefined) setStart(run, event.read().at);
+}
+
+export function canMoveStart({ hasBegun, stop }: RunRow): boolean {
+  return hasBegun !== true && stop === undefined;
+}
+
+export function setStart({ row, op }: OpenRun, at: number): void {
+  row.startAt = Math.max(op.now, at);
   row.state = row.startAt > op.now ? "waiting" : "running";
   setDeadline(row, row.startAt);
 }

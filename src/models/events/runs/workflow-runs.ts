@@ -15,6 +15,9 @@ import type { EndedEvent } from "../results/event-results.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { Topic } from "../topics/topic.ts";
 import { claimRun, eventOfRunEnded } from "./claim-run.ts";
+import type { DraftedEnds, EndsToDraft } from "../changes/drafted-ends.ts";
+import { EndDrafter } from "./end-drafter.ts";
+import type { EndDrafterDependencies } from "./end-drafter.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
@@ -29,7 +32,7 @@ import { formatRunLabel, unknownRunError } from "./run-errors.ts";
 import { RunEventAdapter } from "./run-event-adapter.ts";
 import type { RunEventAdapterDependencies } from "./run-event-adapter.ts";
 import { addSignal, checkInboxSpace, isSignalKnown } from "./run-inbox.ts";
-import { readTextRow, runRowKey } from "./run-keys.ts";
+import { isWorkflowTopic, readTextRow, runRowKey } from "./run-keys.ts";
 import { receiveRunMessage } from "./run-messages.ts";
 import { noRuns, RunReader } from "./run-reader.ts";
 import type { RunReads } from "./run-reader.ts";
@@ -76,6 +79,7 @@ export class WorkflowRuns {
   readonly #backlog: LargeBatches["backlog"];
   readonly #drafts: DraftRegistry;
   readonly #childStarts: ChildStartDependencies;
+  readonly #ends: EndDrafterDependencies;
   #isReplacing = false;
 
   constructor(deps: WorkflowRunsDependencies) {
@@ -100,7 +104,10 @@ export class WorkflowRuns {
       reportEnd: (tx, event, end) => results.batches.count(tx, event, end),
       wakeAt: (topic, at) => this.timers.wakeAt(topic.id, at),
     };
+    const { tip } = deps.shard;
+    this.#ends = { ...deps, tip, runs: this.#deps, operate: this.#operate.bind(this) };
     this.#childStarts = {
+      tip,
       runs: this.#deps,
       catalog,
       isLocal: (view, message) => {
@@ -151,6 +158,12 @@ export class WorkflowRuns {
     return this.#drafts.build((draft) =>
       writeSteps(draft, request, { topic, id, deps: this.#childStarts }),
     );
+  }
+
+  /** Returns undefined for a reschedule of jobs, which their batches and steps do not notice. */
+  draftEnds(target: EndsToDraft): DraftedEnds | undefined {
+    const isNoticed = target.change.kind === "cancel" || isWorkflowTopic(target.topic);
+    return isNoticed ? new EndDrafter(this.#ends, target) : undefined;
   }
 
   /** Keeps the work of a committed transaction whose command apply() has refused. */
@@ -206,7 +219,7 @@ export class WorkflowRuns {
     { topic, id, position }: EndedEvent,
     end: BatchChildOutcome,
   ): boolean {
-    if (!topic.name.startsWith(WORKFLOW_TOPIC_PREFIX) || !topic.isWhole) return false;
+    if (!isWorkflowTopic(topic)) return false;
     return this.#operate(tx, topic, (op) => {
       const run = op.find(id) ?? (end.state === "done" ? createSkippedRun(op, id) : undefined);
       if (run !== undefined) this.#allowRunRows(tx, topic);
@@ -216,7 +229,7 @@ export class WorkflowRuns {
 
   /** Moves the start of a run that has not begun, and with it the run's deadline. */
   eventRescheduled(tx: Transaction, { topic, id }: EndedEvent): void {
-    if (!topic.name.startsWith(WORKFLOW_TOPIC_PREFIX) || !topic.isWhole) return;
+    if (!isWorkflowTopic(topic)) return;
     this.#operate(tx, topic, (op) => moveStart(op, id));
   }
 

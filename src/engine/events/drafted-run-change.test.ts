@@ -1,0 +1,162 @@
+/** A drafted cancel or reschedule must leave runs as the operation alone would, whatever happens meanwhile. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { collectItems } from "../../../test/support/library-database.ts";
+import { seeds } from "../../../test/support/torture.ts";
+import { must } from "../../base/assert.ts";
+import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
+import type { StepChange } from "../../models/events/run-data/run-requests.ts";
+import { rowsUnder } from "../../models/events/runs/run-keys.ts";
+import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
+import { SeededRandom } from "../../ports/seeded-random.ts";
+import type { Shard } from "../../shard/shard.ts";
+import { open } from "../open/open.ts";
+
+const HOUR_MS = 3_600_000;
+const topic = "workflow.w";
+const topics = [topic, "workflow.parent", "jobs", "joins"];
+const kinds = ["late", "ready", "keyed", "asleep", "undo", "parent", "child", "batched"];
+const numbers = [0, 1, 2, 3, 4, 5, 6, 7];
+/** All databases start at the same simulated time, so that their rows can be compared. */
+const startTime = Date.now() + HOUR_MS;
+const common = { topic, input: "1", meta: { tag: "x" }, timeoutMs: 9 * HOUR_MS };
+const limited = (n: number) => ({ key: `k${n % 2}`, runsPerKey: 2 });
+
+type Database = Awaited<ReturnType<typeof openWithRuns>>;
+
+function childStep(kind: "child" | "job", id: string): StepChange {
+  const start = kind === "job" ? { topic: "jobs", input: "1" } : common;
+  return { name: id, kind, state: "waiting", start: { ...start, id, in: HOUR_MS } };
+}
+
+async function openWithRuns(t: TestContext) {
+  const db = await open(":memory:");
+  t.after(() => db.close({ timeoutMs: 0 }));
+  await db.clock.advance(startTime - db.clock.now());
+  const { events } = db;
+  const suspend = async (run: { topic: string; id: string }, steps: StepChange[]) => {
+    await events.startRun({ ...common, ...run });
+    const subscription = events.subscribe({ topic: run.topic, group: "workers" });
+    for await (const { deliveryId } of subscription) {
+      const claimed = await events.claimRun({ topic: run.topic, deliveryId });
+      assert.ok(claimed.status === "claimed");
+      const { revision } = claimed;
+      const wait = { name: "wait", kind: "signal", state: "waiting", signals: ["go"] } as const;
+      const rest = { steps: [...steps, wait], waits: ["wait"], wait: {} };
+      await events.saveRun({ ...run, deliveryId, revision, ...rest });
+      break;
+    }
+  };
+  const undoable = { name: "s", kind: "step", state: "done", hasUndo: true } as const;
+  for (const n of numbers) {
+    await suspend({ topic, id: `asleep${n}` }, []);
+    await suspend({ topic, id: `undo${n}` }, [undoable]);
+    await suspend({ topic, id: `parent${n}` }, [childStep("job", `job${n}`)]);
+  }
+  const steps = numbers.map((n) => childStep("child", `child${n}`));
+  await suspend({ topic: "workflow.parent", id: "p" }, steps);
+  const children = numbers.map((n) => ({
+    topic,
+    id: `batched${n}`,
+    payload: "1",
+    meta: common.meta,
+  }));
+  const join = { topic: "joins", id: "j", payload: "x" };
+  await db.transactAsync((tx) => tx.events.startBatch({ id: "b", children, join }));
+  for (const n of numbers) {
+    await events.startRun({ ...common, id: `late${n}`, in: HOUR_MS });
+    await events.startRun({ ...common, id: `ready${n}` });
+    await events.startRun({ ...common, id: `keyed${n}`, ...limited(n) });
+    // The signal stores the run of a batch's event.
+    if (n % 2 === 0) await events.signalRun({ topic, id: `batched${n}`, name: "go", data: "1" });
+  }
+  return db;
+}
+
+async function disturb({ events }: Database, random: SeededRandom): Promise<unknown> {
+  const n = random.below(numbers.length);
+  const id = `${kinds[random.below(kinds.length)]}${n}`;
+  const actions = [
+    () => events.signalRun({ topic, id, name: n % 2 ? "go" : "other", data: "1" }).catch(String),
+    () => events.cancelRun({ topic, id }),
+    () => events.cancel({ topic, ids: [id] }),
+    () => events.reschedule({ topic, ids: [id] }, startTime + 3 * HOUR_MS),
+    () => events.startRun({ ...common, id: `new-${id}`, ...limited(n) }),
+    () => events.cancel({ topic: "jobs", ids: [`job${n}`] }),
+    () => events.publish({ topic, id, payload: "1", in: HOUR_MS }, { allowDuplicate: true }),
+    async () => n === 0 && events.cancelRun({ topic: "workflow.parent", id: "p" }),
+  ];
+  return must(actions[random.below(actions.length)])();
+}
+
+/** The order of the runs in the operation decides the offsets of new events and the order of fields. */
+async function stateOf(db: Database) {
+  const { shard, topics: parts } = db.shardParts;
+  const links = topics.map((name) => batchRowKeys.links(parts.model.catalog.get(name).id));
+  const rows = [workflowRowPrefix, ...links].flatMap((prefix) =>
+    Array.from(rowsUnder(shard.tip, prefix), ([key, value]) => {
+      return [key, JSON.parse(String(Buffer.from(value)) || "0") as unknown];
+    }),
+  );
+  const events = await Promise.all(
+    topics.map((it) => collectItems(db.events.replay({ topic: it }))),
+  );
+  const texts = events.flat().map(({ id, at, meta }) => JSON.stringify([id, at, meta]));
+  return { rows, events: texts.toSorted(), batch: await db.events.getBatch("b") };
+}
+
+const allIds = kinds.flatMap((kind) => numbers.map((n) => `${kind}${n}`));
+const all = { topic, prefix: "" };
+/** `left` is the number of events whose ends an undisturbed operation handles itself. */
+const changes = {
+  "cancel of runs": { selector: all, left: numbers.length },
+  "cancel of runs by tag": { selector: { topic, meta: common.meta }, left: numbers.length },
+  "cancel of some runs": {
+    selector: { topic, ids: allIds.filter((id) => !id.endsWith("7")) },
+    left: 9,
+  },
+  "cancel of the jobs of runs": { selector: { topic: "jobs", prefix: "" }, left: 0 },
+  "reschedule of runs": { selector: all, at: startTime + 2 * HOUR_MS, left: 0 },
+  "reschedule of runs to now": { selector: all, at: startTime, left: 0 },
+};
+
+for (const [name, { left, ...request }] of Object.entries(changes)) {
+  for (const seed of [undefined, ...seeds(1, 30)]) {
+    const how = seed === undefined ? "undisturbed" : `seed ${seed}`;
+    test(`a drafted ${name} has the same effect, ${how}`, async (t) => {
+      const outcomes = [];
+      for (const isDrafted of [true, false]) {
+        const db = await openWithRuns(t);
+        const random = new SeededRandom(seed ?? 0);
+        const disturbances = seed === undefined ? 0 : 8;
+        const change = db.atomicEventChange({ namespaceId: 0, ...request });
+        for (let n = 0; n < disturbances; n++) await disturb(db, random);
+        if (isDrafted) await change.prepare();
+        for (let n = 0; n < disturbances; n++) await disturb(db, random);
+        const undrafted = t.mock.method(db.shardParts.topics.model.results, "changed");
+        const count = await (db.shardParts.shard as Shard).execute((tx) =>
+          isDrafted ? change.applyPrepared(tx) : change.apply(tx),
+        );
+        change.release();
+        const calls = undrafted.mock.calls.filter((it) => it.arguments[1].topic.name !== "joins");
+        if (isDrafted && seed === undefined) assert.equal(calls.length, left);
+        outcomes.push({ count, ...(await stateOf(db)) });
+      }
+      assert.deepEqual(outcomes[0], outcomes[1]);
+    });
+  }
+}
+
+test("the draft of a replacement does not cancel runs", async (t) => {
+  const db = await openWithRuns(t);
+  const before = await stateOf(db);
+  const selector = { topic, prefix: "child" };
+  const change = db.atomicEventChange({ namespaceId: 0, selector, isReplacing: true });
+  await change.prepare();
+  assert.equal(
+    db.shardParts.shard.run((tx) => change.applyPrepared(tx)),
+    numbers.length,
+  );
+  assert.deepEqual((await stateOf(db)).rows, before.rows);
+});
