@@ -6,6 +6,7 @@ import { CrashableDatabase, neverSettles } from "../../../test/support/crashable
 import { collectItems } from "../../../test/support/library-database.ts";
 import { must } from "../../base/assert.ts";
 import { PendingEventEditor } from "../../models/events/changes/pending-event-editor.ts";
+import { INDEXED_REPEATS_PER_ID_MAX } from "../../models/events/dedup/dedup.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EventSelector } from "./events-api.ts";
 
@@ -68,6 +69,16 @@ const meanwhile: Record<string, [keepsDraft: boolean, Meanwhile]> = {
     ({ db }) => {
       const events = [event("xe1"), event("e1"), { ...event("e1x"), priority: 1 }];
       return db.events.publishBatch(events, { allowDuplicate: true });
+    },
+  ],
+  "retention removes new events": [
+    true,
+    async (lives) => {
+      const { events } = lives.db;
+      await events.configureTopic("t", { retentionMs: 1000, retryBackoffMs: HOUR_MS });
+      await lives.work(({ id }) => assert.ok(id !== "xe1" && id !== "e1x"));
+      for (const id of ["xe1", "xe2", "e1x", "e1y"]) await events.publish({ ...event(id), in: 0 });
+      await lives.advance(120_000);
     },
   ],
   "a selected event is cancelled": [
@@ -213,6 +224,27 @@ test("a prepared reschedule to now keeps the publish order for an ordered group"
   await lives.work(({ id }) => void order.push(id));
   while (order.length <= COUNT) await lives.advance(1);
   assert.deepEqual(order, [...ids, "late"]);
+});
+
+test("a prepared reschedule to now keeps that order if an id was published many times", async (t) => {
+  const lives = await CrashableDatabase.start(t);
+  const { db } = lives;
+  const perKey = { tag: "key", ordered: true };
+  await settled(lives, db.events.limitGroup("workers", "t", { perKey }));
+  const published = ids.slice(0, 2 * INDEXED_REPEATS_PER_ID_MAX).flatMap((id) => ["often", id]);
+  const events = published.map((id) => ({ ...event(id), meta: { key: "k" } }));
+  await settled(lives, db.events.publishBatch(events, { allowDuplicate: true }));
+  const selector = { topic: "t", ids: published };
+  const change = db.atomicEventChange({ namespaceId: 0, selector, at: lives.node.clock.now() });
+  await settled(lives, change.prepare());
+  await lives.advance(5);
+  const applied = (db.shardParts.shard as Shard).execute((tx) => change.applyPrepared(tx));
+  assert.equal(await settled(lives, applied), published.length);
+
+  const order: string[] = [];
+  await lives.work(({ id }) => void order.push(id));
+  while (order.length < published.length) await lives.advance(1);
+  assert.deepEqual(order, published);
 });
 
 test("a cancel is drafted again if its topic gets the first batch meanwhile", async (t) => {

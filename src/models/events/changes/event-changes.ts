@@ -38,7 +38,7 @@ import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
 import type { LongReadRunner, EventLoopYield } from "../topics/long-reads.ts";
 import { findStoredEvent, RecentBlocks } from "../topics/lookup.ts";
 import { PendingEventEditor } from "./pending-event-editor.ts";
-import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
+import type { DueEvents, EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { ChangePreparer } from "./prepared-change.ts";
 import type { ChangePreparerDependencies } from "./prepared-change.ts";
@@ -122,11 +122,11 @@ export class CancelRescheduleService {
     this.preparer = new ChangePreparer({
       ...options,
       onCancelled,
-      finish: (tx, { known, rest }, change) => {
+      finish: (tx, { known, rest, due }, change) => {
         const step = new ChangeStep(tx, change, this.#hooks);
         step.addKnown(known);
         step.addEach(rest);
-        return step.store().changed;
+        return step.store(due).changed;
       },
     });
   }
@@ -491,10 +491,10 @@ class ChangeStep {
     this.#counts.ready = this.#changed.length;
   }
 
-  store(): EventCountsByState {
+  store(drafted?: DueEvents): EventCountsByState {
     const change = this.#change;
     const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, change);
-    this.#counts.pending += this.#pending.store();
+    this.#counts.pending += this.#pending.store(drafted);
     this.#fired.store(change.kind === "cancel" ? undefined : change.at);
     onChanged();
     return this.#counts;

@@ -42,6 +42,9 @@ export interface PendingEventEditorHooks {
   readonly history: HistoryRecorder;
 }
 
+/** Events that are rescheduled to a time that has come, and have yet to be fired, by partition. */
+export type DueEvents = ReadonlyMap<Partition, readonly DueSpan[]>;
+
 interface EditedBlocks {
   readonly partition: Partition;
   readonly blocks: { values(): Iterable<BlockEdit> };
@@ -76,18 +79,35 @@ export class PendingEventEditor {
     return this.#events.add(location);
   }
 
-  /** Writes all collected changes and returns the number of changed events. */
-  store(): number {
-    const change = blockChangeOf(this.#change, this.#isDue ? this.#tx.now : 0);
+  /**
+   * Writes all collected changes and returns the number of changed events. The events that a draft
+   * has made due fire together with these, because an ordered group needs them in publish order.
+   */
+  store(drafted?: DueEvents): number {
+    const tx = this.#tx;
+    const change = blockChangeOf(this.#change, this.#isDue ? tx.now : 0);
+    const due = new Map(drafted);
     let count = 0;
     for (const edits of this.#events.partitions()) {
-      this.#storePartition(edits, change);
+      const spans = this.#storePartition(edits, change).concat(due.get(edits.partition) ?? []);
+      due.set(
+        edits.partition,
+        spans.sort((a, b) => a.offset - b.offset),
+      );
       count += edits.offsets.length;
+    }
+    for (const [partition, spans] of [...due].sort(([a], [b]) => a.number - b.number)) {
+      if (change.kind === "reschedule" && spans.length > 0) {
+        const fired = appendFiredLog(tx, partition, { spans, scheduledFrom: change.at });
+        tx.onDurable(() => this.#hooks.onFired(partition, fired));
+      }
+      putPartitionCheckpoint(tx, partition);
     }
     return count;
   }
 
-  #storePartition(edits: PartitionEdits, change: BlockChange): void {
+  /** Returns the events that must fire now. */
+  #storePartition(edits: PartitionEdits, change: BlockChange): DueSpan[] {
     const tx = this.#tx;
     const hooks = this.#hooks;
     const { partition } = edits;
@@ -103,13 +123,11 @@ export class PendingEventEditor {
       tx.onDurable(() => reportCancelled(edits, hooks));
     } else {
       const spans = spansOfOffsets(offsets, change.due);
-      if (this.#isDue) fireRescheduled(tx, partition, { spans, at: change.at, hooks });
-      else {
-        for (const span of spans) putDueSpan(tx, partition, span);
-        tx.onApplied(() => hooks.onScheduled(partition, change.due));
-      }
+      if (this.#isDue) return spans;
+      for (const span of spans) putDueSpan(tx, partition, span);
+      tx.onApplied(() => hooks.onScheduled(partition, change.due));
     }
-    putPartitionCheckpoint(tx, partition);
+    return [];
   }
 }
 
@@ -148,14 +166,4 @@ export function reportCancelled(
       hooks.onCancelled({ partition, offset: block.firstOffset + k }, block);
     }
   }
-}
-
-/** Adds events to the fired log that were rescheduled to `at`, a time that has already come. */
-export function fireRescheduled(
-  tx: Transaction,
-  partition: Partition,
-  moved: { spans: readonly DueSpan[]; at: number; hooks: PendingEventEditorHooks },
-): void {
-  const fired = appendFiredLog(tx, partition, { spans: moved.spans, scheduledFrom: moved.at });
-  tx.onDurable(() => moved.hooks.onFired(partition, fired));
 }

@@ -30,6 +30,7 @@ import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { countRewrittenBlocks } from "../topics/edited-block.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
+import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -53,15 +54,14 @@ import {
   unsettledRange,
 } from "./event-search.ts";
 import type { EventSearchGenerator, FiredRange } from "./event-search.ts";
-import { FiredEventStateReader, isPending } from "./fired-states.ts";
+import { FiredEventStateReader } from "./fired-states.ts";
 import {
   blockChangeOf,
   countCancelled,
-  fireRescheduled,
   recordChangeHistory,
   reportCancelled,
 } from "./pending-event-editor.ts";
-import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
+import type { DueEvents, EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
 import { spansOfOffsets } from "./pending-event-set.ts";
 import { scanPendingEvents } from "./pending-scan.ts";
 import { compileEventSelector, idMatcher } from "./select.ts";
@@ -90,7 +90,7 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   /** Changes fired events and those that the draft leaves out, and returns their number. */
   finish(
     tx: Transaction,
-    events: Pick<CheckedFiredEvents, "known" | "rest">,
+    events: Pick<CheckedFiredEvents, "known" | "rest"> & { readonly due: DueEvents },
     change: EventChange,
   ): number;
 }
@@ -212,14 +212,14 @@ export class ChangePreparer {
     const pending = plan.pending.map((events) => events.check(tx, { states, ends, onLeft }));
     // Search first, so that events that the draft makes due are not found again.
     const rest = predecessors === undefined ? findRest(tx, plan, fired.rest) : [];
-    if (rest === undefined || wouldBreakOrder(tx, plan, rest)) return undefined;
     plan.draftedEnds?.check(tx);
     if (!omitsRows && !draft.applyTo(tx)) return undefined;
     const written = pending.map((writeDropped) => writeDropped());
     const count = this.#applyPending(tx, plan, written);
     fired.onApplied();
     plan.draftedEnds?.finishRuns(tx);
-    const others = this.#deps.finish(tx, { known: fired.known, rest }, plan.change);
+    const due = dueEventsOf(plan, written);
+    const others = this.#deps.finish(tx, { known: fired.known, rest, due }, plan.change);
     // The last child releases the join, so this must follow a change of the join itself.
     plan.draftedEnds?.report(tx, ends.kept);
     return count + others;
@@ -341,10 +341,7 @@ export class ChangePreparer {
       countRewrittenBlocks(tx, partition, addedBytes);
       recordChangeHistory(tx, events, { change, history: hooks.history });
       if (change.kind === "cancel") countCancelled(tx, partition, offsets.length);
-      else if (isDue) {
-        const spans = spansOfOffsets(offsets, change.due);
-        fireRescheduled(tx, partition, { spans, at: change.at, hooks });
-      } else tx.onApplied(() => hooks.onScheduled(partition, change.due));
+      else if (!isDue) tx.onApplied(() => hooks.onScheduled(partition, change.due));
       putPartitionCheckpoint(tx, partition);
     }
     // The partitions share one histogram, which the next request of a monitor builds again.
@@ -357,20 +354,12 @@ export class ChangePreparer {
   }
 }
 
-/**
- * An ordered group must get the events that become due together in publish order. The drafted ones
- * fire first, so every other pending event must be newer than the draft.
- */
-function wouldBreakOrder(
-  view: ReadView,
-  { isDue, topic, ends, pending }: ChangePlan,
-  rest: readonly EventLocation[],
-): boolean {
-  if (!isDue || !topic.hasOrderedGroup || pending.length === 0) return false;
-  const isNewer = ({ partition, offset }: EventLocation): boolean =>
-    offset >= (ends.get(partition) ?? 0) &&
-    pending.every((drafted) => drafted.partition.number <= partition.number);
-  return rest.some((location) => !isNewer(location) && isPending(view, location));
+function dueEventsOf(
+  { isDue, change }: ChangePlan,
+  written: readonly WrittenPendingEvents[],
+): DueEvents {
+  if (!isDue || change.kind === "cancel") return new Map();
+  return new Map(written.map((it) => [it.partition, spansOfOffsets(it.offsets, change.due)]));
 }
 
 /** This may come late, because an entry of the dedup index is only a hint. */
@@ -386,12 +375,8 @@ function* forgetIds(
   }
 }
 
-/** Adds the events that the draft has not seen. Returns undefined if that needs a new search. */
-function findRest(
-  view: ReadView,
-  plan: ChangePlan,
-  rest: EventLocation[],
-): EventLocation[] | undefined {
+/** Adds the events that the draft has not seen. */
+function findRest(view: ReadView, plan: ChangePlan, rest: EventLocation[]): EventLocation[] {
   const { topic, selection, ends, scanned } = plan;
   const matches = selection.kind === "ids" ? idMatcher(selection.ids) : selection.matches;
   const addAll = (search: EventSearchGenerator): void => {
@@ -410,21 +395,20 @@ function findRest(
       addAll(scanFired(view, { partition, from: Math.max(from, seen.to), to }, matches));
       addAll(scanRetries(view, partition, matches));
     }
-    let offset = ends.get(partition) ?? 0;
-    const start = partition.blocksPrefix + encodeKeyU48(offset);
+    // Retention may have removed or merged new blocks, but keeps the id of an unfinished event.
+    const end = ends.get(partition) ?? 0;
+    const first = findBlock(view, partition, end)?.firstOffset ?? end;
+    const start = partition.blocksPrefix + encodeKeyU48(first);
     for (const [key, row] of view.range(start, partition.blocksEnd)) {
       const block = new EventBlock(row, firstOffsetFromBlockKey(key));
-      if (block.firstOffset !== offset) return undefined;
-      for (let k = 0; k < block.count; k++, offset++) {
-        // Retention has left only the id, but the event may still wait for a retry.
-        if (block.isRemoved(k)) return undefined;
+      for (let k = Math.max(0, end - block.firstOffset); k < block.count; k++) {
+        if (block.length(k) === 0) continue;
         const from = block.start(k);
-        const isSelected = !block.isGone(k) && matches(block.bytes, from, from + block.length(k));
-        if (!block.isGone(k)) plan.draftedEnds?.onPublished(block.event(k));
-        if (isSelected) rest.push({ partition, offset });
+        const to = from + block.length(k);
+        plan.draftedEnds?.onPublished(block.bytes.subarray(from, to));
+        if (matches(block.bytes, from, to)) rest.push({ partition, offset: block.firstOffset + k });
       }
     }
-    if (offset !== partition.nextOffset) return undefined;
   }
   // Neighbouring events share the reads of their block.
   return rest.sort((a, b) => a.partition.number - b.partition.number || a.offset - b.offset);
