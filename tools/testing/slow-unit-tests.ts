@@ -44,6 +44,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/events/atomic-event-change.test.ts",
   "src/engine/events/atomic-fired-change.test.ts",
   "src/engine/events/disturbed-draft.test.ts",
+  "src/engine/events/drafted-run-change.test.ts",
   "src/engine/events/event-lookup-and-change.test.ts",
   "src/engine/events/resume-position-tracker.fuzz.test.ts",
   "src/engine/keys/namespaces-service.test.ts",

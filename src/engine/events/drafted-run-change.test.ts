@@ -1,4 +1,4 @@
-/** A drafted cancel or reschedule must leave runs as the operation alone would, whatever happens meanwhile. */
+/** A drafted change must leave runs as the operation alone would, whatever happens meanwhile. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -6,11 +6,12 @@ import { collectItems } from "../../../test/support/library-database.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
-import type { StepChange } from "../../models/events/run-data/run-requests.ts";
+import type { SaveRunRequest, StepChange } from "../../models/events/run-data/run-requests.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
 import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { WriteDraft } from "../../shard/write-draft.ts";
 import { open } from "../open/open.ts";
 
 const HOUR_MS = 3_600_000;
@@ -159,4 +160,52 @@ test("the draft of a replacement does not cancel runs", async (t) => {
     numbers.length,
   );
   assert.deepEqual((await stateOf(db)).rows, before.rows);
+});
+
+test("a drafted retry includes the children that fail or stop before and during the draft", async (t) => {
+  const outcomes = [];
+  for (const isDrafted of [true, false]) {
+    const db = await openWithRuns(t);
+    const { events } = db;
+    const saveNext = async (name: string, changed: Partial<SaveRunRequest>) => {
+      for await (const { deliveryId } of events.subscribe({ topic: name, group: "workers" })) {
+        const claimed = await events.claimRun({ topic: name, deliveryId });
+        assert.ok(claimed.status === "claimed");
+        await events.saveRun({ topic: name, deliveryId, revision: claimed.revision, ...changed });
+        break;
+      }
+    };
+    const parent = { topic: "workflow.large", id: "p" };
+    const child = (n: number) => ({ topic: `workflow.child${n}`, id: "c", input: "1" });
+    const steps = Array.from({ length: 1500 }, (_, n): StepChange => {
+      if (n < 3) return { name: `z${n}`, kind: "child", state: "waiting", start: child(n) };
+      return n < 200 ? childStep("job", `j${n}`) : { name: `s${n}`, kind: "step", state: "done" };
+    });
+    await events.startRun({ ...parent, input: "1" });
+    await saveNext(parent.topic, { steps, failure: { error: "x" }, end: {} });
+    const stop = async (n: number) => {
+      const { topic: name, id } = child(n);
+      await saveNext(name, { steps: [{ name: "s", kind: "step", state: "done", hasUndo: true }] });
+      await events.cancelRun({ topic: name, id });
+      await events.cancel({ topic: "jobs", prefix: `j${n + 1}` });
+    };
+    await stop(0);
+    const { drafts } = db.shardParts.shard;
+    const build = drafts.build.bind(drafts);
+    t.mock.method(drafts, "build", async (...args: Parameters<typeof build>) => {
+      const drafted = isDrafted ? await build(...args) : undefined;
+      await stop(1);
+      return drafted;
+    });
+    const applyTo = t.mock.method(WriteDraft.prototype, "applyTo");
+    assert.equal(await events.retryRun(parent), true);
+    assert.deepEqual(
+      applyTo.mock.calls.map(({ result }) => result),
+      isDrafted ? [true] : [],
+    );
+    applyTo.mock.restore();
+    outcomes.push(await stateOf(db));
+  }
+  assert.deepEqual(outcomes[0], outcomes[1]);
+  assert.equal(JSON.stringify(outcomes[0]).match(/retryAfterUndo/g)?.length, 2);
 });

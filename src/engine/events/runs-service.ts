@@ -39,8 +39,19 @@ export class RunsService implements RunsApi {
     return this.#write("cancelRun", request);
   }
 
-  retryRun(request: RequestOf<"retryRun">) {
-    return this.#write("retryRun", request);
+  async retryRun(request: RequestOf<"retryRun">): Promise<boolean> {
+    checkRunRequest("retryRun", request);
+    const { shard, model } = this.#parts.options;
+    const drafting = model.runs.draftRetry(this.#namespaceId(), request);
+    if (drafting === undefined) return this.#write("retryRun", request);
+    const command = { operation: "retryRun", request, draftedRetry: await drafting } as const;
+    try {
+      return await shard.execute(
+        (tx) => model.runs.apply(tx, this.#namespaceId(), command) === true,
+      );
+    } finally {
+      command.draftedRetry?.draft.release();
+    }
   }
 
   forkRun(request: RequestOf<"forkRun">) {
@@ -70,7 +81,7 @@ export class RunsService implements RunsApi {
     const drafted = await model.runs.draftSteps(this.#namespaceId(), request);
     try {
       return (await shard.execute((tx) => {
-        return model.runs.apply(tx, this.#namespaceId(), { ...command, drafted });
+        return model.runs.apply(tx, this.#namespaceId(), { ...command, draftedSteps: drafted });
       })) as SaveRunReply;
     } finally {
       drafted?.draft.release();

@@ -26,7 +26,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     namespaces: "create exists setCache getCache",
     bucket: "insertOne listIndexes watch create describe put createView",
     events: `publish subscribe work result reportProgress setFailurePolicy getBatch listBatches
-      listBatchChildren startRun signalRun retryRun importRun claimRun writeOutput getRun
+      listBatchChildren startRun signalRun importRun claimRun writeOutput getRun
       listRunSteps listRunSignals listRuns countRuns readOutput listDeadLetters schedule pauseSchedule
       runSchedule deleteSchedule previewSchedule configureTopic pauseTopic createGroup pauseGroup
       limitGroup listBlockedKeys publishEncoded subscribeEncoded takeEncoded settleEncoded
@@ -46,6 +46,6 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     events: `publishBatch replay cancel cancelEvents reschedule rescheduleEvents get eventState
       listPending cancelRun forkRun deployWorkflow redriveDeadLetters purgeDeadLetters listSchedules
       deleteTopic listTopics listPartitions schedulerStatus runRetention getGroup listGroups
-      deleteGroup seekGroup saveRun publishBatchEncoded replayEncoded`,
+      deleteGroup seekGroup saveRun retryRun publishBatchEncoded replayEncoded`,
   }),
 };

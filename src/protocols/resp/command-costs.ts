@@ -34,7 +34,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     event.unsubscribe event.ack event.nack event.postpone event.extend event.take event.progress
     event.result event.replay series.stream series.unstream
     workflow.get workflow.steps workflow.list workflow.read workflow.start workflow.signal
-    workflow.cancel workflow.retry workflow.fork workflow.claim workflow.step workflow.wait
+    workflow.cancel workflow.fork workflow.claim workflow.step workflow.wait
     workflow.end workflow.write
     bucket.create bucket.locate bucket.remove bucket.purge bucket.close bucket.cursors
     bucket.watch`),
@@ -54,7 +54,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     cluster|countkeysinslot cluster|getkeysinslot
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list
     acl|dryrun
-    event.cancel event.reschedule workflow.save
+    event.cancel event.reschedule workflow.save workflow.retry
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
     bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector
     bucket.index`),

@@ -47,6 +47,12 @@ export type DraftedSteps = Drafted<{
   readonly starts: { check(tx: Transaction): readonly RunMessage[]; finish(tx: Transaction): void };
 }>;
 
+/**
+ * See drafted-retry.ts. The function applies the draft, and returns the steps whose children are left
+ * to the operation, or undefined if the draft is outdated.
+ */
+export type DraftedRetry = Drafted<(op: RunOperation) => readonly string[] | undefined>;
+
 export class RunOperation {
   readonly tx: Transaction;
   readonly deps: RunDependencies;
@@ -56,6 +62,7 @@ export class RunOperation {
   /** Whether the operation has added rows that 0.2.0 does not know. */
   hasAddedRows = false;
   draftedSteps: DraftedSteps | undefined;
+  draftedRetry: DraftedRetry | undefined;
   readonly #runs = new Map<string, OpenRun>();
   readonly #effects: (() => void)[] = [];
 

@@ -4,6 +4,7 @@ import { readKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { rowsUnder } from "./run-keys.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
+import { readJsonRow } from "../results/batch-rows.ts";
 import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
@@ -138,27 +139,29 @@ export function repeatChildCancellation(run: OpenRun, link: StepLink): void {
 
 /** Makes a retry include the children that failed after their parent had, or are being undone. */
 export function reopenFailedChildren(run: OpenRun, force: boolean): void {
-  resumeChildren(run, force);
-  for (const name of stepNamesIn(run, "childEnd")) {
-    const key = run.keys.named("childEnd", name);
-    const { state } = must(run.read<ChildEnd>(key));
-    if (state === "done") continue;
-    run.tx.delete(key);
-    const step = must(findStep(run.tx, run.keys, name));
-    reopenStep(run, { ...step, hasChildDied: state === "dead" || undefined });
-  }
+  const left = run.op.draftedRetry?.result(run.op);
+  resumeChildren(run, left ?? stepNamesIn(run, "openChild"), force);
+  for (const name of left ?? stepNamesIn(run, "childEnd")) reopenIfChildFailed(run, name);
+}
+
+export function reopenIfChildFailed(run: RunWithSteps & Pick<ParentRun, "tx">, name: string): void {
+  const key = run.keys.named("childEnd", name);
+  const state = readJsonRow<ChildEnd>(run.tx, key)?.state;
+  if (state === undefined || state === "done") return;
+  run.tx.delete(key);
+  const step = must(findStep(run.tx, run.keys, name));
+  reopenStep(run, { ...step, hasChildDied: state === "dead" || undefined });
 }
 
 /** Only a child that is being undone needs a message, so the steps of the others are not read. */
-function resumeChildren(run: OpenRun, force: boolean): void {
+function resumeChildren(run: OpenRun, steps: readonly string[], force: boolean): void {
   const { tx, keys, op } = run;
   const { namespaceId } = op.topic;
-  const prefix = keys.part("openChild");
-  const children = Array.from(rowsUnder(tx, prefix), ([key, value]) => {
-    const { topic, id } = decodeJsonRowValue<RunAddress>(value);
-    const link = linkTo(run, readKeyText(key, prefix.length).text);
-    const action = { kind: "resumeChild", link, force } as const;
-    return { kind: "run", namespaceId, topic, id, action } as const;
+  const children = steps.flatMap((step) => {
+    const child = run.read<RunAddress>(keys.named("openChild", step));
+    if (child === undefined) return [];
+    const action = { kind: "resumeChild", link: linkTo(run, step), force } as const;
+    return { kind: "run", namespaceId, topic: child.topic, id: child.id, action } as const;
   });
   // An earlier message of this operation may still stop a child.
   op.afterwards(() => {

@@ -126,7 +126,7 @@ export function stepNamesIn(run: OpenRun, part: RunDataPart): string[] {
 }
 
 /** Makes a step run again when the function next requests it. */
-export function reopenStep(run: OpenRun, step: StepRow, isForced?: true): void {
+export function reopenStep(run: RunWithSteps, step: StepRow, isForced?: true): void {
   const { index, name, kind, attempts, child, hasChildDied, undoes } = step;
   const round = step.isUndone === true ? (step.round ?? 0) + 1 : step.round;
   const firstSequence = step.firstSequence ?? (step.isUndone === true ? step.sequence : undefined);

@@ -21,9 +21,10 @@ import type { EndDrafterDependencies } from "./end-drafter.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
+import { isLargeRetry, writeRetry } from "./drafted-retry.ts";
 import { writeSteps } from "./drafted-steps.ts";
 import type { DraftRegistry } from "../../../shard/write-draft.ts";
-import type { DraftedSteps } from "./open-run.ts";
+import type { DraftedRetry, DraftedSteps } from "./open-run.ts";
 import { RunOperation } from "./open-run.ts";
 import { writeOutput } from "./output-streams.ts";
 import type { RunMessage } from "../results/run-message.ts";
@@ -38,6 +39,7 @@ import { noRuns, RunReader } from "./run-reader.ts";
 import type { RunReads } from "./run-reader.ts";
 import type {
   CancelRunRequest,
+  RunAddress,
   RunCommand,
   RunReply,
   SaveRunRequest,
@@ -124,9 +126,9 @@ export class WorkflowRuns {
   apply(
     tx: Transaction,
     namespaceId: number,
-    command: RunCommand & { readonly drafted?: DraftedSteps | undefined },
+    command: RunCommand & Partial<Pick<RunOperation, "draftedSteps" | "draftedRetry">>,
   ): RunReply {
-    const { operation, request, expected, drafted } = command;
+    const { operation, request, expected } = command;
     const ref = topicRef(namespaceId, request.topic);
     const isDefault = operation === "deployWorkflow" && !hasDeployedSettings(request);
     // The topic of a workflow without settings stays as it is until it has a run.
@@ -141,7 +143,8 @@ export class WorkflowRuns {
       topic === undefined
         ? replyWithoutTopic(command)
         : this.#operate(tx, topic, (op) => {
-            op.draftedSteps = drafted;
+            op.draftedSteps = command.draftedSteps;
+            op.draftedRetry = command.draftedRetry;
             return this.#applyIfSupported(op, command);
           });
     if (reply === true) this.#quota.check(tx, namespaceId, command);
@@ -158,6 +161,15 @@ export class WorkflowRuns {
     return this.#drafts.build((draft) =>
       writeSteps(draft, request, { topic, id, deps: this.#childStarts }),
     );
+  }
+
+  /** Returns undefined unless the run has many children. The caller must release the result's draft. */
+  draftRetry(namespaceId: number, run: RunAddress): Promise<DraftedRetry | undefined> | undefined {
+    const deps = this.#childStarts;
+    const { id } = run;
+    const topic = this.#catalog.find(topicRef(namespaceId, run.topic));
+    if (!topic || !isLargeRetry(readJsonRow(deps.tip, runRowKey(topic.id, id)))) return undefined;
+    return this.#drafts.build((draft) => writeRetry(draft, { topic, id, deps }));
   }
 
   /** Returns undefined for a reschedule of jobs, which their batches and steps do not notice. */
