@@ -8,6 +8,7 @@
  * drops only that part.
  */
 import { isCronosError } from "../base/errors.ts";
+import type { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -16,7 +17,7 @@ import { schedulerOf } from "../ports/scheduler.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import type { LongWriteTracker } from "./long-writes.ts";
-import { isInternalError, OperationTransaction } from "./operation.ts";
+import { invalidWriteSizeError, isInternalError, OperationTransaction } from "./operation.ts";
 import { STAGED_WRITES_MIN } from "./staged-commits.ts";
 import type { CommitStager } from "./staged-commits.ts";
 import { stageWrites } from "./staged-writes.ts";
@@ -88,8 +89,10 @@ export class WriteDraft implements ReadView {
     return this.#valid.has(this);
   }
 
-  get isTooLarge(): boolean {
-    return this.#bytes > this.#deps.bytesMax;
+  /** The error of an operation with the same writes, if they exceed its limit. */
+  get sizeError(): CronosError | undefined {
+    const { bytesMax } = this.#deps;
+    return this.#bytes > bytesMax ? invalidWriteSizeError(this.#bytes, bytesMax) : undefined;
   }
 
   get(key: Key): Uint8Array | undefined {
@@ -298,7 +301,7 @@ export class DraftRegistry {
           if (!draft.isValid) break;
           step = runSlice(steps, clock);
           draft.endSlice();
-          if (draft.isTooLarge) return undefined;
+          if (draft.sizeError !== undefined) return undefined;
         }
         if (step?.done !== true) continue;
         if (step.value === undefined) return undefined;

@@ -8,6 +8,7 @@ import { must } from "../../base/assert.ts";
 import { PendingEventEditor } from "../../models/events/changes/pending-event-editor.ts";
 import { INDEXED_REPEATS_PER_ID_MAX } from "../../models/events/dedup/dedup.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { open } from "../open/open.ts";
 import type { EventSelector } from "./events-api.ts";
 
 const COUNT = 1600;
@@ -264,4 +265,20 @@ test("a cancel is drafted again if its topic gets the first batch meanwhile", as
   await settled(lives, cancelled);
   assert.equal(direct.mock.callCount(), 0);
   assert.equal((await settled(lives, db.events.getBatch("b")))?.cancelled, 1);
+});
+
+test("a change whose draft is too large fails without being tried again", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  const payload = "x".repeat(1_000_000);
+  const large = ids.slice(
+    0,
+    Math.ceil((db.shardParts.shard as Shard).operationBytesMax / payload.length),
+  );
+  for (const id of large) await db.events.publish({ ...event(id), payload });
+  const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
+  const moved = db.transactAsync((tx) => tx.events.reschedule({ topic: "t", ids }, db.clock.now()));
+  await assert.rejects(moved, { code: "TOO_LARGE" });
+  assert.equal(direct.mock.callCount(), 0);
+  assert.equal(await db.events.eventState("t", "e0"), "pending");
 });

@@ -1,4 +1,5 @@
 /** A cancel or reschedule that is one operation. A large one is prepared in time slices first. */
+import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { PreparedChange } from "../../models/events/changes/prepared-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -27,6 +28,7 @@ export class AtomicEventChange implements CommitPreparation {
   readonly #request: AtomicEventChangeRequest;
   readonly #now: () => number;
   #prepared: PreparedChange | undefined;
+  #sizeError: CronosError | undefined;
   #predecessors: DraftedPredecessorIndex | undefined;
 
   constructor(model: EventsModel, request: AtomicEventChangeRequest, now: () => number) {
@@ -55,11 +57,14 @@ export class AtomicEventChange implements CommitPreparation {
         ? () => (this.#predecessors = new DraftedPredecessorIndex())
         : undefined;
     const request = change && { selector: this.#selector, change, isReplacing, newCollector };
-    this.#prepared = request && (await this.#model.changes.preparer.prepare(request));
+    const prepared = request && (await this.#model.changes.preparer.prepare(request));
+    if (!(prepared instanceof CronosError)) this.#prepared = prepared;
+    else if (!isReplacing) this.#sizeError = prepared;
   }
 
   /** Changes the events in the running operation, and returns their number. */
   apply(tx: Transaction): number {
+    this.#checkSize(tx);
     // This shard must refuse a divided topic, of which it has only some partitions.
     const mayApply = tx.atFinish === undefined && this.#prepared?.result.topic.isWhole === true;
     const count = mayApply ? this.applyPrepared(tx) : undefined;
@@ -71,12 +76,18 @@ export class AtomicEventChange implements CommitPreparation {
 
   /** Returns undefined, and changes nothing, if the change is not prepared or that is outdated. */
   applyPrepared(tx: Transaction, omitsRows = false): number | undefined {
+    this.#checkSize(tx);
     return this.#prepared && this.#model.changes.preparer.apply(tx, this.#prepared, omitsRows);
   }
 
   release(): void {
     this.#prepared?.draft.release();
-    this.#prepared = this.#predecessors = undefined;
+    this.#prepared = this.#predecessors = this.#sizeError = undefined;
+  }
+
+  /** The operation would hold the thread for seconds, only to fail too. A dry run has no limit. */
+  #checkSize(tx: Transaction): void {
+    if (this.#sizeError !== undefined && tx.atFinish === undefined) throw this.#sizeError;
   }
 
   get #selector() {

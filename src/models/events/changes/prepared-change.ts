@@ -14,6 +14,7 @@
  * finds the other events itself, because it may have to spare them.
  */
 import { isCronosError } from "../../../base/errors.ts";
+import type { CronosError } from "../../../base/errors.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -152,15 +153,16 @@ export class ChangePreparer {
     return count >= PREPARED_EVENTS_MIN;
   }
 
-  /** The caller must release the result's draft. */
-  async prepare(request: ChangeToPrepare): Promise<PreparedChange | undefined> {
+  /** The caller must release the result's draft. Returns an error if the change is too large. */
+  async prepare(request: ChangeToPrepare): Promise<PreparedChange | CronosError | undefined> {
     const { shard, backlog } = this.#deps;
     for (let attempt = 1; ; attempt++) {
       // The operation reports the failure, if it lasts.
       await backlog.whenPublished(request.selector.topic)?.catch(() => {});
-      const prepared = await shard.drafts.build((draft) => this.#plan(draft, request));
-      if (prepared === undefined || this.#isCurrent(prepared.result) || attempt === PLANS_MAX)
-        return prepared;
+      let last: WriteDraft | undefined;
+      const prepared = await shard.drafts.build((draft) => this.#plan((last = draft), request));
+      if (prepared === undefined) return last?.sizeError;
+      if (this.#isCurrent(prepared.result) || attempt === PLANS_MAX) return prepared;
       prepared.draft.release();
     }
   }
