@@ -156,7 +156,7 @@ export class MonitoringSession {
       .checkGroup(topicIdsOf(this.#topicsOf("listPartitions", query)), query);
     const { series, clock, rates } = this.#parts;
     const intervalMs = rates.intervalMs || INTERVAL_MS_USUAL;
-    return readEventRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
+    return readEventRates({ series, intervalMs, clock }, this.#viewer, query);
   }
 
   async schedules(query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>> {

@@ -3,6 +3,8 @@
  * see.
  */
 import { isCronosError } from "../../base/errors.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { forEachInTimeSlices } from "../common/time-slices.ts";
 import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { toTagValue } from "./event-rate-recorder.ts";
@@ -41,7 +43,7 @@ export type EventRates = Readonly<Record<EventMetricName, readonly number[]>> & 
 export interface EventRatesDependencies {
   readonly series: (database: string) => SeriesApi;
   readonly intervalMs: number;
-  readonly now: number;
+  readonly clock: Clock;
 }
 
 export async function readEventRates(
@@ -49,8 +51,8 @@ export async function readEventRates(
   viewer: MonitorAccessFilter,
   query: EventRatesQuery,
 ): Promise<EventRates> {
-  const { intervalMs, now } = source;
-  const to = Math.floor(Math.min(query.to, now) / intervalMs) * intervalMs;
+  const { intervalMs, clock } = source;
+  const to = Math.floor(Math.min(query.to, clock.now()) / intervalMs) * intervalMs;
   const stepMs = Math.max(1, Math.ceil((to - query.from) / query.bins / intervalMs)) * intervalMs;
   const bins = Math.max(1, Math.ceil((to - query.from) / stepMs));
   const from = to - bins * stepMs;
@@ -70,17 +72,20 @@ export async function readEventRates(
       to,
       stepMs,
     });
-    for (const row of results.flatMap(({ tags, rows }) =>
-      viewer.sees("listPartitions", tags["topic"] ?? "") ? rows : [],
-    )) {
-      const bin = (row.time - from) / stepMs;
+    const addSeries = ({ tags, rows }: (typeof results)[number]): void => {
+      if (!viewer.sees("listPartitions", tags["topic"] ?? "")) return;
       for (const name of [...counts, ...levels]) {
         const values = sums.get(name) as number[];
-        const value = (row[name] ?? 0) / (counts.some((each) => each === name) ? stepMs / 1000 : 1);
-        const sum = values[bin] ?? 0;
-        values[bin] = name === "age" ? Math.max(sum, value) : sum + value;
+        const divisor = counts.some((each) => each === name) ? stepMs / 1000 : 1;
+        for (const row of rows) {
+          const bin = (row.time - from) / stepMs;
+          const value = (row[name] ?? 0) / divisor;
+          const sum = values[bin] ?? 0;
+          values[bin] = name === "age" ? Math.max(sum, value) : sum + value;
+        }
       }
-    }
+    };
+    await forEachInTimeSlices(results, addSeries, clock);
   }
   return { from, stepMs, ...(Object.fromEntries(sums) as Record<EventMetricName, number[]>) };
 }
