@@ -5,7 +5,7 @@ import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { positionBeforeDueTime } from "../changes/pending-merge.ts";
 import type { DueOrderPosition } from "../changes/pending-merge.ts";
 import { ReplayRange } from "./replay-range.ts";
-import { buildNextReplayWindow } from "./replay-window.ts";
+import { buildNextReplayWindow, defaultReplayWindowLimits } from "./replay-window.ts";
 import type { ReplayWindowLimits } from "./replay-window.ts";
 import { FiredLogZoneMap } from "./replay-zones.ts";
 import type { FiredLogZoneLimits } from "./replay-zones.ts";
@@ -109,4 +109,20 @@ test("buildNextReplayWindow() returns every event once and in order, however sma
     ),
     { numRuns: 100, includeErrorInReport: true },
   );
+});
+
+test("building a window pauses among late events that have the same time", async () => {
+  const db = await EventsShard.open();
+  const at = db.clock.now() - 1000;
+  for (let b = 0; b < 10; b++) {
+    const event = (_: unknown, k: number) => ({ topic: "t", id: `${b}/${k}`, at, payload: "x" });
+    await db.publish(Array.from({ length: 1000 }, event));
+    await db.clock.advance(1);
+  }
+  const bounds = { partition: undefined, from: 0, to: at + 1, startOffset: 0 };
+  const range = new ReplayRange(db.model.catalog.get("t"), bounds);
+  const context = { range, zones: new FiredLogZoneMap(range), limits: defaultReplayWindowLimits };
+  const pauses = [...buildNextReplayWindow(db.shard.durable, context, positionBeforeDueTime(0))];
+  assert.ok(pauses.length >= 3, `${pauses.length} pauses`);
+  await db.close();
 });

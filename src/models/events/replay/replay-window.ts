@@ -15,7 +15,7 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
-import type { ReadView, Row } from "../../../store/base-tree.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventBlock } from "../topics/block.ts";
 import {
   firedRowEndSequence,
@@ -230,8 +230,11 @@ function* readZone(
   while (sequence < zone.end) {
     let last = zone.end;
     for (const row of view.range(partition.firedPrefix + encodeKeyU48(sequence), endKey)) {
-      for (const span of scheduledSpans(view, partition, row)) {
-        steps++;
+      // Each event that was published late is read, even if they all form one span.
+      const isLate = firedRowMinScheduleTime(row) !== 0;
+      const spans = decodeFiredRowSpans(row);
+      for (const { count } of spans) steps += isLate ? count : 1;
+      for (const span of isLate ? lateSpans(view, partition, spans) : spans) {
         addSpan(state.reading, { partition, span, times });
       }
       if (steps < SPANS_PER_STEP) continue;
@@ -278,15 +281,6 @@ function addSpan(
     count -= skipped;
   }
   if (count > 0) fired.add({ due, partition: number, offset, count });
-}
-
-/**
- * Returns the event ranges in one row of the log of fired events, with `due` set to the time that
- * the publisher requested. That differs from the stored due time for events published late.
- */
-function scheduledSpans(view: ReadView, partition: Partition, row: Row): Iterable<DueSpan> {
-  const spans = decodeFiredRowSpans(row);
-  return firedRowMinScheduleTime(row) === 0 ? spans : lateSpans(view, partition, spans);
 }
 
 /**
