@@ -21,7 +21,7 @@ export const POLL_EVENTS_MAX = 1000;
 /** A response stops collecting events once it reaches this size. */
 export const POLL_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * The maximum number of ticks that a non-blocking request waits for a busy group to find events.
+ * The maximum number of ticks or slices that a non-blocking request waits for a busy group to find events.
  */
 const TICKS_MAX = 100;
 
@@ -167,8 +167,10 @@ export class EventPoll implements EventPollHandle, Subscriber {
       else this.#end(this.#deliveries);
       return;
     }
-    const isBusy = member.group.pumpScheduled && ++this.#checks < TICKS_MAX;
+    const { pumpScheduled, pumpPause } = member.group;
+    const isBusy = pumpScheduled && ++this.#checks < TICKS_MAX;
     if (this.#isTimeOver && !isBusy) this.#end([]);
+    else if (this.#isTimeOver && pumpPause) void pumpPause.then(() => this.#scheduleCheck());
     else if (this.#isTimeOver) this.#scheduleCheck();
     // All delivered events were revoked, so ask again.
     else this.#request(member);

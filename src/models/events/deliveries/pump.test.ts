@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
 
 test("the pump continues in later ticks, and serves the highest priority first", async (t) => {
   const db = await EngineFixture.start(t);
@@ -24,3 +25,27 @@ test("the pump skips many cancelled events in several deliveries", async (t) => 
     [1000, 1000, 500, 1],
   );
 });
+
+for (const limit of [{ concurrency: 1 }, { ordered: true }]) {
+  test(`a backlog is parked in time slices, with ${JSON.stringify(limit)}`, async (t) => {
+    const db = await EngineFixture.start(t, { topic: { partitions: 1 } });
+    await db.events.limitGroup("g", "t", { perKey: { tag: "user", ...limit } });
+    const events = Array.from({ length: 3001 }, (_, n) => {
+      const user = n > 0 && n % 600 === 0 ? `quiet-${n}` : "busy";
+      return { ...db.event(`e${n}`, db.now), meta: { user } };
+    });
+    await db.events.publishBatch(events);
+    await db.waitForIdle();
+    const waiting: (() => void)[] = [];
+    const slices = t.mock.method(schedulerOf(db.engine.shardParts.clock), "nextUpkeepSlice", () => {
+      return new Promise<void>((resolve) => waiting.push(resolve));
+    });
+    const inbox = await db.subscribe();
+    await db.waitForIdle();
+    assert.deepEqual(inbox.ids, ["e0", "e600", "e1200"]);
+    slices.mock.restore();
+    for (const resume of waiting) resume();
+    await db.waitForIdle();
+    assert.deepEqual(inbox.ids, ["e0", "e600", "e1200", "e1800", "e2400", "e3000"]);
+  });
+}

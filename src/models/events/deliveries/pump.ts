@@ -4,10 +4,12 @@
  *
  * The pump runs at most once per group and tick of the event loop, however often it is triggered.
  * The triggers are a fired event, a due retry, freed credits, a drained socket and a new member.
+ * Parking a backlog grows with the data, so it continues in time slices instead.
  */
 import type { Clock } from "../../../ports/clock.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { DeliveryBatchBuilder } from "../groups/delivery-batch-builder.ts";
+import { DeliveryBatchBuilder, PARK_BATCH_EVENTS_MAX } from "../groups/delivery-batch-builder.ts";
 import type { EventsToDeliverOrPark } from "../groups/delivery-batch-builder.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group, GroupMember } from "../groups/group.ts";
@@ -79,10 +81,23 @@ export class DeliveryPump {
     const mayOvertake = group.members.size > 0 && allowsPriorityOvertaking(group);
     if (group.available.size === 0 && !mayOvertake) return;
     group.pumpScheduled = true;
-    this.#clock.soon(() => {
-      group.pumpScheduled = false;
-      if (!this.#closed) this.#run(group);
+    this.#clock.soon(() => this.#runScheduled(group));
+  }
+
+  /** Schedules the next run as upkeep. A run that is already scheduled is then skipped. */
+  #continueInSlice(group: Group): void {
+    if (group.pumpPause !== undefined) return;
+    group.pumpScheduled = true;
+    group.pumpPause = nextUpkeepSlice(this.#clock, "queueing events by key").then(() => {
+      group.pumpPause = undefined;
+      this.#runScheduled(group);
     });
+  }
+
+  #runScheduled(group: Group): void {
+    if (group.pumpPause !== undefined) return;
+    group.pumpScheduled = false;
+    if (!this.#closed) this.#run(group);
   }
 
   #run(group: Group): void {
@@ -108,6 +123,7 @@ export class DeliveryPump {
 
   #serveAvailable(group: Group, now: number): void {
     let made = 0;
+    let parked = 0;
     let hasMore = false;
     // A member that gets a delivery goes to the end of `available`, so this loop comes to it again.
     for (const member of group.available) {
@@ -126,8 +142,10 @@ export class DeliveryPump {
         if (!draft.isEmpty) this.#handOut(member, draft);
         return;
       }
+      if (!draft.isEmpty) this.#handOut(member, draft);
+      parked += draft.parked.spans.length + draft.parked.retries.length;
+      if (parked >= PARK_BATCH_EVENTS_MAX) return this.#continueInSlice(group);
       if (!draft.isEmpty) {
-        this.#handOut(member, draft);
         made += Math.max(1, (draft.spans.length - draft.events.length) / SKIPS_PER_DELIVERY);
         hasMore = made >= DELIVERIES_PER_RUN;
         if (hasMore) break;
@@ -236,7 +254,7 @@ export class DeliveryPump {
     }
     const draft = new OrderedDeliveryBuilder({ shard: this.#shard, all, ...sources });
     if (sources.order.continueBuilding()) draft.fill();
-    else this.request(group);
+    else this.#continueInSlice(group);
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
     // The group waits for this partition's overdue events, so check it again shortly. They normally
