@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
-import { findMatchingSeriesIds, mentionsTime } from "./match-series.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import { findMatchingSeriesIdsPausable, mentionsTime } from "./match-series.ts";
 
 const lines = ["m,h=a v=1 1", "m,h=b,r=eu v=1 1", "m,r=us v=1 1", "m v=1 1"].join("\n");
 
@@ -42,3 +43,7 @@ test("mentionsTime() finds time anywhere", () => {
   assert.ok(mentionsTime(parseCondition("a = 1 AND (TIME > 5)")));
   assert.ok(!mentionsTime(parseCondition("a = 'time'")));
 });
+
+function findMatchingSeriesIds(...args: Parameters<typeof findMatchingSeriesIdsPausable>) {
+  return finishSteps(findMatchingSeriesIdsPausable(...args));
+}

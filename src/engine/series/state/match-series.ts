@@ -18,7 +18,7 @@ import {
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { PausableSteps } from "./steps.ts";
-import { runStepsToEnd, ITEMS_BETWEEN_PAUSES } from "./steps.ts";
+import { ITEMS_BETWEEN_PAUSES } from "./steps.ts";
 
 export interface SeriesMatchContext {
   readonly index: SeriesIndex;
@@ -30,17 +30,6 @@ export interface SeriesMatchContext {
 
 /**
  * Returns the sorted ids of the matching series. Throws if the condition is not a tag condition.
- */
-export function findMatchingSeriesIds(
-  condition: Expression | undefined,
-  context: SeriesMatchContext,
-): SeriesIds {
-  return runStepsToEnd(findMatchingSeriesIdsPausable(condition, context));
-}
-
-/**
- * Like findMatchingSeriesIds(), but as a generator, so that the caller can yield to the event loop
- * between steps.
  */
 export function* findMatchingSeriesIdsPausable(
   condition: Expression | undefined,

@@ -11,6 +11,7 @@ import {
 import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";
+import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { ShardedPointStore } from "../points/sharded-point-store.ts";
 import type {
@@ -23,6 +24,7 @@ import { LocalPointStore } from "../points/local-point-store.ts";
 import type { PointStore } from "../points/point-store.ts";
 
 export interface SeriesModels {
+  readonly clock: Clock;
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
   readonly lookups: SeriesLookupCache;
@@ -67,6 +69,7 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   const own = new LocalPointStore(shard, storage, background.clock);
   const sharded = new ShardedPointStore(shard, own, background.clock);
   return {
+    clock: background.clock,
     catalog,
     index,
     lookups: new SeriesLookupCache(shard, index),

@@ -9,14 +9,6 @@ export type PausableSteps<T> = Generator<undefined, T, undefined>;
 /** The number of small items to process between two yields. */
 export const ITEMS_BETWEEN_PAUSES = 256;
 
-/** Runs steps to completion without pausing, and returns their result. */
-export function runStepsToEnd<T>(steps: PausableSteps<T>): T {
-  for (;;) {
-    const { done, value } = steps.next();
-    if (done === true) return value;
-  }
-}
-
 /**
  * Returns the strings in UTF-16 order, using a pausable merge sort. The input array is overwritten.
  */

@@ -11,7 +11,9 @@ import {
   POINT_TIME_NS_MAX,
   POINT_TIME_NS_MIN,
 } from "../../../models/series/catalog/series-time.ts";
-import { findMatchingSeriesIds, mentionsTime } from "../state/match-series.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import { findMatchingSeriesIdsPausable, mentionsTime } from "../state/match-series.ts";
 import { fieldsInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
 import type { FieldCondition } from "../points/point-store.ts";
@@ -43,12 +45,13 @@ export function mentionsField(condition: Expression, measurement: Measurement): 
 export async function deletePoints(
   { sources, condition }: StatementOf<"delete">,
   state: SeriesStatementContext,
+  shard: Shard,
 ): Promise<void> {
   const database = state.models.catalog.requireDatabase(state.database);
   const { range, rest } = extractTimeRange(condition, { now: state.now, zone: undefined });
   const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = range;
   for (const measurement of matchingMeasurements(state, database, sources)) {
-    const seriesIds = candidateSeries(measurement, rest, state);
+    const seriesIds = await candidateSeries(measurement, rest, { ...state, shard });
     for (const { id: policyId } of database.policies) {
       const span = { policyIds: [policyId], from, to };
       const where = rest && whereOf(measurement, rest, { ...state, span });
@@ -59,18 +62,20 @@ export async function deletePoints(
 }
 
 /** Returns the series that may have points to delete. */
-function candidateSeries(
+async function candidateSeries(
   measurement: Measurement,
   condition: Expression | undefined,
-  { models, view }: SeriesStatementContext,
-): SeriesIds {
-  const matchContext = { index: models.index, view, measurement };
-  // Keep these as two calls: the minifier terser turns the single-expression form into a syntax
-  // error.
-  if (condition !== undefined && mentionsField(condition, measurement)) {
-    return findMatchingSeriesIds(undefined, matchContext);
+  { models, shard }: SeriesStatementContext & { readonly shard: Shard },
+): Promise<SeriesIds> {
+  const hasFields = condition !== undefined && mentionsField(condition, measurement);
+  const view = shard.tipSnapshot();
+  try {
+    const context = { index: models.index, view, measurement };
+    const steps = findMatchingSeriesIdsPausable(hasFields ? undefined : condition, context);
+    return await runInSlices(steps, models.clock);
+  } finally {
+    view.release();
   }
-  return findMatchingSeriesIds(condition, matchContext);
 }
 
 /** Returns the condition to evaluate on each point, or undefined if it refers to no field. */

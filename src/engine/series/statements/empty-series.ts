@@ -4,10 +4,12 @@
  */
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
-/** The number of series that one operation checks. */
-const SERIES_PER_OPERATION = 256;
+/** An empty series is looked up in every window, so an operation checks fewer if there are many. */
+const LOOKUPS_PER_OPERATION = 2048;
+const SERIES_PER_OPERATION = { min: 8, max: 256 };
 
 export interface PossiblyEmptySeries {
   readonly measurement: Measurement;
@@ -29,10 +31,14 @@ export async function removeEmptySeries(
     return catalog.databaseById(measurement.databaseId)?.policies.map(({ id }) => id) ?? [];
   };
   const removed: number[] = [];
-  for (let at = 0; at < seriesIds.length && isWanted();) {
+  const partSize = partSizeOf(seriesIds.length, policiesNow(), models);
+  for (let at = 0; ;) {
+    // An operation that removes nothing does not wait for the disk, so it never yields by itself.
+    await nextUpkeepSlice(models.clock, "removing empty series");
+    if (at >= seriesIds.length || !isWanted()) return removed;
     const { points } = models;
     const policyIds = policiesNow();
-    const part = seriesIds.subarray(at, at + SERIES_PER_OPERATION);
+    const part = seriesIds.subarray(at, at + partSize);
     const request = { seriesIds: part, policyIds, but: doomed?.at };
     const removedIds = await points.withEmptySeries(request, (tx, empty) => {
       // Check again if the point store or the policies have changed, because the result may have
@@ -48,7 +54,17 @@ export async function removeEmptySeries(
     });
     if (removedIds === undefined) continue;
     removed.push(...removedIds);
-    at += SERIES_PER_OPERATION;
+    at += partSize;
   }
-  return removed;
+}
+
+function partSizeOf(
+  count: number,
+  policyIds: readonly number[],
+  { storage }: SeriesModels,
+): number {
+  const { min, max } = SERIES_PER_OPERATION;
+  if (count <= min) return min;
+  const windows = policyIds.reduce((sum, id) => sum + storage.windows(id).length, 1);
+  return Math.max(min, Math.min(max, Math.floor(LOOKUPS_PER_OPERATION / windows)));
 }

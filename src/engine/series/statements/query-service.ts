@@ -215,7 +215,7 @@ export class QueryService {
       return;
     }
     if (statement.kind === "delete" && isPartialSeriesDelete(statement, this.#stateOf(request))) {
-      return await deletePoints(statement, this.#stateOf(request));
+      return await deletePoints(statement, this.#stateOf(request), shard);
     }
     if (statement.kind === "drop shard") {
       return await executeDropShard(statement.id, this.#options);

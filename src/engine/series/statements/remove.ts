@@ -10,6 +10,7 @@ import type { Measurement } from "../../../models/series/catalog/measurement.ts"
 import { databaseNotFoundError, seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { subtractIds } from "../../../models/series/index/series-ids.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { findMatchingSeriesIdsPausable, mentionsTime } from "../state/match-series.ts";
@@ -67,6 +68,8 @@ export async function executeSeriesRemoval(
   for (const measurement of measurements) {
     const ids = await seriesToRemove(condition, measurement, { ...context, models });
     await removeSeries(ids, { measurement, database }, { ...context, models });
+    // Without a match, nothing has waited for the disk.
+    if (ids.length === 0) await nextSlice(models.clock);
   }
 }
 
