@@ -23,7 +23,7 @@ import type { PointBatch } from "../columns/series-scan.ts";
 
 /** The maximum numbers of points and of series that one operation processes. */
 const POINTS_PER_OPERATION = 8192;
-const SERIES_PER_OPERATION = 256;
+const SERIES_PER_OPERATION = 64;
 
 /** A condition on field values that selects the points to delete. */
 export interface DeleteCondition {

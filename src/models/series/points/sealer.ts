@@ -34,6 +34,8 @@ import { NO_ROW } from "../index/newest-row-by-series.ts";
  */
 const SLICE_COST_MAX = 4096;
 const SERIES_COST = 4;
+/** A series with several rows also looks up its stored blocks and its newest point. */
+const LOOKUP_COST = 24;
 const U32_MAX = 0xffffffff;
 const HOUR_MIN = -(2 ** 31);
 const HOUR_MAX = 2 ** 31 - 1;
@@ -96,7 +98,7 @@ export class HeadBufferSealer {
         const seriesId = series[done] as number;
         const from = begun?.seriesId === seriesId ? begun : { seriesId, rows: 0 };
         const sealed = this.#sealSeries(edit, at, from);
-        cost += SERIES_COST + sealed.rows;
+        cost += SERIES_COST + sealed.rows + (sealed.rows > 1 ? LOOKUP_COST : 0);
         begun = sealed.begun;
         if (begun === undefined) done++;
       }
