@@ -95,6 +95,7 @@ export function* planResultGroups(
 ): PausableWork<RandomAccessList<ResultGroup>> {
   const inputs: Members[] = [];
   for (const input of plan.inputs) {
+    if (inputs.length > 0) yield;
     inputs.push(
       input.kind === "measurement"
         ? yield* seriesOf(input, { plan, settings })

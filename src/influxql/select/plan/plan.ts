@@ -4,7 +4,7 @@
  * column*, with a name and a type. A *slot* is an input column's place in their list.
  */
 import { compareKeys } from "../../../base/key.ts";
-import type { Call, Expression, Field, Reference, Source } from "../../ast.ts";
+import type { Call, Expression, Field, Measurement, Reference, Source } from "../../ast.ts";
 import { isTopOrBottom } from "../../functions/function-traits.ts";
 import { histogramBinColumn } from "../../functions/histogram.ts";
 import { isMathFunction } from "../../functions/math.ts";
@@ -114,6 +114,17 @@ function findInputs(
     const rows = makeRowSource(source, dimensions);
     return [{ kind: "rows", source: rows, columns: rows.columns }];
   }
+  const { policyId, names } = findMeasurementNames(source, context);
+  return names.flatMap((name) => {
+    const info = context.data.measurement(policyId, name, range);
+    return info === undefined ? [] : [measurementInput(info)];
+  });
+}
+
+export function findMeasurementNames(
+  source: Measurement,
+  context: SelectContext,
+): { readonly policyId: number; readonly names: readonly string[] } {
   const database = source.database === "" ? context.database : source.database;
   if (database === "") throw new QueryError("database name required");
   const policy = source.policy === "" && source.database === "" ? context.policy : source.policy;
@@ -125,13 +136,10 @@ function findInputs(
       if (pattern.test(name)) names.push(name);
     }
   }
-  return names.flatMap((name) => {
-    const info = context.data.measurement(policyId, name, range);
-    return info === undefined ? [] : [measurementInput(info)];
-  });
+  return { policyId, names };
 }
 
-function measurementInput(info: MeasurementInfo): MeasurementInput {
+export function measurementInput(info: MeasurementInfo): MeasurementInput {
   const fields = new Map<string, ColumnType>();
   for (const { name, type } of info.fields) fields.set(name, fieldTypeName(type));
   return { kind: "measurement", info, columns: { fields, tags: new Set(info.tagKeys) } };
