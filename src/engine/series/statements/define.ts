@@ -135,9 +135,8 @@ function createDatabase(
 function dropDatabase(tx: Transaction, name: string, models: SeriesModels): void {
   const database = models.catalog.database(name);
   if (database === undefined) return;
-  for (const { id } of models.catalog.measurements(database)) {
-    models.index.removeMeasurement(tx, id);
-  }
+  const ids = Array.from(models.catalog.measurements(database), ({ id }) => id);
+  models.index.removeMeasurements(tx, ids);
   models.points.drop(tx, { policyIds: database.policies.map(({ id }) => id) });
   models.continuousQueries.removeAll(tx, database.id);
   models.subscriptions.removeAll(tx, database.id);

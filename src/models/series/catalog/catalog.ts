@@ -9,6 +9,7 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { deleteMeasurementRows } from "./delete-measurement-rows.ts";
 import { readKeyU16, readKeyU32 } from "../../../base/key.ts";
 import type { CatalogIdCounters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";
 import {
@@ -164,7 +165,7 @@ export class Catalog implements DerivedState {
   dropDatabase(tx: Transaction, name: string): SeriesDatabase | undefined {
     const database = this.#databases.get(name);
     if (database === undefined) return undefined;
-    for (const measurement of this.measurements(database)) this.#removeRows(tx, measurement);
+    this.#removeRows(tx, [...this.measurements(database)]);
     for (const { id } of database.policies) removePolicyShardGroups(tx, id);
     tx.delete(databaseKey(name));
     this.#databases.delete(name);
@@ -283,15 +284,17 @@ export class Catalog implements DerivedState {
       if (database.id !== databaseId) continue;
       for (const policy of database.policies) removeGroupFieldIds(tx, policy.id, id);
     }
-    this.#removeRows(tx, measurement);
+    this.#removeRows(tx, [measurement]);
   }
 
-  #removeRows(tx: Transaction, measurement: Measurement): void {
-    tx.delete(measurementKey(measurement.databaseId, measurement.name));
-    const fields = measurementFieldsPrefix(measurement.id);
-    tx.deleteRange(fields, prefixUpperBound(fields));
-    this.#forget(measurement);
-    tx.onUndone(() => this.#remember(measurement));
+  #removeRows(tx: Transaction, measurements: readonly Measurement[]): void {
+    const ids = measurements.map(({ id }) => id);
+    deleteMeasurementRows(tx, ids, (id) => [measurementFieldsPrefix(id)]);
+    for (const measurement of measurements) {
+      tx.delete(measurementKey(measurement.databaseId, measurement.name));
+      this.#forget(measurement);
+      tx.onUndone(() => this.#remember(measurement));
+    }
     this.#invalidateCachedIds(tx);
   }
 

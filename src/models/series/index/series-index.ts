@@ -16,6 +16,7 @@ import { readKeyU32 } from "../../../base/key.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { deleteMeasurementRows } from "../catalog/delete-measurement-rows.ts";
 import {
   zeroSeriesCounts,
   putSeriesCounts,
@@ -315,10 +316,16 @@ export class SeriesIndex implements DerivedState {
 
   /** Removes all index data of a measurement. */
   removeMeasurement(tx: Transaction, measurementId: number): void {
+    this.removeMeasurements(tx, [measurementId]);
+  }
+
+  removeMeasurements(tx: Transaction, ids: readonly number[]): void {
     this.#invalidateCachedIds(tx);
-    for (const prefix of measurementIndexPrefixes(measurementId)) {
-      tx.deleteRange(prefix, prefixUpperBound(prefix));
-    }
+    deleteMeasurementRows(tx, ids, measurementIndexPrefixes);
+    for (const id of ids) this.#forgetMeasurement(tx, id);
+  }
+
+  #forgetMeasurement(tx: Transaction, measurementId: number): void {
     this.#renamed.forget(tx, measurementId);
     const counts = this.#counts.get(measurementId);
     this.#counts.delete(measurementId);
