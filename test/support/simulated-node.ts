@@ -35,7 +35,7 @@ export class SimulatedNode {
     const { clock, disk, random, storage, settings } = this;
     const warn = (message: string) => this.warnings.push(message);
     const openBaseTree = (directory: string) => {
-      return withSeriesRowsInRunFiles(openMemoryTree(storage), { disk, directory, warn });
+      return withSeriesRowsInRunFiles(openMemoryTree(storage), { disk, clock, directory, warn });
     };
     return openDirectory("data", { clock, disk, random, openBaseTree }, { settings, warn });
   }

@@ -7,6 +7,8 @@ import { logIndex } from "../../base/ids.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { openOnDiskBaseTree } from "./open-file-tree.ts";
+import { machineClock } from "../../ports/real-clock.ts";
+import { SimulatedNode } from "../../../test/support/simulated-node.ts";
 
 test("openOnDiskBaseTree() keeps each window of blocks in files of its own", async (context) => {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-tree-"));
@@ -29,4 +31,19 @@ test("openOnDiskBaseTree() keeps each window of blocks in files of its own", asy
   await tree.close();
   assert.equal((await readdir(`${directory}/runs`)).length, 3);
   assert.ok((await readdir(directory)).includes("base.mdb"));
+});
+
+test("a simulated node writes and merges run files without the machine's scheduler", async (t) => {
+  const turns = t.mock.method(machineClock, "afterPromises");
+  const node = new SimulatedNode(1);
+  const db = await node.open();
+  await db.series("m").createDatabase();
+  for (let round = 0; round < 6; round++) {
+    const lines = Array.from({ length: 600 }, (_, n) => `cpu,host=h${n}-${round} value=1`);
+    await db.series("m").write(lines.join("\n"));
+    await db.admin.compact();
+  }
+  await db.close();
+  assert.ok((await node.disk.list("data/store/runs")).some((name) => name.endsWith(".run")));
+  assert.equal(turns.mock.callCount(), 0);
 });

@@ -8,6 +8,7 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { DamagedRowDescriber } from "../../store/storage-damage.ts";
 import { PrefixRoutedTree } from "../../store/prefix-routed-tree.ts";
@@ -56,6 +57,8 @@ export async function openOnDiskBaseTree(
 
 export interface RunFilesOptions extends FileTreeOptions {
   readonly disk: Disk;
+  /** See RunTreeOptions.clock. */
+  readonly clock?: SchedulerClock;
   /** The store's directory. The run files are in its runs/ subdirectory. */
   readonly directory: string;
 }
@@ -63,14 +66,14 @@ export interface RunFilesOptions extends FileTreeOptions {
 /** Returns a tree that routes time-series rows to run files and all other rows to `main`. */
 export async function withSeriesRowsInRunFiles(
   main: BaseTree,
-  { disk, directory, warn, nameDamage, settings }: RunFilesOptions,
+  { disk, clock, directory, warn, nameDamage, settings }: RunFilesOptions,
 ): Promise<BaseTree> {
   const onMergeError = (error: unknown): void => {
     warn(`Runs in ${directory}/runs were not merged: ${toCronosError(error).message}`);
   };
   await requireManifest(disk, `${directory}/runs`, main.appliedIndex);
   const cacheBytes = sizeInBudget(RUN_CACHE_BYTES, settings);
-  const options = { rules, onMergeError, nameDamage, cacheBytes };
+  const options = { rules, onMergeError, nameDamage, cacheBytes, clock };
   const routed = await openRunTree(disk, `${directory}/runs`, options);
   return new PrefixRoutedTree({ main, routed, prefixes: rules.map(({ prefix }) => prefix) });
 }

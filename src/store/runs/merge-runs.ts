@@ -48,14 +48,14 @@ export async function mergeRuns(
   { id, isCancelled }: MergeOutputOptions,
 ): Promise<RunInfo | undefined> {
   const sources: Source[] = [];
-  const writer = await RunWriter.open(files.disk, files.path(id), id);
+  const writer = await RunWriter.open(files, id);
   try {
     for (const [at, { run }] of input.entries.entries()) {
       const source = await RunMergeCursor.open(files.disk, run);
       const newer = deletedRangesOf(input.entries.slice(0, at));
       sources.push({ source, hidden: [...input.newerHidden, ...newer] });
     }
-    if (!(await mergeRows(sources, { writer, input, isCancelled }))) {
+    if (!(await mergeRows(sources, { files, writer, input, isCancelled }))) {
       await writer.abandon();
       return undefined;
     }
@@ -69,6 +69,7 @@ export async function mergeRuns(
 }
 
 interface MergeWork {
+  readonly files: RunFileStore;
   readonly writer: RunWriter;
   readonly input: MergeInput;
   readonly isCancelled: () => boolean;
@@ -76,7 +77,7 @@ interface MergeWork {
 
 /** Writes the merged rows. Returns false if the merge was cancelled. */
 async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<boolean> {
-  const { writer, input, isCancelled } = work;
+  const { files, writer, input, isCancelled } = work;
   const slices = new TimeSliceCounter();
   for (;;) {
     const nearest = nearestOf(sources);
@@ -91,7 +92,7 @@ async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<b
     }
     if (writer.isFull) await writer.drain();
     if (slices.isDone(value === null ? 0 : value.length)) {
-      await nextStorageSlice();
+      await nextStorageSlice(files.clock);
       if (isCancelled()) return false;
     }
   }

@@ -147,7 +147,7 @@ export class RunBatchWriter {
     open.writer.put(key, value);
     const isDone = this.#slices.isDone(value === null ? 0 : value.length);
     if (open.writer.isFull) return open.writer.drain();
-    return isDone ? nextStorageSlice() : undefined;
+    return isDone ? nextStorageSlice(this.#options.files.clock) : undefined;
   }
 
   async #putFirst(key: Key, value: Uint8Array | null): Promise<void> {
@@ -170,7 +170,7 @@ export class RunBatchWriter {
     const id = nextId();
     this.#paths.push(files.path(id));
     plan.hasNewRun = true;
-    const writer = await RunWriter.open(files.disk, files.path(id), id);
+    const writer = await RunWriter.open(files, id);
     this.#open = { plan, writer };
     return writer;
   }
@@ -203,11 +203,11 @@ export class RunBatchWriter {
         if (span === undefined) continue;
         pushToMapList(spans, partition, span);
       }
-      if (this.#slices.isDone(0)) await nextStorageSlice();
+      if (this.#slices.isDone(0)) await nextStorageSlice(this.#options.files.clock);
     }
     for (const [partition, deleted] of spans) {
       this.#plans.set(partition.prefix, planRanges(partition, deleted, ranges));
-      await nextStorageSlice();
+      await nextStorageSlice(this.#options.files.clock);
     }
   }
 }

@@ -27,6 +27,7 @@ import type {
 } from "../base-tree.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 import { ChainedRowIterator } from "../chained-rows.ts";
 import type { ScanOpener } from "../chained-rows.ts";
 import type { DamagedRowDescriber } from "../storage-damage.ts";
@@ -65,6 +66,11 @@ export interface RunTreeOptions {
   /** Called when a merge fails. No data is lost, and the merge is retried later. */
   readonly onMergeError?: (error: unknown) => void;
   readonly nameDamage?: DamagedRowDescriber | undefined;
+  /**
+   * The clock whose scheduler paces writes and merges; by default the machine's. A simulation must
+   * pass its own, or the number of ticks that a flush takes depends on the machine's load.
+   */
+  readonly clock?: SchedulerClock | undefined;
 }
 
 /**
@@ -78,6 +84,7 @@ export async function openRunTree(
   await disk.makeDirectory(directory);
   const files = new RunFileStore(disk, directory, options.cacheBytes);
   files.nameDamage = options.nameDamage;
+  files.clock = options.clock;
   // Sync the directory before files of the previous manifest are removed. A process that was killed
   // during a commit may have renamed the manifest without making the rename durable.
   await disk.syncDirectory(directory);

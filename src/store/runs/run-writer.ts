@@ -16,6 +16,7 @@ import { assert } from "../../base/assert.ts";
 import { commonPrefixLength } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import { encodePagePointer } from "./page-pointer.ts";
 import { nextStorageSlice } from "./slices.ts";
@@ -184,8 +185,15 @@ class TreeWriter {
   }
 }
 
+interface RunDestination {
+  readonly disk: Disk;
+  readonly clock: SchedulerClock | undefined;
+  path(id: number): string;
+}
+
 export class RunWriter {
   readonly #id: number;
+  readonly #clock: SchedulerClock | undefined;
   readonly #file: DiskFile;
   readonly #tail: FileTail;
   readonly #rows: TreeWriter;
@@ -193,11 +201,12 @@ export class RunWriter {
   #firstKey: Key = "";
   #lastKey: Key = "";
 
-  static async open(disk: Disk, path: string, id: number): Promise<RunWriter> {
-    return new RunWriter(id, await disk.open(path, { mode: "write" }));
+  static async open(files: RunDestination, id: number): Promise<RunWriter> {
+    return new RunWriter(id, await files.disk.open(files.path(id), { mode: "write" }), files.clock);
   }
 
-  private constructor(id: number, file: DiskFile) {
+  private constructor(id: number, file: DiskFile, clock: SchedulerClock | undefined) {
+    this.#clock = clock;
     this.#id = id;
     this.#file = file;
     this.#tail = new FileTail(file);
@@ -255,7 +264,7 @@ export class RunWriter {
   async #writeFilter(): Promise<number> {
     const offset = this.#tail.position;
     let bits: Uint8Array | undefined;
-    for (bits of this.#filter.fill()) await nextStorageSlice();
+    for (bits of this.#filter.fill()) await nextStorageSlice(this.#clock);
     if (bits === undefined) return offset;
     for (const first of firstBlocksOfFilterPages(this.#filter.blocks)) {
       this.#tail.append(encodeFilterPage(bits, first, this.#tail.position));

@@ -8,6 +8,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 import type { DamagedRowDescriber } from "../storage-damage.ts";
 import { OrderedTree } from "../ordered-tree.ts";
 import type { DeletedRanges } from "../range-tombstones.ts";
@@ -37,6 +38,8 @@ export class RunFileStore {
   readonly readers: RunFileReaderCache;
   readonly cache: PageCache;
   nameDamage: DamagedRowDescriber | undefined;
+  /** See RunTreeOptions.clock. */
+  clock: SchedulerClock | undefined;
 
   constructor(disk: Disk, directory: string, cacheBytes = RUN_CACHE_BYTES) {
     this.disk = disk;

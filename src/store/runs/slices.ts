@@ -25,6 +25,6 @@ export class TimeSliceCounter {
 }
 
 /** Resolves when work on data files may use its next time slice. */
-export function nextStorageSlice(): Promise<void> {
-  return nextUpkeepSlice(machineClock, "reading or writing data files");
+export function nextStorageSlice(clock = machineClock): Promise<void> {
+  return nextUpkeepSlice(clock, "reading or writing data files");
 }
