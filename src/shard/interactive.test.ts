@@ -475,3 +475,16 @@ test("InteractiveTransaction.savepoint(): a failed assertion ends the transactio
   assert.throws(() => transaction.savepoint(part), AssertionError);
   assert.throws(() => transaction.get("a"), /Rows must be there/);
 });
+
+test("a commit that outlasts the idle timeout is not reported as idle", async (t) => {
+  const { shard, clock } = await openTestShard();
+  const onTimeout = t.mock.fn();
+  const transaction = shard.begin({ idleTimeoutMs: 1000, onTimeout });
+  transaction.put("a", bytes("1"));
+  await transaction.commit(async (apply) => {
+    await clock.advance(5000);
+    return shard.execute(apply);
+  });
+  assert.equal(text(shard.current.get("a")), "1");
+  assert.equal(onTimeout.mock.callCount(), 0);
+});

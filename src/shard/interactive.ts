@@ -433,6 +433,7 @@ export class InteractiveTransaction implements Transaction {
   async commit(through?: CommitRunner): Promise<CommitPosition | undefined> {
     this.#use();
     this.#ended = transactionEndedErrors.committed;
+    this.#idle.cancel();
     this.#reads.pin();
     if (!this.hasWrites && through === undefined) {
       const { pending } = this;
