@@ -31,6 +31,11 @@ export interface RangeScanOptions {
    * during the call, and the filter must not read from the store.
    */
   readonly where?: ((value: Uint8Array) => boolean) | undefined;
+  /**
+   * A view may call this for each deleted row that it steps over, which `limit` does not count. If
+   * it returns true, the scan ends, and has returned all rows up to that key.
+   */
+  readonly stopsAtTombstone?: (key: Key) => boolean;
   /** Allows a base tree to return rows in a buffer that it reuses (see borrowed-row.ts). */
   readonly borrows?: boolean;
 }

@@ -109,6 +109,7 @@ export class MergedRowIterator implements IterableIterator<Row> {
   readonly #open: () => LayerEntryCursor[];
   readonly #reverse: boolean;
   readonly #where: RangeScanOptions["where"];
+  readonly #stopsAtTombstone: RangeScanOptions["stopsAtTombstone"];
   readonly #tombstones: TombstoneObserver | undefined;
   #left: number;
   #sources: LayerEntryCursor[] | undefined = undefined;
@@ -126,6 +127,7 @@ export class MergedRowIterator implements IterableIterator<Row> {
     this.#tombstones = tombstones;
     this.#reverse = options.reverse ?? false;
     this.#where = options.where;
+    this.#stopsAtTombstone = options.stopsAtTombstone;
     this.#left = options.limit ?? Number.POSITIVE_INFINITY;
   }
 
@@ -138,10 +140,7 @@ export class MergedRowIterator implements IterableIterator<Row> {
     this.#sources ??= this.#open();
     for (;;) {
       const source = this.#nearest(this.#sources);
-      if (source?.key === undefined) {
-        this.#tombstones?.endAt(undefined);
-        return this.return();
-      }
+      if (source?.key === undefined) return this.#end();
       const { key } = source;
       let value: Uint8Array | null | undefined;
       let damage: unknown;
@@ -152,6 +151,7 @@ export class MergedRowIterator implements IterableIterator<Row> {
       }
       if (value === null) this.#tombstones?.pass(key, source);
       else this.#tombstones?.endAt(key);
+      if (value === null && this.#stopsAtTombstone?.(key) === true) return this.#end();
       if (value && this.#where !== undefined) value = this.#ifWanted(source, value);
       // When the limit is reached, close the cursors instead of reading ahead.
       if (value !== null && --this.#left <= 0) this.return();
@@ -164,6 +164,11 @@ export class MergedRowIterator implements IterableIterator<Row> {
       if (damage !== undefined)
         return { done: false, value: createUnreadableRow(key, () => damage) };
     }
+  }
+
+  #end(): IteratorResult<Row, undefined> {
+    this.#tombstones?.endAt(undefined);
+    return this.return();
   }
 
   /** Returns a value that the caller may keep, or null if `where` rejects the row. */

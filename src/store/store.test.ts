@@ -7,6 +7,9 @@ import type { ReadView } from "./base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
 import { PrefixRoutedTree } from "./prefix-routed-tree.ts";
 import { Store } from "./store.ts";
+import { MemtableEntryCursor } from "./memtable/memtable-entry-cursor.ts";
+import { SeededRandom } from "../ports/seeded-random.ts";
+import { seeds } from "../../test/support/torture.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
@@ -148,4 +151,41 @@ test("Store: a flush sends every row to a routed tree, and updates the row cache
   assert.equal(store.tip.get("a"), undefined);
   assert.equal(store.tip.get("r1"), undefined);
   assert.equal(String(store.tip.get("z")), "Z");
+});
+
+test("Store: a range deletion does not read all tombstones in its range", (t) => {
+  const store = new Store(openMemoryTree());
+  for (let n = 0; n < 10_000; n++) store.delete(`a${n}`);
+  const steps = t.mock.method(MemtableEntryCursor.prototype, "advance");
+  store.deleteRange("a", "b");
+  assert.ok(steps.mock.callCount() < 5_000);
+  assert.ok(store.hasLargeDeletion);
+});
+
+test("Store: scans that stop at tombstones and continue return each row once", () => {
+  for (const seed of seeds(20)) {
+    const random = new SeededRandom(seed);
+    const store = new Store(openMemoryTree());
+    const live = new Set<string>();
+    for (let round = 1; round <= 10; round++) {
+      for (let n = 0; n < 100; n++) {
+        const key = `k${random.below(300)}`;
+        if (random.below(20) === 0) live.add(key);
+        else live.delete(key);
+        if (live.has(key)) store.put(key, bytes("1"));
+        else store.delete(key);
+      }
+      if (random.below(3) === 0) store.freeze(logIndex(round));
+      const found: string[] = [];
+      const starts = [""];
+      const stopsAtTombstone = (key: string): boolean => {
+        return random.below(15) === 0 && starts.push(`${key}\0`) > 0;
+      };
+      for (const start of starts) {
+        for (const [key] of store.tip.range(start, undefined, { stopsAtTombstone }))
+          found.push(key);
+      }
+      assert.deepEqual(found, [...live].sort(), `seed ${seed}`);
+    }
+  }
 });

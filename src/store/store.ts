@@ -378,13 +378,15 @@ export class Store {
 
 function isLargeRange(view: ReadView, start: Key, end: Key | undefined): boolean {
   let [rows, bytes] = [0, 0];
+  // Deleted rows count too: they take as long to read, and keep their disk space until a flush.
+  const stopsAtTombstone = (): boolean => ++rows >= LARGE_RANGE.rows;
   try {
-    for (const [, value] of view.range(start, end))
+    for (const [, value] of view.range(start, end, { stopsAtTombstone }))
       if (++rows >= LARGE_RANGE.rows || (bytes += value.length) >= LARGE_RANGE.bytes) return true;
   } catch {
     // A deletion must work even if its rows cannot be read.
   }
-  return false;
+  return rows >= LARGE_RANGE.rows;
 }
 
 /** Whether a row can have this key. */
