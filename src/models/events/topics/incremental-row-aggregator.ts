@@ -46,10 +46,14 @@ export class IncrementalRowAggregator<Item, Kept extends RowSumAccumulator<Item>
   readNextSlice(tip: ReadView): void {
     if (this.#next === undefined) return;
     let rows = 0;
-    for (const row of tip.range(this.#next, this.#end, { limit: SLICE_ROWS })) {
+    const endsSlice = (key: Key): boolean => {
+      this.#next = `${key}\0`;
+      return ++rows >= SLICE_ROWS;
+    };
+    const options = { limit: SLICE_ROWS, stopsAtTombstone: endsSlice };
+    for (const row of tip.range(this.#next, this.#end, options)) {
       this.sums.count(this.#itemOf(row), 1);
-      this.#next = `${row[0]}\0`;
-      rows++;
+      if (endsSlice(row[0])) break;
     }
     if (rows < SLICE_ROWS) this.#next = undefined;
   }
