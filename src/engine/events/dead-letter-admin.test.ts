@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import type { DeadLetterQuery } from "./events-api.ts";
+import { Scheduler } from "../../ports/scheduler.ts";
 
 /** Turns the events with these ids into dead letters of group "g". */
 async function withDead(t: TestContext, ids: readonly string[]): Promise<EngineFixture> {
@@ -78,4 +79,16 @@ test("a missing topic or group is NOT_FOUND", async (t) => {
     db.events.purgeDeadLetters({ topic: "t", group: "x" }),
     hasCode("NOT_FOUND"),
   );
+});
+
+test("a redrive pauses while it searches other dead letters, or deleted ones", async (t) => {
+  const ids = Array.from({ length: 2500 }, (_, n) => `e${n}`);
+  const db = await withDead(t, ids);
+  const pauses = t.mock.method(Scheduler.prototype, "nextSlice").mock;
+  assert.equal(await db.events.redriveDeadLetters({ topic: "t", ids: ["e2499"] }), 1);
+  assert.equal(pauses.callCount(), 2);
+  assert.equal(await db.events.purgeDeadLetters({ topic: "t", ids: ids.slice(0, -2) }), 2498);
+  pauses.resetCalls();
+  assert.equal(await db.events.redriveDeadLetters({ topic: "t" }), 1);
+  assert.equal(pauses.callCount(), 2);
 });

@@ -29,6 +29,8 @@ import { markRedrivenRunEvent } from "../run-data/redriven-event.ts";
 /** The limits on the dead letters that one operation changes, and on the rows that it examines. */
 const OPERATION_LETTERS = 1000;
 const OPERATION_ROWS = 10_000;
+/** An operation that has found nothing to change ends after this many rows, deleted or not. */
+const SEARCH_ROWS = 1024;
 /** A batch accepts no more dead letters once it has this many bytes. */
 const PART_BYTES = 4 * 1024 * 1024;
 
@@ -138,6 +140,8 @@ export function redriveOrPurgeDeadLetters(
   { filter, after, groups, ...hooks }: DeadLetterChangeRequest,
   change: DeadLetterChange,
 ): DeadLetterBatch {
+  const next = skipUnselectedRows(tx, filter, after);
+  if (next !== undefined) return { letters: [], next };
   const part = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
   const byId = new Map(groups.map((group) => [group.id, group]));
   for (const letter of part.letters) {
@@ -146,6 +150,28 @@ export function redriveOrPurgeDeadLetters(
     else redriveOrPurgeDeadLetter(tx, { group, letter, ...hooks }, change);
   }
   return part;
+}
+
+/** Returns the last of the next SEARCH_ROWS rows, if there are so many and none is selected. */
+function skipUnselectedRows(
+  view: ReadView,
+  { topic, groupId, ids }: DeadLetterFilter,
+  after: Key = "",
+): Key | undefined {
+  const prefix = deadLettersPrefix(topic.id, groupId);
+  const start = after >= prefix ? `${after}\x00` : prefix;
+  let rows = 0;
+  let last: Key | undefined;
+  const isLast = (key: Key): boolean => {
+    if (++rows >= SEARCH_ROWS) last = key;
+    return last !== undefined;
+  };
+  const options = { stopsAtTombstone: isLast };
+  for (const [key, value] of view.range(start, prefixUpperBound(prefix), options)) {
+    if (ids === undefined || ids.has(eventIdOf(decodeFailedEvent(value).event))) return undefined;
+    if (isLast(key)) break;
+  }
+  return last;
 }
 
 export function redriveOrPurgeDeadLetter(
