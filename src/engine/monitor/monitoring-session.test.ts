@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
 import { createEventInEachState } from "../../../test/support/events-in-states.ts";
 import type { MonitoringSession } from "./monitoring-session.ts";
+import { TimeBudget } from "./budget.ts";
 
 const topic = "t";
 const names = { isCommand: () => true, isCategory: () => true };
@@ -224,4 +225,22 @@ test("a viewer sees its own topics, and changes only tasks that it could start",
     code: "PERMISSION_DENIED",
   });
   await assert.rejects(ann.task(ids[1] as number), { code: "NOT_FOUND" });
+});
+
+test("a timeline can pause between long partitions, and counts what arrives meanwhile", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
+  await db.events.publishBatch(Array.from({ length: 2400 }, (_, n) => db.event(`e${n}`)));
+  await db.waitForIdle();
+  const axis = { topic: "t", limit: 1, from: db.now - 1000, to: db.now + 1000, bins: 1 };
+  const waiting = async () => {
+    return (await monitorOf(db).timeline({ ...axis, scale: "linear" })).topics[0]?.waiting;
+  };
+  assert.deepEqual(await waiting(), [2400]);
+  let pauses = 0;
+  t.mock.method(TimeBudget.prototype, "mayContinue", async () => {
+    await db.events.publish(db.event(`late${pauses++}`));
+    await db.waitForIdle();
+    return true;
+  });
+  assert.deepEqual(await waiting(), [2402]);
 });

@@ -16,6 +16,8 @@ import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
 
 /** The time budget per request. Topics not reached within it go on the next page. */
 const REQUEST_MS_MAX = 1000;
+/** A fired log with fewer events is searched without a pause. */
+const LONG_LOG_EVENTS = 1024;
 
 export interface TopicTimelinesResult {
   readonly now: number;
@@ -52,7 +54,14 @@ export class TimelineReader {
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);
     const read: TopicTimelinesResult["topics"][number][] = [];
+    const slices = new TimeBudget(this.#deps, Infinity);
     for (const topic of topics) {
+      // Fill the caches first, because the counts of a topic must all be read in one step.
+      for (const each of topic.partitions) {
+        if (each.nextSequence < LONG_LOG_EVENTS) continue;
+        this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now);
+        await slices.mayContinue();
+      }
       const sequences = new Map<number, readonly number[]>();
       for (const each of topic.partitions) {
         sequences.set(each.number, this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now));
