@@ -8,7 +8,7 @@ import { must } from "../../base/assert.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
 import type { SaveRunRequest, StepChange } from "../../models/events/run-data/run-requests.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
-import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
+import { outboxPrefix, workflowRowPrefix } from "../../models/events/topics/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { WriteDraft } from "../../shard/write-draft.ts";
@@ -31,6 +31,12 @@ function childStep(kind: "child" | "job", id: string): StepChange {
   return { name: id, kind, state: "waiting", start: { ...start, id, in: HOUR_MS } };
 }
 
+async function failJob({ events }: Awaited<ReturnType<typeof open>>): Promise<void> {
+  const poll = events.takeEncoded({ topic: "jobs", group: "workers", count: 1, waitMs: 0 });
+  for (const { deliveryId } of await poll.taken)
+    await events.settleEncoded(deliveryId, { ok: false, error: "x", isFinal: true });
+}
+
 async function openWithRuns(t: TestContext) {
   const db = await open(":memory:");
   t.after(() => db.close({ timeoutMs: 0 }));
@@ -43,6 +49,7 @@ async function openWithRuns(t: TestContext) {
       const claimed = await events.claimRun({ topic: run.topic, deliveryId });
       assert.ok(claimed.status === "claimed");
       const { revision } = claimed;
+      await events.reportProgress(deliveryId, run.id);
       const wait = { name: "wait", kind: "signal", state: "waiting", signals: ["go"] } as const;
       const rest = { steps: [...steps, wait], waits: ["wait"], wait: {} };
       await events.saveRun({ ...run, deliveryId, revision, ...rest });
@@ -53,10 +60,12 @@ async function openWithRuns(t: TestContext) {
   for (const n of numbers) {
     await suspend({ topic, id: `asleep${n}` }, []);
     await suspend({ topic, id: `undo${n}` }, [undoable]);
-    await suspend({ topic, id: `parent${n}` }, [childStep("job", `job${n}`)]);
+    const failing = { ...childStep("job", "f"), start: { topic: "jobs", id: `f${n}`, input: "1" } };
+    await suspend({ topic, id: `parent${n}` }, [childStep("job", `job${n}`), failing]);
   }
   const steps = numbers.map((n) => childStep("child", `child${n}`));
   await suspend({ topic: "workflow.parent", id: "p" }, steps);
+  for (let n = 0; n < 2; n++) await failJob(db);
   const children = numbers.map((n) => ({
     topic,
     id: `batched${n}`,
@@ -75,11 +84,13 @@ async function openWithRuns(t: TestContext) {
   return db;
 }
 
-async function disturb({ events }: Database, random: SeededRandom): Promise<unknown> {
+async function disturb(db: Database, random: SeededRandom): Promise<unknown> {
+  const { events } = db;
   const n = random.below(numbers.length);
   const id = `${kinds[random.below(kinds.length)]}${n}`;
   const actions = [
     () => events.signalRun({ topic, id, name: n % 2 ? "go" : "other", data: "1" }).catch(String),
+    () => failJob(db),
     () => events.cancelRun({ topic, id }),
     () => events.cancel({ topic, ids: [id] }),
     () => events.reschedule({ topic, ids: [id] }, startTime + 3 * HOUR_MS),
@@ -94,8 +105,9 @@ async function disturb({ events }: Database, random: SeededRandom): Promise<unkn
 /** The order of the runs in the operation decides the offsets of new events and the order of fields. */
 async function stateOf(db: Database) {
   const { shard, topics: parts } = db.shardParts;
+  await parts.model.results.outbox.whenDelivered();
   const links = topics.map((name) => batchRowKeys.links(parts.model.catalog.get(name).id));
-  const rows = [workflowRowPrefix, ...links].flatMap((prefix) =>
+  const rows = [workflowRowPrefix, outboxPrefix, ...links].flatMap((prefix) =>
     Array.from(rowsUnder(shard.tip, prefix), ([key, value]) => {
       return [key, JSON.parse(String(Buffer.from(value)) || "0") as unknown];
     }),
@@ -104,25 +116,26 @@ async function stateOf(db: Database) {
     topics.map((it) => collectItems(db.events.replay({ topic: it }))),
   );
   const texts = events.flat().map(({ id, at, meta }) => JSON.stringify([id, at, meta]));
-  return { rows, events: texts.toSorted(), batch: await db.events.getBatch("b") };
+  const resultOf = (name: string, id: string) =>
+    parts.model.results.find(shard.tip, parts.model.catalog.get(name), id)?.value;
+  const results = numbers.flatMap((n) => [resultOf(topic, `undo${n}`), resultOf("jobs", `f${n}`)]);
+  return { rows, results, events: texts.toSorted(), batch: await db.events.getBatch("b") };
 }
 
 const allIds = kinds.flatMap((kind) => numbers.map((n) => `${kind}${n}`));
 const all = { topic, prefix: "" };
-/** `left` is the number of events whose ends an undisturbed operation handles itself. */
 const changes = {
-  "cancel of runs": { selector: all, left: numbers.length },
-  "cancel of runs by tag": { selector: { topic, meta: common.meta }, left: numbers.length },
+  "cancel of runs": { selector: all },
+  "cancel of runs by tag": { selector: { topic, meta: common.meta } },
   "cancel of some runs": {
     selector: { topic, ids: allIds.filter((id) => !id.endsWith("7")) },
-    left: 9,
   },
-  "cancel of the jobs of runs": { selector: { topic: "jobs", prefix: "" }, left: 0 },
-  "reschedule of runs": { selector: all, at: startTime + 2 * HOUR_MS, left: 0 },
-  "reschedule of runs to now": { selector: all, at: startTime, left: 0 },
+  "cancel of the jobs of runs": { selector: { topic: "jobs", prefix: "" } },
+  "reschedule of runs": { selector: all, at: startTime + 2 * HOUR_MS },
+  "reschedule of runs to now": { selector: all, at: startTime },
 };
 
-for (const [name, { left, ...request }] of Object.entries(changes)) {
+for (const [name, request] of Object.entries(changes)) {
   for (const seed of [undefined, ...seeds(1, 30)]) {
     const how = seed === undefined ? "undisturbed" : `seed ${seed}`;
     test(`a drafted ${name} has the same effect, ${how}`, async (t) => {
@@ -141,7 +154,7 @@ for (const [name, { left, ...request }] of Object.entries(changes)) {
         );
         change.release();
         const calls = undrafted.mock.calls.filter((it) => it.arguments[1].topic.name !== "joins");
-        if (isDrafted && seed === undefined) assert.equal(calls.length, left);
+        if (isDrafted && seed === undefined) assert.equal(calls.length, 0);
         outcomes.push({ count, ...(await stateOf(db)) });
       }
       assert.deepEqual(outcomes[0], outcomes[1]);

@@ -530,6 +530,7 @@ export class EventsModel implements DerivedState {
     this.consumers.reload(this.allGroups());
     this.schedules.load(view);
     this.results.batches.maintenance.load(view);
+    this.results.outbox.load(view);
   }
 
   /** Returns the secret key that signs delivery ids, creating it at the first startup. */

@@ -25,6 +25,7 @@ import type { Drafted, WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import type { TopicRef, WithTopicRef } from "../messages/topic-ref.ts";
 import type { Delivery } from "../groups/group.ts";
 import { EventBlock } from "../topics/block.ts";
@@ -70,6 +71,8 @@ import type { EventSelection, EventSelectorInput } from "./select.ts";
 
 /** Fewer events are changed within about 20 ms. */
 const PREPARED_EVENTS_MIN = 1500;
+/** A run has more rows than an event, and may send messages to a page of its children. */
+const PREPARED_RUNS_MIN = 100;
 /** A plan is made again if its topic has changed meanwhile, for example by getting its first batch. */
 const PLANS_MAX = 3;
 
@@ -140,8 +143,11 @@ export class ChangePreparer {
   /** Returns whether the selector, which need not be valid, may take long to apply. */
   isLarge({ topic, ids }: WithTopicRef<EventSelectorInput>): boolean {
     if (this.#isRefusing) return false;
-    if (ids !== undefined && ids.length >= PREPARED_EVENTS_MIN) return true;
-    const { partitions = [], backlog = [] } = this.#deps.catalog.find(topic) ?? {};
+    const found = this.#deps.catalog.find(topic);
+    const hasRuns = found?.jobs.hasRunRows === true && found.name.startsWith(WORKFLOW_TOPIC_PREFIX);
+    const countMin = hasRuns ? PREPARED_RUNS_MIN : PREPARED_EVENTS_MIN;
+    if (ids !== undefined && ids.length >= countMin) return true;
+    const { partitions = [], backlog = [] } = found ?? {};
     // An unpublished child is published first, and so are all children before it.
     if (backlog.some((set) => ids?.some((id) => set.has(id)) ?? true)) return true;
     if (ids !== undefined) return false;
@@ -150,7 +156,7 @@ export class ChangePreparer {
       const { from, to } = unsettledRange(this.#deps.shard.tip, partition);
       count += partition.pending + to - from;
     }
-    return count >= PREPARED_EVENTS_MIN;
+    return count >= countMin;
   }
 
   /** The caller must release the result's draft. Returns an error if the change is too large. */

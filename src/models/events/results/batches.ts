@@ -62,9 +62,9 @@ const cancelled: BatchChildOutcome = { state: "cancelled" };
 
 /**
  * A cancelled child in a draft. It is the number of the batch for which the draft has recorded its
- * end, or else the link that the draft has deleted, or the message if the end has a reason.
+ * end, or else the link that the draft has deleted.
  */
-export type DraftedChild = number | BatchNumberAndChildIndex | OutboxMessage;
+export type DraftedChild = number | BatchNumberAndChildIndex;
 
 export interface NewBatch {
   readonly namespaceId: number;
@@ -251,23 +251,27 @@ export class BatchCoordinator {
 
   /**
    * Writes the rows that count() writes for a cancelled event, except for the batch's own row, which
-   * other children keep changing. Returns undefined if nothing waits for the event, and the deleted
-   * link if a step does. It must be called at most once for an id.
+   * other children keep changing. Returns undefined if nothing waits for the event, and a message if
+   * the caller must store one. It must be called at most once for an id.
    */
   draftCancelled(
     draft: WriteDraft,
     { topicId, id }: { topicId: number; id: string },
     end: BatchChildOutcome,
-  ): DraftedChild | StepLink | "undrafted" | undefined {
+  ): DraftedChild | OutboxMessage | "undrafted" | undefined {
     const key = batchRowKeys.link(topicId, id);
     const stored = draft.getChecked(key);
     if (stored === undefined) return undefined;
     const link = decodeJsonRowValue<Link>(stored);
     draft.delete(key);
-    if ("step" in link) return link;
-    const { catalog, outbox } = this.#deps;
+    const { catalog, outbox, clock } = this.#deps;
+    const namespaceId = catalog.namespaceOf(topicId);
+    if ("step" in link) {
+      const action = { kind: "childEnded", link, end, at: clock.now() } as const;
+      return { kind: "run", namespaceId, topic: link.topic, id: link.id, action };
+    }
     const [number, index] = link;
-    const batch = { namespaceId: catalog.namespaceOf(topicId), number };
+    const batch = { namespaceId, number };
     // A home can move before the draft is applied.
     if (outbox.linked !== undefined || !outbox.ownsTable(tableOfBatch(batch)))
       return end.error === undefined ? link : { kind: "ended", ...batch, index, end };
@@ -286,7 +290,6 @@ export class BatchCoordinator {
     for (const child of children) {
       tx.useReserve();
       if (typeof child === "number") counts.set(child, (counts.get(child) ?? 0) + 1);
-      else if ("kind" in child) this.#deps.outbox.queue(tx, child);
       else pushToMapList(remote, child[0], child[1]);
     }
     for (const [number, indexes] of remote)

@@ -2,9 +2,13 @@
  * Sends the messages by which the end of an event affects other topics and batches. The sending
  * operation handles a message for its own shard immediately. It stores any other as a row, and
  * sharding/topics/transactions/outbox-sender.ts delivers that exactly once.
+ *
+ * Work that would make an operation long is stored too: the messages of a draft, and those of a
+ * cancellation with many descendants. With one shard, local-outbox-sender.ts delivers them.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -12,13 +16,22 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import {
   encodeJsonRowValue,
   outboxPrefix,
-  prefixUpperBound,
+  decodeJsonRowValue,
   eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import { batchRowKeys, namespaceIdOfBatchTable, tableOfBatch } from "./batch-rows.ts";
 import type { BatchAddress, BatchRow, BatchChildOutcome } from "./batch-rows.ts";
+import { LocalOutboxSender } from "./local-outbox-sender.ts";
+import type { LocalOutboxSenderDependencies } from "./local-outbox-sender.ts";
+import { lastOutboxKey } from "./outbox-rows.ts";
+import { linkAddedBy } from "./run-message.ts";
 import type { RunMessage } from "./run-message.ts";
 import { areTopicsBeingPurged } from "./topic-purge.ts";
+
+/** An operation cancels this many children and further descendants, and stores the other messages. */
+export const CANCELS_PER_OPERATION = 32;
+/** Each round of whenDelivered() covers the messages that the previous one has caused. */
+const DELIVERY_WAIT = { rounds: 8, ms: 10_000 } as const;
 
 /** A message to the shard of a batch. Release 0.2.0 omits the namespace of its shared batches. */
 export type BatchOutboxMessage = BatchAddress &
@@ -74,7 +87,10 @@ export interface BatchChildrenCheckRequest extends BatchAddress, Pick<BatchRow, 
 
 export type OutboxMessage = BatchOutboxMessage | TopicOutboxMessage | RunMessage;
 
-export interface OutboxDependencies {
+export interface OutboxDependencies extends Omit<
+  LocalOutboxSenderDependencies,
+  "isResponsible" | "deliver"
+> {
   readonly catalog: TopicCatalog;
   /** Returns whether this is the meta shard, or the only shard. */
   readonly isMeta: () => boolean;
@@ -93,24 +109,72 @@ export class CrossShardOutbox {
   linked: LinkedShardState | undefined;
   /** Called when a message was stored for later delivery. It is set only with several shards. */
   onAdded: (() => void) | undefined;
+  /** Delivers the current messages. It is replaced when `onAdded` is set. */
+  flush = (): Promise<void> => this.#local.flush();
   readonly #deps: OutboxDependencies;
+  readonly #local: LocalOutboxSender;
   #last: number | undefined;
+  /** The number of children that the running operation has cancelled. */
+  #cancels = 0;
 
   constructor(deps: OutboxDependencies) {
     this.#deps = deps;
+    this.#local = new LocalOutboxSender({
+      ...deps,
+      isResponsible: () => this.onAdded === undefined && deps.isOnlyShard(),
+      deliver: (tx, row) => this.#deliver(tx, decodeJsonRowValue(row)),
+    });
+  }
+
+  /** Resumes the delivery after a start, or after writes were lost. */
+  load(view: ReadView): void {
+    if (lastOutboxKey(view) === undefined) return;
+    this.#local.mayHaveMessages = true;
+    this.#deps.alarm.set(this.#local, 0);
   }
 
   send(tx: Transaction, message: OutboxMessage): void {
     if (this.#isDiscarded(tx, message)) return;
-    if (this.#isLocal(tx, message)) return this.#deps.receive(tx, message);
+    if (this.#isLocal(tx, message) && this.#fitsOperation(tx, message))
+      return this.#deps.receive(tx, message);
     return this.queue(tx, message);
   }
 
-  /** Leaves the message to a later operation, even if it is for this shard, which must be linked. */
+  /** Leaves the message to a later operation, even if it is for this shard. */
   queue(tx: Transaction, message: OutboxMessage): void {
-    this.#last = (this.#last ?? eventOffsetFromKeySuffix(lastOutboxKey(tx) ?? encodeKeyU48(0))) + 1;
-    tx.put(outboxPrefix + encodeKeyU48(this.#last), encodeJsonRowValue(message));
-    return tx.onApplied(() => this.onAdded?.());
+    this.write(tx, message);
+    this.deliverAfter(tx);
+  }
+
+  /**
+   * Stores a message, possibly in a draft. It then precedes those that are sent during the draft,
+   * which come from other runs, because a change of its run drops its part.
+   */
+  write(rows: Pick<Transaction, "put">, message: OutboxMessage): void {
+    this.#last ??= eventOffsetFromKeySuffix(lastOutboxKey(this.#deps.shard.tip) ?? encodeKeyU48(0));
+    rows.put(outboxPrefix + encodeKeyU48(++this.#last), encodeJsonRowValue(message));
+  }
+
+  /** Must be called in the operation that stores the rows of write(), before it sends anything. */
+  deliverAfter(tx: Transaction): void {
+    this.#local.mayHaveMessages = true;
+    tx.onApplied(this.onAdded ?? this.#wakeLocal);
+  }
+
+  /** Waits a limited time for the stored messages and their replies. Returns undefined without any. */
+  whenDelivered(): Promise<unknown> | undefined {
+    const { shard, clock } = this.#deps;
+    if (!this.#hasMessages(shard.tip)) return undefined;
+    const flushRounds = async (): Promise<void> => {
+      for (let n = 0; n < DELIVERY_WAIT.rounds && this.#hasMessages(shard.tip); n++)
+        await this.flush();
+    };
+    // The sender reports its failures and tries again.
+    return awaitWithTimeout(
+      clock,
+      DELIVERY_WAIT.ms,
+      flushRounds().catch(() => {}),
+    );
   }
 
   /** Returns whether send() would handle the message in the same operation. */
@@ -123,6 +187,30 @@ export class CrossShardOutbox {
     const namespaceId = namespaceIdOfBatchTable(table);
     if (namespaceId === undefined) return this.#deps.isMeta();
     return this.linked?.hasBatchesOf(namespaceId) ?? this.#deps.isOnlyShard();
+  }
+
+  readonly #wakeLocal = (): void => this.#deps.alarm.set(this.#local, 0);
+
+  #deliver(tx: Transaction, message: OutboxMessage): void {
+    const { catalog, receive } = this.#deps;
+    if (this.#isDiscarded(tx, message)) return;
+    if (message.kind === "run") {
+      // A start whose parent is gone could create a topic in a namespace that was purged since.
+      const parent = linkAddedBy(message.action);
+      if (parent && !catalog.find(topicRef(message.namespaceId, parent.topic))) return;
+    }
+    receive(tx, message);
+  }
+
+  #fitsOperation(tx: Transaction, message: OutboxMessage): boolean {
+    const kind = message.kind === "run" ? message.action.kind : undefined;
+    if (kind !== "cancelChild" && kind !== "disownChild") return true;
+    if (this.#cancels === 0) {
+      const reset = (): void => void (this.#cancels = 0);
+      tx.onApplied(reset);
+      tx.onUndone(reset);
+    }
+    return ++this.#cancels <= CANCELS_PER_OPERATION;
   }
 
   #isDiscarded(view: ReadView, message: OutboxMessage): boolean {
@@ -147,14 +235,13 @@ export class CrossShardOutbox {
 
   /** The messages of runs keep their order, also if their target has just moved to this shard. */
   #wouldOvertake(view: ReadView, { kind }: OutboxMessage): boolean {
-    return kind === "run" && this.onAdded !== undefined && lastOutboxKey(view) !== undefined;
+    return kind === "run" && this.#hasMessages(view);
   }
-}
 
-export function lastOutboxKey(view: ReadView): Key | undefined {
-  const [row] = view.range(outboxPrefix, prefixUpperBound(outboxPrefix), {
-    reverse: true,
-    limit: 1,
-  });
-  return row?.[0];
+  #hasMessages(view: ReadView): boolean {
+    if (this.onAdded === undefined && !this.#local.mayHaveMessages) return false;
+    // Reading the newest row is much faster than reading a range.
+    const newest = view.get(outboxPrefix + encodeKeyU48(this.#last ?? 0));
+    return (newest ?? lastOutboxKey(view)) !== undefined;
+  }
 }

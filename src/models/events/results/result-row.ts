@@ -41,6 +41,19 @@ export function readResultRow(view: ReadView, location: EventLocation): ResultRo
   return value && decodeJsonRowValue<ResultRow>(value);
 }
 
+/** Returns the newest progress report of these events. */
+export function lastProgressAt(
+  view: ReadView,
+  places: readonly EventLocation[],
+): ResultRow | undefined {
+  const [report] = places
+    .flatMap((place) => readResultRow(view, place) ?? [])
+    .filter(({ progress }) => progress !== undefined)
+    .toSorted((a, b) => (b.updates ?? 0) - (a.updates ?? 0));
+  const { progress, updates = 1 } = report ?? {};
+  return progress === undefined ? undefined : { progress, updates };
+}
+
 export function updateResultRow(tx: Transaction, location: EventLocation, change: ResultRow): void {
   tx.put(keyAt(location), encodeJsonRowValue({ ...readResultRow(tx, location), ...change }));
 }

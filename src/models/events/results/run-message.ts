@@ -16,12 +16,14 @@ export type RunAction =
   /** Cancels a child run or a job, if it still belongs to the step. */
   | { kind: "cancelChild"; link: StepLink; stop: RunStop }
   /** Keeps a failed child run or job from being redriven, because its parent is being undone. */
-  | { kind: "disownChild"; link: StepLink; stop: RunStop }
+  | { kind: "disownChild"; link: StepLink; stop: RunStop; isLate?: true }
   /** Makes a child run that is being undone continue afterwards, because its parent is retried. */
   | { kind: "resumeChild"; link: StepLink; force: boolean }
   | { kind: "childEnded"; link: StepLink; end: BatchChildOutcome; at: number }
   /** Notifies a parent that has moved that its former shard has only now started its child. */
   | { kind: "childStartedLate"; link: StepLink }
+  /** Frees the slot that a cancelled run has held, unless its topic was deleted since. */
+  | { kind: "freeSlot"; key: string; topicId: number }
   | { kind: "timeOut" }
   /** Asks a parent whether it has ended. If so, it replies with "parentEnded". */
   | { kind: "checkParent"; historyId: number; child: RunAddress }

@@ -2,44 +2,51 @@
  * Drafts what a large cancel or reschedule does to runs, batches and waiting steps. See
  * changes/drafted-ends.ts.
  *
- * Invariant: the result is that of handling the drafted ends first, and then the dropped ones. An end
- * that would change the event of another run or job is dropped at once.
+ * Invariant: an end changes no other run or job. It stores a message for each of those in its part
+ * of the draft, and the outbox delivers them after the operation.
  */
 import { must } from "../../../base/assert.ts";
-import { pushToMapList } from "../../../base/maps.ts";
 import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DraftPart } from "../../../shard/write-draft.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { DraftedEnd, DraftedEnds, DraftEnd, EndsToDraft } from "../changes/drafted-ends.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
-import { readResultRow } from "../results/result-row.ts";
+import type { DraftedChild } from "../results/batches.ts";
+import type { EventResultStore } from "../results/event-results.ts";
+import type { OutboxMessage } from "../results/outbox.ts";
+import { lastProgressAt, updateResultRow } from "../results/result-row.ts";
+import type { ResultRow } from "../results/result-row.ts";
+import { areTopicsBeingPurged } from "../results/topic-purge.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import type { RunRow } from "../run-data/run-types.ts";
+import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
 import { decodeJsonRowValue } from "../topics/rows.ts";
 import { eventOfRunEnded } from "./claim-run.ts";
-import { DraftedReports } from "./drafted-reports.ts";
-import type { ReportDependencies } from "./drafted-reports.ts";
 import type { RunDependencies, RunEvents } from "./run-dependencies.ts";
 import { isWorkflowTopic, runRowKey } from "./run-keys.ts";
 import { RunRehearsal, unexpectedInDraft } from "./run-rehearsal.ts";
 import type { Rehearsed } from "./run-rehearsal.ts";
 import { canMoveStart, setStart } from "./start-run.ts";
 
-/** What a run counts as in a StepMeter. */
+/** What a run and a message count as in a StepMeter. */
 const RUN_BYTES = 2048;
+const MESSAGE_BYTES = 256;
 const cancelled: BatchChildOutcome = { state: "cancelled" };
 
-export interface EndDrafterDependencies extends ReportDependencies {
+export interface EndDrafterDependencies {
+  readonly tip: ReadView;
+  readonly results: EventResultStore;
   readonly runs: RunDependencies;
   readonly changes: CancelRescheduleService;
 }
 
 interface End {
-  part: DraftPart;
+  readonly part: DraftPart;
   readonly id: string;
   readonly partition: number;
   readonly offset: number;
@@ -49,29 +56,28 @@ interface End {
 interface RunEffects {
   /** The event with which a worker undoes the run's steps. */
   event?: EventFields;
+  /** The progress report that this event takes over. */
+  progress?: ResultRow | undefined;
   outcome?: BatchChildOutcome;
 }
 
 export class EndDrafter implements DraftedEnds {
   readonly #deps: EndDrafterDependencies;
   readonly #target: EndsToDraft;
-  readonly #reports: DraftedReports;
   readonly #rehearsal: RunRehearsal;
   readonly #ends = new Map<string, End>();
   readonly #runs: { part: DraftPart; run: Rehearsed<RunEffects> }[] = [];
-  /** The cancelled runs that hold a slot of a key, and those that wait for one, by key. */
-  readonly #holding = new Map<string, End[]>();
-  readonly #queued = new Map<string, End[]>();
+  readonly #children: { part: DraftPart; child: DraftedChild }[] = [];
+  #messageCount = 0;
   #effects: RunEffects = {};
 
   constructor(deps: EndDrafterDependencies, target: EndsToDraft) {
     this.#deps = deps;
     this.#target = target;
-    this.#reports = new DraftedReports(deps, target.draft, target.topic);
     const recording: RunDependencies = {
       ...deps.runs,
       events: recordingEvents((event) => (this.#effects.event = event)),
-      send: () => unexpectedInDraft("send a message"),
+      send: (_tx, message) => this.#writeMessage(message),
       reportEnd: (_tx, _event, outcome) => (this.#effects.outcome = outcome),
     };
     this.#rehearsal = new RunRehearsal(recording, target.draft, deps.tip);
@@ -87,9 +93,10 @@ export class EndDrafter implements DraftedEnds {
   };
 
   *write(): Steps<void> {
-    yield* forEachInSteps(this.#ends.values(), (end) => this.#writeEnd(end));
-    // A slot is released after the queued runs have left, so that it does not pass to one of them.
-    yield* forEachInSteps(this.#holders(), ([key, end]) => this.#writeEnd(end, key));
+    yield* forEachInSteps(this.#ends.values(), (end) => {
+      const before = this.#messageCount;
+      return this.#writeEnd(end) + (this.#messageCount - before) * MESSAGE_BYTES;
+    });
   }
 
   onPublished(event: Uint8Array): void {
@@ -98,20 +105,21 @@ export class EndDrafter implements DraftedEnds {
   }
 
   check(tx: Transaction): void {
-    this.#reports.check(tx);
-    for (const [key, queued] of this.#queued) {
-      const holder = queued.some(({ part }) => part.isDropped) && this.#holding.get(key)?.[0];
-      if (holder) this.#target.draft.drop(holder.part);
-    }
+    const { draft, topic } = this.#target;
+    // A purge discards messages when they are sent.
+    if (this.#messageCount > 0 && areTopicsBeingPurged(tx, topic.namespaceId))
+      for (const { part } of this.#ends.values()) draft.drop(part);
   }
 
   finishRuns(tx: Transaction): void {
-    const { topic } = this.#target;
+    if (this.#messageCount > 0) {
+      // A cancel must succeed on a full disk.
+      tx.useReserve();
+      this.#deps.results.outbox.deliverAfter(tx);
+    }
     const runs = this.#runs.filter(({ part }) => !part.isDropped).map(({ run }) => run);
-    this.#rehearsal.finish(tx, topic, runs);
-    const events: EventFields[] = [];
-    for (const { result } of runs) if (result.event !== undefined) events.push(result.event);
-    this.#deps.runs.events.publishAll(tx, topic, events);
+    this.#rehearsal.finish(tx, this.#target.topic, runs);
+    this.#publishUndoEvents(tx, runs);
   }
 
   report(tx: Transaction, kept: readonly DraftedEnd[]): void {
@@ -120,35 +128,62 @@ export class EndDrafter implements DraftedEnds {
       if (!part.isDropped) continue;
       this.#deps.results.changed(tx, { topic, id, position: { partition, offset } }, change);
     }
-    this.#reports.finish(tx);
+    const children = this.#children.filter(({ part }) => !part.isDropped).map((it) => it.child);
+    this.#deps.results.batches.countDrafted(tx, topic.id, children);
   }
 
-  /** The holders of a key's slots write the same row, so they share a part. */
-  *#holders(): Generator<[key: string, End]> {
-    for (const [key, ends] of this.#holding) {
-      const part = this.#target.draft.beginPart();
-      for (const end of ends) yield [key, Object.assign(end, { part })];
+  #publishUndoEvents(tx: Transaction, runs: readonly Rehearsed<RunEffects>[]): void {
+    const { topic } = this.#target;
+    const events: EventFields[] = [];
+    const reports = new Map<string, ResultRow>();
+    for (const { event, progress } of runs.map(({ result }) => result)) {
+      if (event === undefined) continue;
+      events.push(event);
+      if (progress !== undefined) reports.set(event.id, progress);
     }
+    const firstOffsets = topic.partitions.map((it) => [it, it.nextOffset] as const);
+    this.#deps.runs.events.publishAll(tx, topic, events);
+    if (reports.size === 0) return;
+    // Reading the new blocks is much faster than looking up each id.
+    const blocks = new RecentBlocks();
+    for (const [partition, first] of firstOffsets) {
+      for (let offset = first; offset < partition.nextOffset; offset++) {
+        const { bytes, idStart, idEnd } = must(
+          storedEventIn(blocks.find(tx, partition, offset), offset),
+        );
+        const report = reports.get(bytes.toString("utf8", idStart, idEnd));
+        if (report !== undefined) updateResultRow(tx, { partition, offset }, report);
+      }
+    }
+  }
+
+  #writeMessage(message: OutboxMessage): void {
+    this.#deps.results.outbox.write(this.#target.draft, message);
+    this.#messageCount++;
+  }
+
+  /** Reports to the batch or step that waits for the run or job. */
+  #writeReport({ id, part }: End, outcome: BatchChildOutcome): void {
+    const { draft, topic } = this.#target;
+    const event = { topicId: topic.id, id };
+    const child = this.#deps.results.batches.draftCancelled(draft, event, outcome);
+    if (child === "undrafted") draft.drop(part);
+    else if (typeof child === "object" && "kind" in child) this.#writeMessage(child);
+    else if (child !== undefined) this.#children.push({ part, child });
   }
 
   /** Returns the cost for a StepMeter. */
-  #writeEnd(end: End, heldKey?: string): number {
+  #writeEnd(end: End): number {
     const { draft, topic, change, isReplacing } = this.#target;
     if (end.part.isDropped) return 0;
     draft.resumePart(end.part);
-    const key = isWorkflowTopic(topic) ? runRowKey(topic.id, end.id) : undefined;
-    const stored = key === undefined ? undefined : this.#deps.tip.get(key);
+    const stored = isWorkflowTopic(topic)
+      ? draft.getChecked(runRowKey(topic.id, end.id))
+      : undefined;
     const row = stored && decodeJsonRowValue<RunRow>(stored);
     const isCancel = change.kind === "cancel";
-    if (isCancel && !isReplacing && row?.slot !== undefined && row.key !== heldKey) {
-      // The id belongs to a new run since the first pass.
-      if (heldKey !== undefined) draft.drop(end.part);
-      else pushToMapList(row.slot === "held" ? this.#holding : this.#queued, must(row.key), end);
-      if (row.slot === "held" || heldKey !== undefined) return 0;
-    }
-    if (key !== undefined) draft.getChecked(key);
     if (row === undefined) {
-      if (isCancel) this.#reports.write(end, cancelled);
+      if (isCancel) this.#writeReport(end, cancelled);
       return 0;
     }
     const isChanged = isCancel ? !isReplacing : canMoveStart(row);
@@ -177,10 +212,9 @@ export class EndDrafter implements DraftedEnds {
     });
     if (run === undefined) return false;
     const { event, outcome } = run.result;
-    // The new event takes over the last progress report, in a row that is named by its offset.
-    if (event && others.some((it) => readResultRow(tip, it)?.progress !== undefined)) return false;
+    if (event !== undefined) run.result.progress = lastProgressAt(tip, others);
     if (outcome !== undefined && outcome.state !== "cancelled") return false;
-    if (outcome !== undefined) this.#reports.write(end, outcome);
+    if (outcome !== undefined) this.#writeReport(end, outcome);
     this.#runs.push({ part: end.part, run });
     return true;
   }

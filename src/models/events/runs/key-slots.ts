@@ -2,7 +2,8 @@
 import { must } from "../../../base/assert.ts";
 import { encodeKeyText, encodeKeyU48, readKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
+import { readJsonRow } from "../results/batch-rows.ts";
+import { decodeJsonRowValue, encodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import { DEPLOYMENT_TIMER_ID, readDeployment, writeDeployment } from "./deployment.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import { rowsUnder, stateIndexPrefix, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
@@ -20,6 +21,11 @@ interface KeySlots {
   /** The lowest and the highest position that queued runs have had. */
   first: number;
   last: number;
+}
+
+interface KeyedRun {
+  readonly op: RunOperation;
+  readonly row: Pick<OpenRun["row"], "key">;
 }
 
 /** Takes one of the slots of the run's key. If none is free, queues the run. */
@@ -80,17 +86,25 @@ function continueDeployment(op: RunOperation, progress: Deployment): void {
 
 /** Leaves the queue, or passes the run's slot to the first queued run. */
 export function releaseKeySlot(run: OpenRun): void {
-  const { row, tx } = run;
+  const { row, tx, op } = run;
   const { slot } = row;
   row.slot = row.beganBeforeLimit = undefined;
   markCounted(run);
   if (slot === undefined) return;
   if (slot !== "held") return tx.delete(keyRow(run, "keyQueue") + encodeKeyU48(slot));
-  const slots = must(run.read<KeySlots>(keyRow(run, "keySlots")));
+  const key = must(row.key);
+  if (op.isRehearsal) return op.send(run, { kind: "freeSlot", key, topicId: op.topic.id });
+  return freeSlot(op, key);
+}
+
+export function freeSlot(op: RunOperation, key: string): void {
+  const holder = { op, row: { key } };
+  const slotsKey = keyRow(holder, "keySlots");
+  const slots = must(readJsonRow<KeySlots>(op.tx, slotsKey));
   slots.held--;
-  const isIdle = admitQueuedRuns(run, slots) === "free" && slots.held === 0;
-  if (isIdle) return tx.delete(keyRow(run, "keySlots"));
-  return run.write(keyRow(run, "keySlots"), slots);
+  const isIdle = admitQueuedRuns(holder, slots) === "free" && slots.held === 0;
+  if (isIdle) op.tx.delete(slotsKey);
+  else op.tx.put(slotsKey, encodeJsonRowValue(slots));
 }
 
 /**
@@ -146,11 +160,12 @@ function countBegunRun(run: OpenRun): void {
 
 /** Gives free slots to the queued runs of this run's key, and returns whether one is left. */
 function admitQueuedRuns(
-  run: OpenRun,
+  run: KeyedRun,
   slots: KeySlots,
   runsMax = RUNS_PER_OPERATION,
 ): "free" | "full" | "unfinished" {
-  const { tx, op } = run;
+  const { op } = run;
+  const { tx } = op;
   const deployment = readDeployment(op);
   if (deployment?.isCounting === true) return "full";
   const limit = deployment === undefined ? slots.limit : (deployment.runsPerKey ?? Infinity);
@@ -167,6 +182,6 @@ function admitQueuedRuns(
   return "full";
 }
 
-function keyRow({ op, row }: OpenRun, part: "keySlots" | "keyQueue"): Key {
+function keyRow({ op, row }: KeyedRun, part: "keySlots" | "keyQueue"): Key {
   return topicPartPrefix(op.topic.id, part) + encodeKeyText(must(row.key));
 }

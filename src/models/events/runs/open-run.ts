@@ -61,6 +61,8 @@ export class RunOperation {
   readonly now: number;
   /** Whether the operation has added rows that 0.2.0 does not know. */
   hasAddedRows = false;
+  /** Whether the operation writes to a draft, so that it can reach other runs only by messages. */
+  isRehearsal = false;
   draftedSteps: DraftedSteps | undefined;
   draftedRetry: DraftedRetry | undefined;
   readonly #runs = new Map<string, OpenRun>();

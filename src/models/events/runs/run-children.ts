@@ -2,9 +2,10 @@
 import { must } from "../../../base/assert.ts";
 import { readKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { rowsUnder } from "./run-keys.ts";
+import { rowsUnder, runRowKey } from "./run-keys.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
+import { CANCELS_PER_OPERATION } from "../results/outbox.ts";
 import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
@@ -13,8 +14,6 @@ import { wakeRun } from "./run-scheduling.ts";
 import { findStep, reopenStep, stepNamesIn } from "./run-steps.ts";
 import type { RunWithSteps } from "./run-steps.ts";
 import type { RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
-
-const CANCELS_PER_OPERATION = 100;
 
 /** The child or job that a step has started last. */
 interface StartedChild extends RunAddress {
@@ -68,9 +67,22 @@ export function receiveChildEnd(run: OpenRun, link: StepLink, end: ChildEnd): vo
   run.tx.delete(open);
   run.write(run.keys.named("childEnd", link.step), end);
   // A step that needs a new id may have failed because the id belongs to another user's job.
-  if (end.state === "dead" && child.isNewOnly !== true)
-    run.write(run.keys.named("deadChild", link.step), child);
+  if (end.state === "dead" && child.isNewOnly !== true) recordDeadChild(run, link, child);
   if (run.row.stop === undefined) wakeRun(run);
+}
+
+function recordDeadChild(run: OpenRun, link: StepLink, child: StartedChild): void {
+  const { row, keys, op } = run;
+  run.write(keys.named("deadChild", link.step), child);
+  // A draft that has listed the dead children notices a new one by the run's row.
+  run.write(runRowKey(op.topic.id, run.id), row);
+  if (row.stop === undefined || (row.stop.state === "failed" && row.hasUndo !== true)) return;
+  // The child has failed before its cancellation reached it.
+  op.send(child, { kind: "disownChild", link, stop: stopOfChildren(row.stop), isLate: true });
+}
+
+function stopOfChildren({ state, skipsUndo, isResumable = state === "failed" }: RunStop) {
+  return { state: "cancelled", skipsUndo, isResumable } as const;
 }
 
 /** Cancels some of the unfinished children. If more are left, the run's timer continues. */
@@ -78,8 +90,7 @@ export function cancelChildren(run: OpenRun): void {
   const { row, keys, tx, op } = run;
   const prefix = keys.part("openChild");
   const start = prefixUpperBound(keys.named("openChild", row.cancelChildrenAfter ?? ""));
-  const { state, skipsUndo, isResumable = state === "failed" } = must(row.stop);
-  const stop = { state: "cancelled", skipsUndo, isResumable } as const;
+  const stop = stopOfChildren(must(row.stop));
   if (row.cancelChildrenAfter === undefined) {
     for (const name of stepNamesIn(run, "deadChild")) {
       op.send(deadChildOf(run, name), { kind: "disownChild", link: linkTo(run, name), stop });
@@ -91,7 +102,7 @@ export function cancelChildren(run: OpenRun): void {
     op.send(decodeJsonRowValue<RunAddress>(value), { kind: "cancelChild", link, stop });
     return link.step;
   });
-  const hasMore = (!isResumable && cancelEarlierChildren(run, stop)) || names.length === limit;
+  const hasMore = (!stop.isResumable && cancelEarlierChildren(run, stop)) || names.length === limit;
   row.cancelChildrenAfter = hasMore ? (names.at(-1) ?? row.cancelChildrenAfter ?? "") : undefined;
 }
 

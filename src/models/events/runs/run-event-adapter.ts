@@ -27,7 +27,7 @@ import type {
   RunDeliveryOutcome,
   RunEvents,
 } from "./run-dependencies.ts";
-import { readResultRow, updateResultRow } from "../results/result-row.ts";
+import { lastProgressAt, updateResultRow } from "../results/result-row.ts";
 
 export interface RunEventAdapterDependencies {
   readonly changes: CancelRescheduleService;
@@ -88,15 +88,10 @@ export class RunEventAdapter implements RunEvents {
     const { changes, results } = this.#deps;
     const { id } = event;
     const places = changes.locationsOf(topic, id, tx);
-    const [report] = places
-      .flatMap((place) => readResultRow(tx, place) ?? [])
-      .filter(({ progress }) => progress !== undefined)
-      .toSorted((a, b) => (b.updates ?? 0) - (a.updates ?? 0));
+    const report = lastProgressAt(tx, places);
     this.#remove(tx, topic, { id, places });
     this.publish(tx, topic, event);
-    if (report?.progress === undefined) return;
-    const { progress, updates = 1 } = report;
-    updateResultRow(tx, must(results.find(tx, topic, id)).place, { progress, updates });
+    if (report !== undefined) updateResultRow(tx, must(results.find(tx, topic, id)).place, report);
   }
 
   #remove(

@@ -15,6 +15,7 @@ import {
   reportEnd,
   retryRun,
 } from "./end-run.ts";
+import { freeSlot } from "./key-slots.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import {
   cancelChildren,
@@ -50,6 +51,8 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       return run && receiveChildEnd(run, action.link, { ...action.end, at: action.at });
     case "childStartedLate":
       return run && repeatChildCancellation(run, action.link);
+    case "freeSlot":
+      return action.topicId === op.topic.id ? freeSlot(op, action.key) : undefined;
     case "timeOut": {
       if (run === undefined || !isRunUnfinished(run.row)) return;
       // A retry since the message was sent has set a new deadline.
@@ -178,7 +181,8 @@ function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cance
   if (acceptsCancel(run.row, stop.skipsUndo !== true)) cancelRun(run, stop);
 }
 
-function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disownChild">): void {
+function disownChild(op: RunOperation, id: string, action: Action<"disownChild">): void {
+  const { link, stop, isLate } = action;
   const { tx, topic, deps } = op;
   if (linkOf(op, id) !== undefined) return;
   const run = op.find(id);
@@ -187,6 +191,8 @@ function disownChild(op: RunOperation, id: string, { link, stop }: Action<"disow
     if (job?.end?.state === "dead") deps.events.purgeDeadLetter(tx, topic, job.position);
     else if (job !== undefined && job.end === undefined) deps.events.cancel(tx, topic, id);
   } else if (isChildOf(run, link)) {
+    // The cancellation did reach this child. Its dead letter repeats only the failed undo.
+    if (isLate === true && run.row.stop?.state === "cancelled") return;
     if (run.row.state === "failed") {
       purgeDeadLetter(run);
       run.row.isDisowned = true;

@@ -4,7 +4,6 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
-import type { Key } from "../../../base/key.ts";
 import { MutationArena } from "../../../log/mutation-arena.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -41,9 +40,8 @@ export class RunRehearsal {
   }
 
   /**
-   * Returns undefined, and writes nothing, if the operation would affect other runs: the queued runs
-   * of a key, or children. Those are the only ranges that it reads. Whatever adds to an empty one also
-   * writes a checked row, that of the key or the parent.
+   * Returns undefined, and writes nothing, if the operation would admit the queued runs of a key.
+   * A new queued run, child or dead child also writes a checked row, that of the key or the parent.
    */
   run<T>(topic: Topic, operate: (op: RunOperation) => T): Rehearsed<T> | undefined {
     const draft = this.#draft;
@@ -52,14 +50,21 @@ export class RunRehearsal {
     let affectsOthers = false;
     const view: ReadView = {
       get: (key) => (key === countsKey ? undefined : draft.getChecked(key)),
-      range: (from, to) => {
-        affectsOthers ||= this.#hasRows(topic, from, to);
-        return [];
+      range: (from, to, options) => {
+        if (from.startsWith(topicPartPrefix(topic.id, "keyQueue"))) {
+          affectsOthers ||= [...draft.range(from, to, { limit: 1 })].length > 0;
+          return [];
+        }
+        // The other ranges list the run's children, which no other part of the draft writes.
+        const rows = [...this.#tip.range(from, to, options)];
+        for (const [key] of rows) draft.getChecked(key);
+        return rows;
       },
     };
     const tx = new OperationTransaction(view, Infinity, () => unexpectedInDraft("use a stamp"));
     tx.begin(this.#arena, shardTimeMs(this.#deps.clock.now()));
     const op = new RunOperation(tx, this.#deps, topic);
+    op.isRehearsal = true;
     const result = operate(op);
     if (affectsOthers) return void tx.undo();
     op.commit();
@@ -92,12 +97,6 @@ export class RunRehearsal {
     }
     if (counts !== undefined) tx.put(key, encodeJsonRowValue(counts));
     if (firstTimerAt < Infinity) tx.onApplied(() => this.#wakeAt(topic, firstTimerAt));
-  }
-
-  /** A child still counts if the draft has ended it, because that part may be dropped. */
-  #hasRows(topic: Topic, from: Key, to: Key | undefined): boolean {
-    const isQueue = from.startsWith(topicPartPrefix(topic.id, "keyQueue"));
-    return [...(isQueue ? this.#draft : this.#tip).range(from, to, { limit: 1 })].length > 0;
   }
 }
 

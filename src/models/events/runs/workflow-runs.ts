@@ -107,7 +107,7 @@ export class WorkflowRuns {
       wakeAt: (topic, at) => this.timers.wakeAt(topic.id, at),
     };
     const { tip } = deps.shard;
-    this.#ends = { ...deps, tip, runs: this.#deps, operate: this.#operate.bind(this) };
+    this.#ends = { ...deps, tip, runs: this.#deps };
     this.#childStarts = {
       tip,
       runs: this.#deps,
@@ -161,6 +161,15 @@ export class WorkflowRuns {
     return this.#drafts.build((draft) =>
       writeSteps(draft, request, { topic, id, deps: this.#childStarts }),
     );
+  }
+
+  /** A retry must wait for this, or it would miss the children whose cancellation is under way. */
+  whenChildrenReported(namespaceId: number, run: RunAddress): Promise<unknown> | undefined {
+    const { tip, results } = this.#ends;
+    const topic = this.#catalog.find(topicRef(namespaceId, run.topic));
+    const row = topic && readJsonRow<RunRow>(tip, runRowKey(topic.id, run.id));
+    const isRelevant = row?.stop !== undefined && row.hasChildren === true;
+    return isRelevant ? results.outbox.whenDelivered() : undefined;
   }
 
   /** Returns undefined unless the run has many children. The caller must release the result's draft. */

@@ -7,7 +7,7 @@ import { seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { storedBatchTables } from "../../../models/events/results/batch-rows.ts";
-import { lastOutboxKey } from "../../../models/events/results/outbox.ts";
+import { lastOutboxKey } from "../../../models/events/results/outbox-rows.ts";
 import { sleep } from "../../../ports/sleep.ts";
 
 async function startAtHome(t: TestContext, plan: { seed?: number; delayMsMax?: number } = {}) {

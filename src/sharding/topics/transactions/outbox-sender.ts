@@ -9,7 +9,7 @@ import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../../models/events/messages/topic-ref.ts";
-import { lastOutboxKey } from "../../../models/events/results/outbox.ts";
+import { hasMessagesUpTo, lastOutboxKey } from "../../../models/events/results/outbox-rows.ts";
 import type { OutboxMessage } from "../../../models/events/results/outbox.ts";
 import {
   outboxPrefix,
@@ -28,6 +28,8 @@ import { linkAddedBy } from "../../../models/events/results/run-message.ts";
 import type { RunMessage } from "../../../models/events/results/run-message.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
+/** A message to a run counts as this many, because it usually replaces an event. */
+const RUN_MESSAGE_COST = 4;
 /**
  * The longest time that catchUp() delays a read while queued messages between shards are delivered.
  */
@@ -66,6 +68,10 @@ export class OutboxSender {
     const { links, model } = (this.#deps = deps);
     this.#service = links.offer<Calls>("outbox", { flush: () => this.#flush() });
     model.results.outbox.onAdded = () => this.#wake();
+    model.results.outbox.flush = async () => {
+      await this.#flush();
+      await this.catchUp(links.others, links.own);
+    };
     this.#wake();
   }
 
@@ -118,8 +124,7 @@ export class OutboxSender {
   async #flush(): Promise<void> {
     const { shard, host } = this.#deps;
     const last = lastOutboxKey(shard.tip);
-    if (last === undefined) return;
-    while (shard.tip.get(last) !== undefined) {
+    while (hasMessagesUpTo(shard.tip, last)) {
       this.#round ??= host.routes
         .runRouted(() => this.#send())
         .finally(() => (this.#round = undefined));
@@ -176,7 +181,8 @@ export class OutboxSender {
       if (!isOrphan && message.kind === "run") this.#notifyMovedParent(changes, message);
       tx.checkRow(key);
       tx.delete(key);
-      count += message.kind === "cancelled" ? message.indexes.length : 1;
+      if (message.kind === "run") count += RUN_MESSAGE_COST;
+      else count += message.kind === "cancelled" ? message.indexes.length : 1;
       if ((bytes += value.length) >= ROUND.bytes || count >= ROUND.messages) break;
     }
   }
