@@ -9,6 +9,7 @@ import { CronosError } from "../../base/errors.ts";
 import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { EventResultStore } from "../../models/events/results/event-results.ts";
+import { LocalOutboxSender } from "../../models/events/results/local-outbox-sender.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox-rows.ts";
 import type { StepChange } from "../../models/events/run-data/run-requests.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -197,4 +198,20 @@ test("one operation cancels at most 32 descendants", async (t) => {
   await db.done(cancelling);
   await db.rest();
   assert.equal(cancelled(), 40);
+});
+
+test("the messages of a cancel delay only the workflows that they concern", async (t) => {
+  const db = await openAlone(t);
+  const sending = t.mock.method(LocalOutboxSender.prototype, "wake", () => {});
+  (await cancelWithoutDelivery(t, db))();
+  await db.done(db.events().startRun({ topic: "workflow.other", id: "o", input: "1" }));
+  await startChildren(db, "workflow.other", [
+    { topic: "workflow.unrelated", id: "u", input: "1" },
+    { topic: children, id: "later", input: "1" },
+  ]);
+  assert.equal(await statesOf(db, "workflow.unrelated", "u"), "running");
+  assert.equal(await statesOf(db, children, "later"), "");
+  sending.mock.restore();
+  await db.done(db.model().results.outbox.flush());
+  assert.equal(await statesOf(db, children, "c", "later"), "cancelled running");
 });

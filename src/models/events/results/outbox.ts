@@ -23,7 +23,8 @@ import { batchRowKeys, namespaceIdOfBatchTable, tableOfBatch } from "./batch-row
 import type { BatchAddress, BatchRow, BatchChildOutcome } from "./batch-rows.ts";
 import { LocalOutboxSender } from "./local-outbox-sender.ts";
 import type { LocalOutboxSenderDependencies } from "./local-outbox-sender.ts";
-import { lastOutboxKey } from "./outbox-rows.ts";
+import { OutboxOrder } from "./outbox-order.ts";
+import { hasMessagesUpTo, lastOutboxKey } from "./outbox-rows.ts";
 import { linkAddedBy } from "./run-message.ts";
 import type { RunMessage } from "./run-message.ts";
 import { areTopicsBeingPurged } from "./topic-purge.ts";
@@ -113,6 +114,7 @@ export class CrossShardOutbox {
   flush = (): Promise<void> => this.#local.flush();
   readonly #deps: OutboxDependencies;
   readonly #local: LocalOutboxSender;
+  readonly #order = new OutboxOrder();
   #last: number | undefined;
   /** The number of children that the running operation has cancelled. */
   #cancels = 0;
@@ -128,7 +130,9 @@ export class CrossShardOutbox {
 
   /** Resumes the delivery after a start, or after writes were lost. */
   load(view: ReadView): void {
-    if (lastOutboxKey(view) === undefined) return;
+    const last = lastOutboxKey(view);
+    if (last === undefined) return;
+    this.#order.addUnknown(eventOffsetFromKeySuffix(last));
     this.#local.mayHaveMessages = true;
     this.#deps.alarm.set(this.#local, 0);
   }
@@ -153,6 +157,7 @@ export class CrossShardOutbox {
   write(rows: Pick<Transaction, "put">, message: OutboxMessage): void {
     this.#last ??= eventOffsetFromKeySuffix(lastOutboxKey(this.#deps.shard.tip) ?? encodeKeyU48(0));
     rows.put(outboxPrefix + encodeKeyU48(++this.#last), encodeJsonRowValue(message));
+    if (message.kind === "run") this.#order.add(message, this.#last);
   }
 
   /** Must be called in the operation that stores the rows of write(), before it sends anything. */
@@ -234,8 +239,10 @@ export class CrossShardOutbox {
   }
 
   /** The messages of runs keep their order, also if their target has just moved to this shard. */
-  #wouldOvertake(view: ReadView, { kind }: OutboxMessage): boolean {
-    return kind === "run" && this.#hasMessages(view);
+  #wouldOvertake(view: ReadView, message: OutboxMessage): boolean {
+    if (message.kind !== "run" || !this.#hasMessages(view)) return false;
+    const number = this.#order.predecessorOf(message);
+    return number > 0 && hasMessagesUpTo(view, outboxPrefix + encodeKeyU48(number));
   }
 
   #hasMessages(view: ReadView): boolean {
