@@ -102,6 +102,19 @@ export type CommandGroup =
   | "session"
   | "cluster";
 
+/**
+ * Where a command runs in a sharded database:
+ *
+ *   keys       on the shards that own its keys
+ *   keyspace   on all shards that have keys, as one transaction
+ *   map        on the shard that owns the ordered map of the namespace
+ *   meta       on the meta shard, which has all other data
+ *   all        in all processes, each of which has its own clients and statistics
+ *   shared     locally, but the reply waits until the other processes have been notified
+ *   here       in the process that the client is connected to
+ */
+export type CommandRoute = "keys" | "keyspace" | "map" | "meta" | "all" | "shared" | "here";
+
 /** The description of a subcommand, for COMMAND. */
 export interface SubcommandMetadata {
   /** The name, in lower case. */
@@ -111,6 +124,8 @@ export interface SubcommandMetadata {
   readonly summary: string;
   /** If omitted, the subcommand has the flags of its parent command. */
   readonly flags?: readonly CommandFlag[];
+  /** If omitted, the subcommand runs where its parent command does. */
+  readonly route?: CommandRoute;
   readonly keys?: KeyPositions;
 }
 
@@ -143,6 +158,8 @@ export interface CommandSpec {
   /** Returns the range of keys that a range command may read or change. */
   readonly findRange?: (args: readonly Buffer[]) => KeyRange;
   readonly group: CommandGroup;
+  /** If omitted, the command runs where its group does. */
+  readonly route?: CommandRoute;
   /** The version of Redis or CronosDB that introduced the command. */
   readonly since: string;
   readonly summary: string;

@@ -56,6 +56,7 @@ const LOG_ENTRIES = 10;
 
 const subcommands: SubcommandDefinitions = {
   whoami: {
+    route: "here",
     arity: 2,
     summary: "Returns the user of the connection",
     run: ({ account }, _args, reply) => reply.binary(account.name),
@@ -110,9 +111,9 @@ const subcommands: SubcommandDefinitions = {
       reply.integer(count);
     },
   },
-  cat: { arity: -2, summary: "Lists categories, or the commands of one", run: cat },
+  cat: { route: "here", arity: -2, summary: "Lists categories, or the commands of one", run: cat },
   log: { arity: -2, summary: "Returns the log of denied requests", run: log },
-  genpass: { arity: -2, summary: "Generates a password", run: genPass },
+  genpass: { route: "here", arity: -2, summary: "Generates a password", run: genPass },
   dryrun: { arity: -4, summary: "Checks if a user may run a command", run: dryRun },
   save: {
     arity: 2,
@@ -135,6 +136,7 @@ export const aclCommands = defineCommands(
   { group: "server" },
   {
     acl: {
+      route: "meta",
       flags: ["admin", "noscript", "loading", "stale"],
       since: "6.0.0",
       summary: "Lists and changes users and their permissions",

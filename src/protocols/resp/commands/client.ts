@@ -27,8 +27,8 @@ const subcommands: SubcommandDefinitions = {
       );
     },
   },
-  list: { arity: -2, summary: "Describes all connections", run: list },
-  kill: { arity: -3, summary: "Closes connections", run: kill },
+  list: { route: "all", arity: -2, summary: "Describes all connections", run: list },
+  kill: { route: "all", arity: -3, summary: "Closes connections", run: kill },
   getname: {
     arity: 2,
     summary: "Returns the name of the connection",
@@ -60,8 +60,14 @@ const subcommands: SubcommandDefinitions = {
     },
   },
   reply: { arity: 3, summary: "Chooses which replies are sent", run: replyMode },
-  pause: { arity: -3, summary: "Suspends commands for some milliseconds", run: pause },
+  pause: {
+    route: "all",
+    arity: -3,
+    summary: "Suspends commands for some milliseconds",
+    run: pause,
+  },
   unpause: {
+    route: "all",
     arity: 2,
     summary: "Ends CLIENT PAUSE",
     run: ({ server }, _args, reply) => {
@@ -70,6 +76,7 @@ const subcommands: SubcommandDefinitions = {
     },
   },
   unblock: {
+    route: "all",
     arity: -3,
     summary: "Unblocks a client's blocking command, with a timeout or an error",
     run: unblock,

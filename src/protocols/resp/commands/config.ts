@@ -154,8 +154,9 @@ const parameters: Readonly<Record<string, Parameter>> = {
 
 const subcommands: SubcommandDefinitions = {
   get: { arity: -3, summary: "Returns the settings that match patterns", run: get },
-  set: { arity: -4, summary: "Changes settings", run: set },
+  set: { route: "all", arity: -4, summary: "Changes settings", run: set },
   resetstat: {
+    route: "all",
     arity: 2,
     summary: "Resets the statistics",
     run: ({ server }, _args, reply) => {

@@ -45,6 +45,7 @@ export const databaseCommands = defineCommands(
       run: copy,
     },
     swapdb: {
+      route: "keyspace",
       group: "server",
       arity: 3,
       flags: fastRemoveFlags,

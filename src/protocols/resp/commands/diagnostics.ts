@@ -35,6 +35,7 @@ export const diagnosticCommands = defineCommands(
       ...defineSubcommands("latency", latencySubcommands),
     },
     monitor: {
+      route: "shared",
       arity: 1,
       flags: ["admin", "noscript", "loading", "stale"],
       since: "1.0.0",

@@ -24,6 +24,7 @@ export const functionCommands = defineCommands(
   { group: "scripting", since: "7.0.0" },
   {
     function: {
+      route: "meta",
       flags: ["noscript"],
       summary: "Manages libraries of Lua functions",
       writes: ([word]) =>

@@ -216,6 +216,7 @@ export const infoCommands = defineCommands(
   { group: "server" },
   {
     info: {
+      route: "all",
       arity: -1,
       flags: ["loading", "stale"],
       since: "1.0.0",

@@ -11,6 +11,7 @@ export const keyspaceCommands = defineCommands(
   { group: "server", since: "1.0.0" },
   {
     dbsize: {
+      route: "keyspace",
       arity: 1,
       flags: fastReadFlags,
       summary: "Counts the keys of the namespace",
@@ -19,6 +20,7 @@ export const keyspaceCommands = defineCommands(
       },
     },
     flushdb: {
+      route: "keyspace",
       arity: -1,
       flags: slowRemoveFlags,
       summary: "Removes all keys of the namespace",
@@ -28,6 +30,7 @@ export const keyspaceCommands = defineCommands(
       },
     },
     flushall: {
+      route: "keyspace",
       arity: -1,
       flags: slowRemoveFlags,
       summary: "Removes all keys of all namespaces",

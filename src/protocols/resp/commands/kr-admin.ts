@@ -105,7 +105,7 @@ const volumeSubcommands: SubcommandDefinitions = {
 };
 
 export const kronotopAdminCommands = defineCommands(
-  { group: "server", since: "0.2.0", flags: ["admin"] },
+  { group: "server", since: "0.2.0", flags: ["admin"], route: "meta" },
   {
     "KR.ADMIN": {
       summary: "Describes the cluster and its members",

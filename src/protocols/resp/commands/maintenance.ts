@@ -20,6 +20,7 @@ const usageKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 
 const memorySubcommands: SubcommandDefinitions = {
   usage: {
+    route: "keys",
     arity: -3,
     summary: "Returns the size of a key's rows, in bytes",
     flags: ["readonly"],
@@ -31,18 +32,20 @@ const memorySubcommands: SubcommandDefinitions = {
     summary: "Reports memory problems: always none",
     run: (_client, _args, reply) => reply.verbatim("Memory is bounded by the configuration."),
   },
-  stats: { arity: 2, summary: "Returns memory statistics", run: stats },
+  stats: { route: "all", arity: 2, summary: "Returns memory statistics", run: stats },
   purge: { arity: 2, summary: "A no-op", run: replyOk },
 };
 
 const slowlogSubcommands: SubcommandDefinitions = {
-  get: { arity: -2, summary: "Returns the slowest commands", run: slowlogGet },
+  get: { route: "all", arity: -2, summary: "Returns the slowest commands", run: slowlogGet },
   len: {
+    route: "all",
     arity: 2,
     summary: "Returns the number of entries",
     run: ({ server }, _args, reply) => reply.integer(server.clients.slowLog.entries.length),
   },
   reset: {
+    route: "all",
     arity: 2,
     summary: "Removes all entries",
     run: ({ server }, _args, reply) => {
@@ -77,6 +80,7 @@ export const maintenanceCommands = defineCommands(
       run: ({ server }, _args, reply) => reply.integer(Math.floor(server.clock.now() / 1000)),
     },
     save: {
+      route: "all",
       arity: 1,
       flags: ["admin", "noscript"],
       since: "1.0.0",
@@ -87,6 +91,7 @@ export const maintenanceCommands = defineCommands(
       },
     },
     bgsave: {
+      route: "all",
       arity: -1,
       flags: ["admin", "noscript"],
       since: "1.0.0",

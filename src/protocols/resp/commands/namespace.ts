@@ -37,6 +37,7 @@ const subcommands: SubcommandDefinitions = {
     },
   },
   use: {
+    route: "here",
     arity: 3,
     flags: readOnlyFlags,
     summary: "Selects the namespace of this connection",
@@ -46,6 +47,7 @@ const subcommands: SubcommandDefinitions = {
     },
   },
   current: {
+    route: "here",
     arity: 2,
     flags: readOnlyFlags,
     summary: "Returns the namespace of this connection",

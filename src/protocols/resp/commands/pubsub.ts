@@ -44,6 +44,7 @@ export const pubsubCommands = defineCommands(
   { group: "pubsub" },
   {
     subscribe: {
+      route: "shared",
       arity: -2,
       flags: subscriberFlags,
       since: "2.0.0",
@@ -51,6 +52,7 @@ export const pubsubCommands = defineCommands(
       run: subscribe("channel", "subscribe"),
     },
     psubscribe: {
+      route: "shared",
       arity: -2,
       flags: subscriberFlags,
       since: "2.0.0",
@@ -58,6 +60,7 @@ export const pubsubCommands = defineCommands(
       run: subscribe("pattern", "psubscribe"),
     },
     ssubscribe: {
+      route: "shared",
       arity: -2,
       flags: subscriberFlags,
       keys: shardKeys,
@@ -66,6 +69,7 @@ export const pubsubCommands = defineCommands(
       run: subscribe("shard", "ssubscribe"),
     },
     unsubscribe: {
+      route: "shared",
       arity: -1,
       flags: subscriberFlags,
       since: "2.0.0",
@@ -73,6 +77,7 @@ export const pubsubCommands = defineCommands(
       run: unsubscribe("channel", "unsubscribe"),
     },
     punsubscribe: {
+      route: "shared",
       arity: -1,
       flags: subscriberFlags,
       since: "2.0.0",
@@ -80,6 +85,7 @@ export const pubsubCommands = defineCommands(
       run: unsubscribe("pattern", "punsubscribe"),
     },
     sunsubscribe: {
+      route: "shared",
       arity: -1,
       flags: subscriberFlags,
       keys: shardKeys,

@@ -27,18 +27,21 @@ export const scanCommands = defineCommands(
   { group: "generic", flags: slowReadFlags },
   {
     keys: {
+      route: "keyspace",
       arity: 2,
       since: "1.0.0",
       summary: "Returns all keys that match a pattern",
       run: keys,
     },
     scan: {
+      route: "keyspace",
       arity: -2,
       since: "2.8.0",
       summary: "Iterates over the keys; returns some of them and a cursor",
       run: scan,
     },
     randomkey: {
+      route: "keyspace",
       arity: 1,
       since: "1.0.0",
       summary: "Returns a random key",

@@ -46,6 +46,7 @@ export const scriptCommands = defineCommands(
     fcall: { ...evaluating("fcall"), since: "7.0.0", summary: "Runs a function atomically" },
     fcall_ro: { ...evaluating("fcall_ro"), since: "7.0.0", summary: "Runs a read-only function" },
     script: {
+      route: "meta",
       flags: ["noscript"],
       summary: "Manages stored scripts",
       writes: ([word]) => isKeyword(word, "LOAD") || isKeyword(word, "FLUSH"),

@@ -22,6 +22,7 @@ export const serverCommands = defineCommands(
       },
     },
     TICK: {
+      route: "meta",
       arity: 2,
       flags: ["fast"],
       since: "0.2.0",
@@ -29,6 +30,7 @@ export const serverCommands = defineCommands(
       run: tick,
     },
     wait: {
+      route: "here",
       arity: 3,
       flags: ["noscript"],
       group: "generic",

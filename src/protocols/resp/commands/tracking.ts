@@ -26,6 +26,7 @@ export function trackingWithReadonlyError(): ReplyError {
 
 export const trackingSubcommands: SubcommandDefinitions = {
   tracking: {
+    route: "shared",
     arity: -3,
     summary: "Notifies the client when keys that it caches change",
     run: tracking,

@@ -46,18 +46,21 @@ export const transactionCommands = defineCommands(
       run: rollback,
     },
     SNAPSHOTREAD: {
+      route: "all",
       arity: 2,
       since: "0.1.0",
       summary: "ON: reads of the transaction are not checked at COMMIT",
       run: snapshotRead,
     },
     GETREADVERSION: {
+      route: "map",
       arity: 1,
       since: "0.1.0",
       summary: "Index of the newest record that the transaction, or the next read, sees",
       run: ({ session }, _args, reply) => reply.integer(session.readVersion),
     },
     GETAPPROXIMATESIZE: {
+      route: "all",
       arity: 1,
       since: "0.1.0",
       summary: "Bytes of the transaction's writes and read set",

@@ -1,25 +1,14 @@
-/**
- * Determines the route of a command, which is where it runs in a sharded database:
- *
- *   keys       on the shards that own its keys
- *   keyspace   on all shards that have keys, as one transaction
- *   map        on the shard that owns the ordered map of the namespace
- *   meta       on the meta shard, which has all other data
- *   all        in all processes, each of which has its own clients and statistics
- *   shared     locally, but the reply waits until the other processes have been notified
- *   here       in the process that the client is connected to
- */
+/** Reads from the row of a command where it runs in a sharded database, and which keys it uses. */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { OrderedMapEntryKeys } from "../../../sharding/locks/lock-names.ts";
 import { commandKeys } from "../command-keys.ts";
-import type { CommandGroup, CommandSpec, ParsedCommand } from "../command.ts";
+import type { CommandGroup, CommandRoute, CommandSpec, ParsedCommand } from "../command.ts";
 import { mayWriteOrPublish } from "../command-writes.ts";
 import { isKeyword, keyArgumentAt } from "../commands/arguments.ts";
-import { findSubcommand, resolveSubcommand } from "../subcommands.ts";
+import { findSubcommand, helpSubcommand, resolveSubcommand } from "../subcommands.ts";
 
-export type CommandRoute = "keys" | "keyspace" | "map" | "meta" | "all" | "shared" | "here";
-
+/** The routes of the commands whose rows have none. */
 const routesByGroup: Readonly<Record<CommandGroup, CommandRoute>> = {
   string: "keys",
   hash: "keys",
@@ -43,42 +32,11 @@ const routesByGroup: Readonly<Record<CommandGroup, CommandRoute>> = {
   cluster: "here",
 };
 
-/** The commands whose route differs from that of their group. */
-const names: Readonly<Record<CommandRoute, string>> = {
-  keys: "memory|usage",
-  keyspace: "dbsize flushall flushdb keys randomkey scan swapdb",
-  map: "getreadversion",
-  meta: "acl function kr.admin script tick volume.admin",
-  all: `
-    client|kill client|list client|pause client|unblock client|unpause config|resetstat config|set
-    getapproximatesize info memory|stats slowlog|get slowlog|len slowlog|reset
-    bgsave save snapshotread`,
-  shared: `
-    client|tracking monitor psubscribe punsubscribe ssubscribe subscribe sunsubscribe unsubscribe`,
-  here: `
-    acl|cat acl|genpass acl|whoami namespace|current namespace|use object|help wait`,
-};
-
-const named: ReadonlyMap<string, CommandRoute> = new Map(
-  (Object.keys(names) as CommandRoute[]).flatMap((route) => {
-    return names[route]
-      .trim()
-      .split(/\s+/)
-      .map((name) => [name, route] as const);
-  }),
-);
-
-const routeCache = new WeakMap<CommandSpec, CommandRoute>();
-
 export function routeOfCommand({ spec, args }: Omit<ParsedCommand, "name">): CommandRoute {
-  let route = routeCache.get(spec);
-  if (route === undefined) {
-    route = named.get(spec.name.toLowerCase()) ?? routesByGroup[spec.group];
-    routeCache.set(spec, route);
-  }
-  return spec.subcommands === undefined
-    ? route
-    : (named.get(fullCommandName({ spec, args })) ?? route);
+  const subcommand = spec.subcommands && args[0] && findSubcommand(spec, args[0]);
+  const route = subcommand?.route ?? spec.route ?? routesByGroup[spec.group];
+  // HELP has no keys by which it could be routed.
+  return route === "keys" && subcommand === helpSubcommand ? "here" : route;
 }
 
 /** Returns the lower-case name of a command, including any subcommand, such as config|get. */

@@ -23,7 +23,7 @@ import {
 import { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { TransactionAbortError } from "../reply-error.ts";
 import { checkAccessInExec, findClientCommandDenial } from "../access.ts";
-import type { CommandWithStats } from "../command.ts";
+import type { CommandRoute, CommandWithStats } from "../command.ts";
 import { extraDatabasesUsedByCommand, namespaceSelectedByCommand } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
@@ -50,7 +50,6 @@ import {
   commandKeyNames,
   routeOfCommand,
 } from "./command-routes.ts";
-import type { CommandRoute } from "./command-routes.ts";
 import { findFirstErrorReply } from "./read-reply.ts";
 import { usesClientSideRouting } from "./redirects.ts";
 import {

@@ -15,6 +15,7 @@ import { runInSlices } from "../../../ports/run-slice.ts";
 import type { CrossShardBlockingCommands } from "../../../sharding/keys/cross-shard-waits.ts";
 import { isOutdatedSlotMapError } from "../../../sharding/routing/routes.ts";
 import type {
+  CommandRoute,
   CommandRouter,
   CommandWithStats,
   RespClient,
@@ -42,7 +43,6 @@ import {
   fullCommandName,
   routeOfCommand,
 } from "./command-routes.ts";
-import type { CommandRoute } from "./command-routes.ts";
 import { checkHashSlotOrRedirect, usesClientSideRouting } from "./redirects.ts";
 import { routeExecCommand } from "./route-exec.ts";
 import { waitForDurableLocalWrites } from "./run-locally.ts";
