@@ -160,6 +160,13 @@ export interface CommandSpec {
   readonly group: CommandGroup;
   /** If omitted, the command runs where its group does. */
   readonly route?: CommandRoute;
+  /**
+   * For a change of events that a transaction can contain: what its first argument names. The change
+   * runs on the shard of that topic.
+   */
+  readonly changes?: "topic" | "workflow" | "delivery";
+  /** A consumer runs in the client's process, which follows the topic if it moves. */
+  readonly consumes?: "subscription" | "poll";
   /** The version of Redis or CronosDB that introduced the command. */
   readonly since: string;
   readonly summary: string;

@@ -40,30 +40,35 @@ export const consumerCommands = defineCommands(
   { group: "event", since: "0.1.0" },
   {
     "EVENT.SUBSCRIBE": {
+      consumes: "subscription",
       arity: -2,
       flags: ["pubsub"],
       summary: "Subscribes to due events, which are pushed",
       run: subscribe,
     },
     "EVENT.UNSUBSCRIBE": {
+      consumes: "subscription",
       arity: 2,
       flags: ["pubsub"],
       summary: "Ends a subscription",
       run: unsubscribe,
     },
     "EVENT.ACK": {
+      changes: "delivery",
       arity: -2,
       flags: ["write"],
       summary: "Acknowledges deliveries",
       run: (client, args, reply) => applyOutcome(client, parseAckArguments(args), reply),
     },
     "EVENT.NACK": {
+      changes: "delivery",
       arity: -2,
       flags: ["write"],
       summary: "Rejects a delivery; a single word after the id is the error, even DELAY",
       run: (client, args, reply) => applyOutcome(client, parseNackArguments(args), reply),
     },
     "EVENT.POSTPONE": {
+      changes: "delivery",
       arity: -3,
       flags: ["write"],
       summary: "Delivers an event again after a delay in ms, as the same attempt",

@@ -48,15 +48,16 @@ const EVENT_ROWS_BYTES = 256;
 const REPLAY_COUNT_DEFAULT = 100;
 const REPLAY_COUNT_MAX = 10_000;
 
-/** The flags of the read commands, which see only durable events. */
-const reading = ["readonly"] as const;
+/** The read commands see only durable events. */
+const reading = { flags: ["readonly"] } as const;
+const writing = { flags: ["write"], changes: "topic" } as const;
 
 type Done = void | Promise<void>;
 
 export const eventCommands: readonly CommandSpec[] = [
-  command("EVENT.PUBLISH", -6, ["write"], "Stores an event with a due time", publish),
-  command("EVENT.CANCEL", -3, ["write"], "Cancels unfinished events", cancel),
-  command("EVENT.RESCHEDULE", -5, ["write"], "Reschedules unfinished events", reschedule),
+  command("EVENT.PUBLISH", -6, writing, "Stores an event with a due time", publish),
+  command("EVENT.CANCEL", -3, writing, "Cancels unfinished events", cancel),
+  command("EVENT.RESCHEDULE", -5, writing, "Reschedules unfinished events", reschedule),
   command("EVENT.PENDING", -2, reading, "Lists events that are not yet due", pending),
   command("EVENT.GET", 3, reading, "Returns the stored event with an id", get),
   command("EVENT.STATE", 3, reading, "Returns the state of an event", state),
@@ -67,11 +68,11 @@ export const eventCommands: readonly CommandSpec[] = [
 function command(
   name: string,
   arity: number,
-  flags: CommandSpec["flags"],
+  kind: Pick<CommandSpec, "flags" | "changes">,
   summary: string,
   handler: CommandSpec["handler"],
 ): CommandSpec {
-  return { name, arity, flags, group: "event", since: "0.1.0", summary, handler };
+  return { name, arity, ...kind, group: "event", since: "0.1.0", summary, handler };
 }
 
 export function parsePublishArguments(client: RespClient, args: readonly Buffer[]) {

@@ -24,6 +24,7 @@ export const eventTakeCommands = defineCommands(
   { group: "event" },
   {
     "EVENT.TAKE": {
+      consumes: "poll",
       arity: -4,
       flags: ["blocking"],
       since: "0.2.0",

@@ -9,9 +9,8 @@ import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { ShardingRuntime } from "../../../sharding/sharding-runtime.ts";
 import { isRemoteTopic } from "../../../sharding/topics/routing/topic-location-directory.ts";
 import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
-import type { RespClient, ParsedCommand } from "../command.ts";
+import type { CommandSpec, RespClient, ParsedCommand } from "../command.ts";
 import { isKeyword } from "../commands/arguments.ts";
-import { runControlCommands, runWorkerCommands } from "../workflows/workflow-command-names.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../../models/events/run-data/run-types.ts";
 
 /** The fields of the routing context (routing-context.ts) that this file uses. */
@@ -22,21 +21,8 @@ interface TopicRoutingContext {
   readonly changesTree: boolean;
 }
 
-const topicCommands = new Set([
-  "EVENT.PUBLISH",
-  "EVENT.CANCEL",
-  "EVENT.RESCHEDULE",
-  ...runControlCommands.keys(),
-]);
-const deliveryCommands = new Set([
-  "EVENT.ACK",
-  "EVENT.NACK",
-  "EVENT.POSTPONE",
-  ...runWorkerCommands.keys(),
-]);
-
 function topicOf({ spec, args }: Omit<ParsedCommand, "name">): string {
-  return (runControlCommands.has(spec.name) ? WORKFLOW_TOPIC_PREFIX : "") + String(args[0]);
+  return (spec.changes === "workflow" ? WORKFLOW_TOPIC_PREFIX : "") + String(args[0]);
 }
 
 /**
@@ -50,7 +36,7 @@ export function shardOfTopic(
   // Workflow commands may have to use the buckets in which release 0.2.0 keeps runs.
   if (coordinator.isOpen || !spec.name.startsWith("EVENT.") || mayBeAudited({ spec, args }))
     return undefined;
-  const row = rowOf(spec.name);
+  const row = rowOf(spec);
   // Release 0.2.0 reads events only through the meta shard.
   if (!row || (spec.flags.includes("readonly") && !shards.links.supports("directCalls")))
     return undefined;
@@ -58,9 +44,9 @@ export function shardOfTopic(
 }
 
 /** The commands that a transaction can contain have an owner, unless mayBeAudited() is true. */
-function rowOf(name: string): Pick<OperationDefinition, "owner"> | undefined {
-  if (deliveryCommands.has(name)) return { owner: "delivery" };
-  return topicCommands.has(name) ? { owner: "topic" } : ownedOperationsByCommand.get(name);
+function rowOf({ name, changes }: CommandSpec): Pick<OperationDefinition, "owner"> | undefined {
+  if (changes === undefined) return ownedOperationsByCommand.get(name);
+  return { owner: changes === "delivery" ? changes : "topic" };
 }
 
 /**
@@ -68,10 +54,10 @@ function rowOf(name: string): Pick<OperationDefinition, "owner"> | undefined {
  */
 export function isLocalConsumerCommand(
   { shards }: TopicRoutingContext,
-  { spec: { name } }: ParsedCommand,
+  { spec: { consumes } }: ParsedCommand,
 ): boolean {
-  if (name === "EVENT.TAKE") return shards.links.shardSupports(META_SHARD, "topicRouting");
-  return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
+  if (consumes === "poll") return shards.links.shardSupports(META_SHARD, "topicRouting");
+  return consumes !== undefined;
 }
 
 /** Whether the command may change several events, which the meta shard records in the audit log. */
@@ -80,8 +66,8 @@ function mayBeAudited({ spec: { name }, args }: Omit<ParsedCommand, "name">): bo
 }
 
 /** Whether the command changes events and can be part of a transaction. */
-export function isEventMutationCommand({ spec: { name } }: ParsedCommand): boolean {
-  return topicCommands.has(name) || deliveryCommands.has(name);
+export function isEventMutationCommand({ spec }: ParsedCommand): boolean {
+  return spec.changes !== undefined;
 }
 
 /** Returns the shard on which an event change could run as part of a single operation. */
@@ -91,7 +77,7 @@ export function shardOfEventMutation(
   namespaceId: number | undefined,
 ): number {
   if (!links.supports("topicRouting")) return META_SHARD;
-  return map.route(rowOf(spec.name), namespaceId, topicOf({ spec, args })).shard;
+  return map.route(rowOf(spec), namespaceId, topicOf({ spec, args })).shard;
 }
 
 /** Whether an event change can run in a single operation on this shard now. */
@@ -101,7 +87,7 @@ export function canMutateEventsLocally(
 ): boolean {
   const { spec, args } = command;
   const { topics, links } = must(router?.shards);
-  if (deliveryCommands.has(spec.name)) {
+  if (spec.changes === "delivery") {
     const ids =
       spec.name === "EVENT.ACK" && !isKeyword(args[1], "RESULT") ? args : args.slice(0, 1);
     topics.noteTransacted(decodeUnverifiedTopicPartition(String(ids[0]))?.topicId);
@@ -132,7 +118,7 @@ export function isDeferredToCommit(
   const id = coordinator.namespaceIdOf(client.session.namespaceName);
   const name = topicOf(command);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
-  if (topicCommands.has(command.spec.name)) return topic !== undefined && isRemoteTopic(topic);
+  if (command.spec.changes !== "delivery") return topic !== undefined && isRemoteTopic(topic);
   return true;
 }
 
@@ -150,7 +136,7 @@ export function moveTopicsToMetaShard(
   if (placer === undefined || shards.links.supports("topicRouting")) return undefined;
   const id = tryOrUndefined(() => session.namespace.id);
   const topics = commands.filter(isEventMutationCommand).flatMap(({ spec, args }) => {
-    if (topicCommands.has(spec.name))
+    if (spec.changes !== "delivery")
       return id === undefined ? [] : places.find(id, topicOf({ spec, args }));
     return args.map((each) =>
       places.byId(decodeUnverifiedTopicPartition(String(each))?.topicId ?? 0),

@@ -52,6 +52,7 @@ function define(name: string, arity: number, summary: string): CommandSpec {
     // A script could ignore a refused step with pcall(), and cannot wait for prepare().
     flags: ["write", "noscript"],
     group: "event",
+    changes: runControlCommands.has(name) ? "workflow" : "delivery",
     since: "0.3.0",
     prepare: (client, args) => refuseDocumentInTransaction(client, { name, args }),
     handler: (client, args, reply) => run(client, { name, args }, reply),
