@@ -73,6 +73,12 @@ export interface MongoCommand {
    * reply.
    */
   readonly isRetryable?: true;
+  /** Returns the process that has the cursor or operation on which the command works. */
+  readonly processOf?: (args: CommandArguments) => number | undefined;
+  /** The argument that lists statements, each of which is a call to the collection's shard. */
+  readonly statements?: string;
+  /** Whether the command runs on the meta shard even if its transaction runs elsewhere. */
+  readonly changesCatalog?: true;
   readonly run: (call: CommandCall) => MaybePromise<CommandReply>;
 }
 

@@ -17,7 +17,7 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
-import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
 import { connectionClosedError } from "../../engine/sessions/call-context.ts";
@@ -29,7 +29,6 @@ import { MongoClient } from "./client.ts";
 import type { CommandCall, MongoCommand } from "./command.ts";
 import { listLocalCurrentOperations } from "./commands/operations.ts";
 import { ConnectionMover } from "./connection-mover.ts";
-import { cursorOwnerProcess } from "./cursors/cursors.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import type { RelayedCommand, CommandRelayChannel } from "./command-relay-channel.ts";
 import type { CommandArguments } from "./request/arguments.ts";
@@ -40,7 +39,6 @@ import type { RequestMessage } from "./wire/message.ts";
 import { changeStreamScope } from "../../engine/operations/pipeline-resources.ts";
 
 const onlyReads: ReadonlySet<string> = new Set(["find", "count", "distinct", "getMore"]);
-const changesDefinitions: ReadonlySet<string> = new Set(["create", "createIndexes"]);
 const inEveryReply: ReadonlySet<string> = new Set(["ok", "$clusterTime", "operationTime"]);
 const BULK_MIN = 20;
 const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
@@ -112,7 +110,7 @@ export class MongoCommandRelay {
   /** Adapts a command that runs here, but needs the meta shard's part of its transaction. */
   withRemoteDefinitions(command: MongoCommand, message: RequestMessage): MongoCommand {
     const { links, service } = this.#link;
-    if (links.own === META_SHARD || !changesDefinitions.has(command.name)) return command;
+    if (links.own === META_SHARD || command.changesCatalog !== true) return command;
     const run = async (call: CommandCall): Promise<BsonDocument> => {
       const transaction = must(await call.transaction?.control?.joinMetaShard?.());
       const reply = readDocument(await this.#send(META_SHARD, call, { message, transaction }));
@@ -146,9 +144,9 @@ export class MongoCommandRelay {
   }
 
   #processOf({ args }: ClientCommand, command: MongoCommand): number {
-    const { name } = command;
+    const { name, statements } = command;
     const { links } = this.#link;
-    const named = namedProcess(name, args);
+    const named = command.processOf?.(args);
     // If the cursor's process has exited, run the command locally, which reports that the cursor
     // was not found.
     if (named !== undefined) return links.linkToken(named) === undefined ? links.own : named;
@@ -158,7 +156,7 @@ export class MongoCommandRelay {
     if (layout === undefined || needsMeta(args)) return META_SHARD;
     // Relay a large batch to its shard, because running it here would cost a round trip per
     // statement.
-    const count = name === "update" || name === "delete" ? args.documents(`${name}s`).length : 1;
+    const count = statements === undefined ? 1 : args.documents(statements).length;
     return count >= BULK_MIN && layout.shards.length === 1 ? shard : links.own;
   }
 
@@ -227,13 +225,6 @@ export class MongoCommandRelay {
 function admitConnection({ client: { account, slot, server }, args }: ClientCommand): void {
   const { limits } = server.engine;
   if (limits?.isOn) limits.admit({ account, namespaces: [args.database], amounts: {}, slot });
-}
-
-function namedProcess(name: string, args: CommandArguments): number | undefined {
-  if (name === "killOp") return (args.number("op") ?? META_SHARD) % SHARDS_MAX;
-  if (name !== "getMore" && name !== "killCursors") return undefined;
-  const id = name === "getMore" ? args.value("getMore") : args.array("cursors")?.[0];
-  return typeof id === "bigint" ? cursorOwnerProcess(id) : undefined;
 }
 
 function asksForImages(args: CommandArguments): boolean {

@@ -258,6 +258,7 @@ const validation = ["validator", "validationLevel", "validationAction"] as const
 
 export const collectionCommands: CommandDefinitions = {
   create: {
+    changesCatalog: true,
     takes: [
       ...createFields,
       ...validation,

@@ -1,4 +1,5 @@
 /** Implements getMore and killCursors. */
+import { cursorOwnerProcess } from "../cursors/cursors.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bsonDocumentFromFields, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -108,8 +109,13 @@ function killCursors({ args, client }: CommandCall): CommandReply {
   });
 }
 
+function processOfCursor(id: unknown): number | undefined {
+  return typeof id === "bigint" ? cursorOwnerProcess(id) : undefined;
+}
+
 export const cursorCommands: CommandDefinitions = {
   getMore: {
+    processOf: (args) => processOfCursor(args.value("getMore")),
     takes: ["collection", "batchSize", "term", "lastKnownCommittedOpTime", "readConcern"],
     // It needs the permissions of the command that opened the cursor.
     operations: "user",
@@ -117,6 +123,7 @@ export const cursorCommands: CommandDefinitions = {
     run: getMore,
   },
   killCursors: {
+    processOf: (args) => processOfCursor(args.array("cursors")?.[0]),
     takes: ["cursors"],
     operations: "user",
     inTransaction: true,

@@ -161,6 +161,7 @@ function dropIndexes({ args, client, context }: CommandCall): BsonDocument {
 export const indexCommands: CommandDefinitions = {
   ...searchIndexCommands,
   createIndexes: {
+    changesCatalog: true,
     takes: ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
     operations: declareCollectionOperation(documentOperations.createIndex),
     inTransaction: true,

@@ -2,6 +2,7 @@
  * Implements currentOp and killOp. Each connection of any protocol, with its current command, is
  * one operation.
  */
+import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { bsonDocumentFromFields } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -108,6 +109,7 @@ async function currentOp(call: CommandCall): Promise<BsonDocument> {
 export const currentOpCommands: CommandDefinitions = {
   currentOp: { operations: declareAdminOperation("client|list"), run: currentOp },
   killOp: {
+    processOf: (args) => (args.number("op") ?? 0) % SHARDS_MAX,
     takes: ["op"],
     operations: declareAdminOperation("client|kill"),
     run({ args, client }) {

@@ -137,6 +137,7 @@ export function addConstantsToLetVariables(
 }
 
 const update: CommandDefinition = {
+  statements: "updates",
   takes: ["updates", "let", timestamps, ...writeArguments],
   operations: declareCollectionOperation(documentOperations.updateMany),
   inTransaction: true,
@@ -212,6 +213,7 @@ function deleteRequest(args: CommandCall["args"], bytes: Buffer, bucket: string)
 }
 
 const remove: CommandDefinition = {
+  statements: "deletes",
   takes: ["deletes", "let", ...writeArguments],
   operations: declareCollectionOperation(documentOperations.deleteMany),
   inTransaction: true,
