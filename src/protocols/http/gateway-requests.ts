@@ -8,6 +8,8 @@ import { parseSeriesCredentials } from "../../engine/series/access/series-creden
 import type { MetaShardConnector } from "../leader-connector.ts";
 import { proxyRequests } from "./proxy-requests.ts";
 import type { UpstreamServer } from "./proxy-requests.ts";
+import { createPlaceLookup, urlPatternOf } from "./route-places.ts";
+import type { PlacedRoutes } from "./route-places.ts";
 import type { Route } from "./route.ts";
 
 const pointPaths = /^\/(?:api\/v2\/)?write(?:\?|$)/;
@@ -25,28 +27,33 @@ export interface GatewayMetaShardConnector extends MetaShardConnector {
   isAwake(): Promise<boolean>;
 }
 
+interface GatewayRoutes extends PlacedRoutes {
+  readonly routes: readonly Route[];
+  readonly web?: UpstreamServer["web"];
+}
+
 export function routeGatewayRequests(
   server: Server,
   route: GatewayMetaShardConnector,
-  { web, routes }: { readonly web?: UpstreamServer["web"]; readonly routes: readonly Route[] },
+  options: GatewayRoutes,
 ): void {
-  const served = routes.filter(({ operation }) => operation !== undefined).map(requestPatternOf);
+  const { web, routes } = options;
+  const placeOf = createPlaceLookup(options);
+  const served = routes.flatMap(({ operation, method, path }) => {
+    return operation === undefined ? [] : { method, pattern: urlPatternOf(path) };
+  });
   const to = { route, name: "The process of shard 0", web };
   proxyRequests(server, to, (request, url, { answer, pass }) => {
-    const [path] = url.split("?", 1);
-    if (path === "/health" || path === "/health/live" || path === "/ping") return answer();
-    // If the meta shard is unresponsive, the local handler reports "not ready".
-    if (path === "/health/ready")
-      return void route.isAwake().then((is) => (is ? pass() : answer()));
+    const place = placeOf(url);
+    if (place === "process") return answer();
+    // If the meta shard is unresponsive, the local readiness probe reports that.
+    if (place === "node") return void route.isAwake().then((is) => (is ? pass() : answer()));
     const { method } = request;
     const isPoints = method === "POST" && pointPaths.test(url) && route.takesPoints();
-    const isFrequent = isPoints || served.some((pattern) => pattern.test(`${method} ${path}`));
+    const isFrequent =
+      isPoints || served.some((each) => each.method === method && each.pattern.test(url));
     return isFrequent && canAuthenticateLocally(request) ? answer() : pass();
   });
-}
-
-function requestPatternOf({ method, path }: Route): RegExp {
-  return new RegExp(`^${method} ${path.replaceAll(/\{\w+\}/g, "[^/]+")}$`);
 }
 
 /**

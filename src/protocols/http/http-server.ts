@@ -176,7 +176,7 @@ async function listenOn(openPort: PortOpener, options: HttpOptions): Promise<Htt
   const server = createServer(options);
   const { tls, backend, leader, front } = options;
   if (front !== undefined) routeGatewayRequests(server.server, front, options);
-  if (leader !== undefined) forwardRequestsToLeader(server.server, leader, options.web);
+  if (leader !== undefined) forwardRequestsToLeader(server.server, leader, options);
   const serve = captureConnectionListeners(server.server);
   const secured = tls && new TlsConnectionAcceptor(server.server, { tls, clock: backend.clock });
   const sockets = new Map<ClientSocket, Promise<unknown>>();

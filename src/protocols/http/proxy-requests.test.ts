@@ -7,10 +7,11 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { InterNodeStream } from "../../cluster/inter-node-stream.ts";
 import { routeGatewayRequests } from "./gateway-requests.ts";
+import { healthProbeRoutes } from "./routes/operation-routes.ts";
 import { publishRoutes } from "./routes/publish-routes.ts";
 import { subscribeRoutes } from "./routes/subscribe-routes.ts";
 
-const routes = [...publishRoutes, ...subscribeRoutes];
+const routes = [...publishRoutes, ...subscribeRoutes, ...healthProbeRoutes];
 
 /** Starts a server that echoes its name and the request. The path /gone closes the connection. */
 async function named(t: TestContext, name: string) {

@@ -36,6 +36,7 @@ import type { MonitorService } from "../../engine/monitor/monitor-service.ts";
 import type { ConnectionlessCommandRunner } from "../resp/connectionless-command-runner.ts";
 import type { WebhookManager } from "../../engine/webhooks/webhook-manager.ts";
 import type { ShardAdminService } from "../../sharding/shard-admin-service.ts";
+import type { RoutePlace } from "./route-places.ts";
 
 /** The operations that the subscribe and acknowledge routes use. */
 export type ConsumersApi = Pick<
@@ -198,6 +199,7 @@ export type BodyFormat = "value" | "text" | "text or lines";
 export interface Route<P = unknown, Q = unknown, B = unknown> {
   readonly method: RouteMethod;
   readonly path: string;
+  readonly runsOn?: RoutePlace;
   /** The OpenAPI operationId, which is unique, in camelCase, and starts with a verb. */
   readonly name: string;
   /** The current name, if the route has been renamed and is kept for existing clients. */

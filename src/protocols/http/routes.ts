@@ -41,6 +41,7 @@ import { compactionRoutes } from "./routes/compaction-routes.ts";
 const getOpenApi: UnnamedRoute = defineRoute({
   method: "GET",
   path: "/openapi.json",
+  runsOn: "node",
   summary: "This document",
   responses: {
     200: { description: "OpenAPI 3.1", content: { "application/json": { type: "object" } } },

@@ -18,6 +18,7 @@ import type { WriteOutcome } from "../../../models/series/lines/write-report.ts"
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, ClientRequestCounter } from "./client-request-counter.ts";
 import type { DroppedSampleListener } from "./dropped-samples.ts";
+import type { RoutePlace } from "../route-places.ts";
 
 /** The version of InfluxDB that these routes are compatible with. */
 export const influxVersion = "1.8.10";
@@ -83,6 +84,7 @@ export interface InfluxRoute {
   readonly methods: readonly ("GET" | "HEAD" | "POST" | "DELETE")[];
   /** The path in OpenAPI syntax, such as /db/{db}/series. */
   readonly path: string;
+  readonly runsOn?: RoutePlace;
   /** Whether the route can be called without credentials. */
   readonly isOpen?: boolean;
   /**

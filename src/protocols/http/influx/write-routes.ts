@@ -162,6 +162,7 @@ export async function decompressBody({
 const ping: InfluxRoute = {
   methods: ["GET", "HEAD"],
   path: "/ping",
+  runsOn: "process",
   isOpen: true,
   async handle({ query }) {
     const verbose = query.get("verbose") ?? "";
@@ -171,6 +172,11 @@ const ping: InfluxRoute = {
   },
 };
 
-const status: InfluxRoute = { ...ping, path: "/status", handle: async () => noContent };
+const status: InfluxRoute = {
+  methods: ping.methods,
+  path: "/status",
+  isOpen: true,
+  handle: async () => noContent,
+};
 
 export const influxWriteRoutes: readonly InfluxRoute[] = [write, writeV2, writeJson, ping, status];

@@ -48,6 +48,7 @@ const healthy = {
 const getHealth = defineRoute({
   method: "GET",
   path: "/health",
+  runsOn: "process",
   summary: "OK once the server has started",
   responses: {
     200: {
@@ -74,6 +75,7 @@ const getLiveness = {
 const getReadiness = defineRoute({
   method: "GET",
   path: "/health/ready",
+  runsOn: "node",
   summary: "Whether the server is ready for traffic",
   responses: {
     200: jsonResponseSpec("It is ready", Ready),
@@ -89,6 +91,7 @@ const getReadiness = defineRoute({
 const getMetrics = defineRoute({
   method: "GET",
   path: "/metrics",
+  runsOn: "node",
   summary: "Metrics as Prometheus text",
   responses: { 200: { description: "Metrics", content: { "text/plain": text } } },
   async handle(_request, backend) {
@@ -146,6 +149,7 @@ const getStats = defineRoute({
 const getCluster = defineRoute({
   method: "GET",
   path: "/api/v1/cluster",
+  runsOn: "node",
   summary: "The nodes of the cluster: the leader, and the lag of the followers",
   responses: {
     200: jsonResponseSpec(
@@ -193,6 +197,7 @@ const getCluster = defineRoute({
 const getClusterBrokers = defineRoute({
   method: "GET",
   path: "/api/v1/cluster/brokers",
+  runsOn: "node",
   summary: "The NATS servers that keep the log of a cluster, with configuration warnings",
   responses: {
     200: jsonResponseSpec(
@@ -250,6 +255,7 @@ const getClusterBrokers = defineRoute({
 const transferLeadership = defineRoute({
   method: "POST",
   path: "/api/v1/cluster/transfer",
+  runsOn: "node",
   summary: "Transfer leadership to another node",
   body: objectSchema({
     to: optionalSchema(
@@ -267,6 +273,7 @@ const transferLeadership = defineRoute({
 const verifyReplicas = defineRoute({
   method: "POST",
   path: "/api/v1/cluster/verify",
+  runsOn: "node",
   summary: "Compare the rows of all nodes",
   body: objectSchema({
     after: optionalSchema(stringSchema({ description: "`next` of the previous response" })),
@@ -353,6 +360,8 @@ const shardEnds = /^[1-9]\d?:\d{1,15}:\d{1,10}(?:,[1-9]\d?:\d{1,15}:\d{1,10})*$/
 const getBackup = defineRoute({
   method: "GET",
   path: "/api/v1/backup",
+  // A backup reads to the end of the cluster's log, so a follower can spare the leader the work.
+  runsOn: "replica",
   summary: "A backup of the whole database in one file, for `cronosdb restore`",
   query: objectSchema({
     since: optionalSchema(

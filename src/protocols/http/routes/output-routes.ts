@@ -36,6 +36,7 @@ const responses = {
 const watchEventOutput = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}/output",
+  runsOn: "leader",
   operation: eventOperations.readOutput,
   summary: "The output of a job, as Server-Sent Events",
   params: objectSchema({ topic: topicNameSchema, id: eventIdSchema }),
@@ -49,6 +50,7 @@ const watchEventOutput = defineRoute({
 const watchWorkflowOutput = defineRoute({
   method: "GET",
   path: `${runPath}/output`,
+  runsOn: "leader",
   tag: "Workflows",
   summary: "The output of a run, as Server-Sent Events",
   params: runParams,

@@ -12,6 +12,7 @@ import { ReloadResult, ServerStatus } from "../server-control.ts";
 const getServer = defineRoute({
   method: "GET",
   path: "/api/v1/server",
+  runsOn: "node",
   isUnlimited: true,
   summary: "This node: version, addresses, disk, memory, connections and settings",
   responses: { 200: jsonResponseSpec("The node that was asked", ServerStatus) },
@@ -23,6 +24,7 @@ const getServer = defineRoute({
 const reloadSettings = defineRoute({
   method: "POST",
   path: "/api/v1/reload",
+  runsOn: "node",
   isUnlimited: true,
   summary: "Read the configuration file and the TLS files of this node again",
   responses: { 200: jsonResponseSpec("What has changed, and what has not", ReloadResult) },
