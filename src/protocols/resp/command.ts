@@ -160,6 +160,8 @@ export interface CommandSpec {
   readonly group: CommandGroup;
   /** If omitted, the command runs where its group does. */
   readonly route?: CommandRoute;
+  /** Whether a follower answers the command itself, because it concerns the connection or the node. */
+  readonly runsOnFollower?: true;
   /**
    * For a change of events that a transaction can contain: what its first argument names. The change
    * runs on the shard of that topic.

@@ -16,13 +16,6 @@ import type { RespRequest } from "./dispatch.ts";
 import { ReplyError } from "./reply-error.ts";
 import { findOffsetAfterReplies } from "./skip-replies.ts";
 
-/** The commands that a follower answers itself, because they concern the connection or the node. */
-const answeredHere = new Set(
-  (
-    "ping echo hello auth quit reset select client command cluster info role readonly readwrite " +
-    "asking time slowlog latency"
-  ).split(" "),
-);
 /** The commands that change connection state, and are therefore replayed on the leader. */
 const replayedOnLeader = new Set(["hello", "auth", "select", "client"]);
 /** Subcommands of CLUSTER that only clients of Redis Cluster send. */
@@ -60,7 +53,7 @@ export class LeaderRelay {
     const isPlainRead = spec.flags.includes("readonly") && !spec.flags.includes("blocking");
     const isOld = hasRows && client.readsOld && isPlainRead;
     const isRead = isOld && (!isPartial || canReadFromReplicas(client, { spec, args }));
-    const isNodeLocal = answeredHere.has(spec.name) && !(isPartial && spec.name === "cluster");
+    const isNodeLocal = spec.runsOnFollower === true && !(isPartial && spec.name === "cluster");
     if (isRead || !client.authenticated || isNodeLocal) {
       // Refresh even for commands without data, because user accounts may have changed.
       this.#leader.refresh(spec.group === "event" ? "all" : "keys");

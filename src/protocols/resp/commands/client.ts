@@ -88,6 +88,7 @@ export const clientCommands = defineCommands(
   { group: "connection" },
   {
     client: {
+      runsOnFollower: true,
       flags: ["noscript", "loading", "stale"],
       since: "2.4.0",
       summary: "Lists, configures and closes connections",

@@ -63,7 +63,7 @@ const subcommands: SubcommandDefinitions = {
 };
 
 export const clusterCommands = defineCommands(
-  { group: "cluster" },
+  { group: "cluster", runsOnFollower: true },
   {
     cluster: {
       flags: ["loading", "stale"],

@@ -68,6 +68,7 @@ export const commandIntrospectionCommands = defineCommands(
   { group: "server" },
   {
     command: {
+      runsOnFollower: true,
       arity: -1,
       flags: ["loading", "stale"],
       since: "2.8.13",

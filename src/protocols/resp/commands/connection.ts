@@ -16,6 +16,7 @@ export const connectionCommands = defineCommands(
   { group: "connection" },
   {
     ping: {
+      runsOnFollower: true,
       arity: -1,
       flags: ["fast", "when-subscribed"],
       since: "1.0.0",
@@ -23,6 +24,7 @@ export const connectionCommands = defineCommands(
       run: ping,
     },
     echo: {
+      runsOnFollower: true,
       arity: 2,
       flags: ["fast"],
       since: "1.0.0",
@@ -30,6 +32,7 @@ export const connectionCommands = defineCommands(
       run: (_client, [message], reply) => reply.bulkOrNull(message),
     },
     hello: {
+      runsOnFollower: true,
       arity: -1,
       flags: ["noscript", "loading", "stale", "fast", "no-auth"],
       since: "6.0.0",
@@ -38,6 +41,7 @@ export const connectionCommands = defineCommands(
       run: hello,
     },
     auth: {
+      runsOnFollower: true,
       arity: -2,
       flags: ["noscript", "loading", "stale", "fast", "no-auth"],
       since: "1.0.0",
@@ -46,6 +50,7 @@ export const connectionCommands = defineCommands(
       run: auth,
     },
     quit: {
+      runsOnFollower: true,
       arity: -1,
       flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
       since: "1.0.0",
@@ -56,6 +61,7 @@ export const connectionCommands = defineCommands(
       },
     },
     reset: {
+      runsOnFollower: true,
       arity: 1,
       flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
       since: "6.2.0",
@@ -67,6 +73,7 @@ export const connectionCommands = defineCommands(
       },
     },
     select: {
+      runsOnFollower: true,
       arity: 2,
       flags: ["loading", "stale", "fast"],
       since: "1.0.0",

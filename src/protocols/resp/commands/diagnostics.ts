@@ -29,6 +29,7 @@ export const diagnosticCommands = defineCommands(
   { group: "server" },
   {
     latency: {
+      runsOnFollower: true,
       flags: ["admin", "noscript", "loading", "stale"],
       since: "2.8.13",
       summary: "Reports the latency of commands and events",

@@ -216,6 +216,7 @@ export const infoCommands = defineCommands(
   { group: "server" },
   {
     info: {
+      runsOnFollower: true,
       route: "all",
       arity: -1,
       flags: ["loading", "stale"],

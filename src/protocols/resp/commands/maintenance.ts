@@ -67,6 +67,7 @@ export const maintenanceCommands = defineCommands(
       ...defineSubcommands("memory", memorySubcommands),
     },
     slowlog: {
+      runsOnFollower: true,
       flags: adminFlags,
       since: "2.2.12",
       summary: "Returns and resets the log of slow commands",

@@ -12,6 +12,7 @@ export const serverCommands = defineCommands(
   { group: "server" },
   {
     time: {
+      runsOnFollower: true,
       arity: 1,
       flags: ["loading", "stale", "fast"],
       since: "2.6.0",
@@ -39,6 +40,7 @@ export const serverCommands = defineCommands(
       run: wait,
     },
     role: {
+      runsOnFollower: true,
       arity: 1,
       flags: ["noscript", "loading", "stale", "fast"],
       since: "2.8.12",
