@@ -226,7 +226,7 @@ export class ServerMetrics implements EngineMetrics {
 
   observe(timing: EngineTiming, durationMs: number, times = 1): void {
     this.#timings[timing].observe(durationMs, times);
-    if (timing === "logSync") this.#onLogSync?.(durationMs);
+    if (timing === "logSync") for (let n = 0; n < times; n++) this.#onLogSync?.(durationMs);
   }
 
   /** Sets a listener that receives the duration of each log sync. */

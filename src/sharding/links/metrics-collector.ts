@@ -1,6 +1,8 @@
 /** Periodically collects each shard's metrics on the meta shard. */
+import { getOrCreate } from "../../base/maps.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
+import { engineCounters, engineTimings } from "../../engine/common/metrics.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
@@ -8,7 +10,8 @@ import type { LocalShardServices } from "./local-shard.ts";
 
 const REPORT_MS = 1_000;
 const REPLY_MS_MAX = 1_000;
-const bufferedCounters = /^(?:events|scheduleRuns|documents|indexKeys)/;
+/** Release 0.2.0 expects only these in `counts`. */
+const basicCounters = /^(?:events|scheduleRuns|documents|indexKeys)/;
 
 interface MetricsBatch {
   readonly counts: ReadonlyMap<EngineCounter, number>;
@@ -17,29 +20,38 @@ interface MetricsBatch {
    * in ms.
    */
   readonly lags: ReadonlyMap<number, number>;
+  /** The remaining counters, and histograms like `lags`. Release 0.2.0 sends neither. */
+  readonly otherCounts?: ReadonlyMap<EngineCounter, number>;
+  readonly timings?: ReadonlyMap<EngineTiming, ReadonlyMap<number, number>>;
 }
 
 /**
- * Buffers some metrics until the meta shard collects them, in a process that does not serve metrics
+ * Buffers the metrics until the meta shard collects them, in a process that does not serve metrics
  * itself.
  */
 export class BufferedMetrics implements EngineMetrics {
   #counts = new Map<EngineCounter, number>();
-  #lags = new Map<number, number>();
+  #timings = new Map<EngineTiming, Map<number, number>>();
 
   count(counter: EngineCounter, by = 1): void {
-    if (bufferedCounters.test(counter)) add(this.#counts, counter, by);
+    add(this.#counts, counter, by);
   }
 
   observe(timing: EngineTiming, durationMs: number, times = 1): void {
-    if (timing === "fireLag") add(this.#lags, Number(durationMs.toPrecision(2)), times);
+    const histogram = getOrCreate(this.#timings, timing, () => new Map<number, number>());
+    add(histogram, Number(durationMs.toPrecision(2)), times);
   }
 
   take(): MetricsBatch {
-    const kept = { counts: this.#counts, lags: this.#lags };
+    const all = [...this.#counts];
+    const timings = this.#timings;
     this.#counts = new Map();
-    this.#lags = new Map();
-    return kept;
+    this.#timings = new Map();
+    const lags = timings.get("fireLag") ?? new Map<number, number>();
+    timings.delete("fireLag");
+    const counts = new Map(all.filter(([name]) => basicCounters.test(name)));
+    const otherCounts = new Map(all.filter(([name]) => !counts.has(name)));
+    return { counts, lags, otherCounts, timings };
   }
 }
 
@@ -88,7 +100,14 @@ export class MetricsCollector {
   async #collect(shard: number): Promise<void> {
     const { metrics, onFireLag } = this.#deps;
     const { kept } = await this.#service.call(shard, "report");
-    for (const [counter, by] of kept?.counts ?? []) metrics.count(counter, by);
+    // A shard of a later release may send names that this one does not know.
+    for (const [counter, by] of [...(kept?.counts ?? []), ...(kept?.otherCounts ?? [])]) {
+      if (counter in engineCounters) metrics.count(counter, by);
+    }
+    for (const [timing, histogram] of kept?.timings ?? []) {
+      if (timing in engineTimings)
+        histogram.forEach((times, ms) => metrics.observe(timing, ms, times));
+    }
     for (const [lagMs, count] of kept?.lags ?? []) {
       metrics.observe("fireLag", lagMs, count);
       onFireLag(lagMs, count);
