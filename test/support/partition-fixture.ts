@@ -91,6 +91,7 @@ export class PartitionFixture {
       whereIs: () => "acknowledged",
       cancel: nothing,
       leaveOut: nothing,
+      settledSequenceIn: () => undefined,
       rowsIn: () => [],
       hasRowsIn: () => false,
       eventOfRow: () => undefined,

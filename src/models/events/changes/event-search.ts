@@ -127,8 +127,11 @@ export interface FiredRange {
  */
 export function unsettledRange(view: ReadView, partition: Partition): FiredRange {
   let from = Number.POSITIVE_INFINITY;
-  for (const { ephemeral, settledSequence } of partition.positions) {
-    if (!ephemeral) from = Math.min(from, settledSequence);
+  for (const group of partition.positions) {
+    if (group.ephemeral) continue;
+    // Since the view was taken, the group may have moved events to rows that the view lacks.
+    const stored = group.settledSequenceIn(view) ?? firstFiredSequence(view, partition);
+    from = Math.min(from, stored, group.settledSequence);
   }
   if (from === Number.POSITIVE_INFINITY) from = firstFiredSequence(view, partition);
   return { partition, from, to: partition.nextSequence };

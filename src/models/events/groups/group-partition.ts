@@ -21,6 +21,7 @@ import type {
   GroupEventState,
 } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
+import { decodeGroupPosition } from "../topics/position.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { RetryQueue } from "./retry-queue.ts";
 import type { RetryRowRef } from "./retry-queue.ts";
@@ -129,6 +130,13 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
    */
   get settledSequence(): number {
     return this.#spans.sequence;
+  }
+
+  settledSequenceIn(view: ReadView): number | undefined {
+    const row = view.get(this.key);
+    if (row === undefined) return undefined;
+    const { gaps, sequence } = decodeGroupPosition(row);
+    return gaps[0]?.sequence ?? sequence;
   }
 
   /**

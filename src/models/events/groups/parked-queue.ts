@@ -136,7 +136,6 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   }
 
   *rows(view: ReadView): Generator<{ readonly offset: number; readonly value: Uint8Array }> {
-    if (this.#rows === 0) return;
     for (const [row, value] of view.range(this.#prefix, this.#end)) {
       yield { offset: offsetOf(row), value };
     }

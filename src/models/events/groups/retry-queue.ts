@@ -157,7 +157,6 @@ export class RetryQueue implements RetryOrParkedQueue {
   }
 
   *rows(view: ReadView): Generator<{ readonly offset: number; readonly value: Uint8Array }> {
-    if (this.#rows === 0) return;
     for (const [key, value] of view.range(this.#prefix, this.#end)) {
       yield { offset: readRetryKey(key).offset, value };
     }

@@ -18,6 +18,8 @@ export interface GroupPartitionState {
    * an event that waits for its key's limit.
    */
   readonly settledSequence: number;
+  /** Returns `settledSequence` as stored in the view, or undefined if the view lacks the group. */
+  settledSequenceIn(view: ReadView): number | undefined;
   /** The number of fired events that wait for a delivery or a retry. */
   readonly waiting: number;
   /** Whether the group ends with its subscription. Retention does not wait for such a group. */
