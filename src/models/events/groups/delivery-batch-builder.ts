@@ -96,11 +96,18 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
   addParked(at: GroupPartition): void {
     const limiter = this.#limiter;
     if (limiter === undefined) return;
+    // After a change of the limit's tag, this loop takes a thousand events of one key.
+    let last: { readonly key: string; readonly retry: RetryRowRef } | undefined;
     while (this.isEmpty && this.#canPark) {
       const key = at.parked.nextKey(limiter);
       if (key === undefined) return;
-      const retry = at.parked.take(this.#shard.tip, key);
+      const retry = at.parked.take(
+        this.#shard.tip,
+        key,
+        last?.key === key ? last.retry.key : undefined,
+      );
       if (retry === undefined) return;
+      last = { key, retry };
       if (this.#followsQueued(at, retry)) {
         at.parked.giveBack(retry);
         // A requeued event precedes the one that was set aside (parked), so deliver it first. Take

@@ -110,11 +110,11 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     return this.#prefix + encodeKeyText(key) + encodeKeyU48(offset);
   }
 
-  /** Takes the key's oldest undelivered event. */
-  take(view: ReadView, key: string): RetryRowRef | undefined {
+  /** Takes the key's oldest undelivered event. All its rows before `from` must have been taken. */
+  take(view: ReadView, key: string, from?: Key): RetryRowRef | undefined {
     if (!this.#waiting.has(key)) return undefined;
     const prefix = this.#prefix + encodeKeyText(key);
-    for (const [row] of view.range(prefix, prefixUpperBound(prefix))) {
+    for (const [row] of view.range(from ?? prefix, prefixUpperBound(prefix))) {
       if (!this.#inFlight.has(row)) return this.takeRow(row);
     }
     return undefined;
