@@ -93,6 +93,7 @@ export class PartitionFixture {
       leaveOut: nothing,
       settledSequenceIn: () => undefined,
       rowsIn: () => [],
+      offsetsWithRows: () => [],
       hasRowsIn: () => false,
       eventOfRow: () => undefined,
     });

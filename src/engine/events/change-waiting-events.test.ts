@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import { FiredEventEditor } from "../../models/events/changes/fired-event-editor.ts";
 
 const selector = { topic: "t", meta: { user: "u1" } };
 
@@ -55,4 +56,22 @@ test("a cancel by tag finds a running event that fails during its search", async
     return run((...args) => subscription.nack(failing, "No").then(() => read(...args)));
   });
   assert.equal((await db.events.cancelEvents(selector)).retrying, 1);
+});
+
+test("an atomic cancel drafts parked events, and adds a dead letter that is redriven", async (t) => {
+  const db = await openWithBacklog(t, 1800);
+  const { received } = await db.subscribe();
+  await db.advance(1);
+  const dead = { ok: false, error: "No", isFinal: true } as const;
+  for (const { deliveryId } of received) await db.events.settleEncoded(deliveryId, dead);
+  await db.advance(1);
+  const change = db.engine.atomicEventChange({ namespaceId: 0, selector });
+  assert.ok(change.isNeeded);
+  await change.prepare();
+  assert.equal(await db.events.redriveDeadLetters({ topic: "t" }), 3);
+  const lookups = t.mock.method(FiredEventEditor.prototype, "add");
+  assert.equal(await db.engine.shardParts.shard.execute((tx) => change.applyPrepared(tx)), 600);
+  change.release();
+  assert.equal(lookups.mock.callCount(), 1);
+  assert.equal((await db.events.cancelEvents({ topic: "t", prefix: "e" })).changed, 1200);
 });

@@ -6,6 +6,7 @@
  * often yields undefined as a pause. At each pause the caller yields to the event loop or, inside a
  * transaction, continues immediately. An event may be found twice.
  */
+import { asBuffer } from "../../../base/as-buffer.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { RecentBlocks } from "../topics/lookup.ts";
@@ -110,7 +111,7 @@ function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventS
   for (const partition of topic.partitions) {
     yield* scanPendingEvents(view, partition, matches);
     yield* scanFired(view, unsettledRange(view, partition), matches);
-    yield* scanRetries(view, partition, matches);
+    yield* scanRetries(view, { partition }, matches);
   }
 }
 
@@ -156,9 +157,10 @@ export function* scanFired(
   }
 }
 
+/** Scans the retries and parked events, and adds the offset of each to `seen`. */
 export function* scanRetries(
   view: ReadView,
-  partition: Partition,
+  { partition, seen }: { readonly partition: Partition; readonly seen?: OffsetSet },
   matches: EventMatcher,
 ): EventSearchGenerator {
   let examined = 0;
@@ -170,10 +172,27 @@ export function* scanRetries(
       const { event } = decodeFailedEvent(value);
       const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
       if (matches(bytes, 0, bytes.length)) offsets.add(offset, 1);
+      seen?.add(offset, 1);
       if (++examined % RETRIES_PER_STEP === 0) yield undefined;
     }
     yield* offsetsInBatches(partition, offsets);
   }
+}
+
+/** Works like scanRetries() on the newest state, but reads only the rows that were not `seen`. */
+export function* scanNewRetries(
+  tip: ReadView,
+  { partition, seen }: { readonly partition: Partition; readonly seen: OffsetSet },
+  matches: EventMatcher,
+): EventSearchGenerator {
+  const offsets = new OffsetSet();
+  for (const group of partition.positions) {
+    for (const offset of group.offsetsWithRows()) {
+      const event = seen.next(offset) === offset ? undefined : group.eventOfRow(tip, offset);
+      if (event !== undefined && matches(asBuffer(event), 0, event.length)) offsets.add(offset, 1);
+    }
+  }
+  yield* offsetsInBatches(partition, offsets);
 }
 
 function* offsetsInBatches(partition: Partition, offsets: OffsetSet): EventSearchGenerator {

@@ -51,6 +51,7 @@ import type {
 import {
   lookUpIds,
   scanFired,
+  scanNewRetries,
   scanRetries,
   searchRepeatedIds,
   unsettledRange,
@@ -114,8 +115,8 @@ interface ChangePlan {
   readonly pending: DraftedPendingEvents[];
   /** The other selected events. */
   readonly fired: DraftedFiredEvents;
-  /** The parts of the fired logs that were searched for a prefix or tags. */
-  readonly scanned: Map<Partition, FiredRange>;
+  /** The parts of the fired logs that were searched for a prefix or tags, and the retries seen. */
+  readonly scanned: Map<Partition, FiredRange & { readonly seen: OffsetSet }>;
   /** The ids that the dedup index does not list completely. */
   readonly often: Set<string>;
   /** It is set if the change is the cancel for a debounced publish. */
@@ -154,7 +155,9 @@ export class ChangePreparer {
     let count = 0;
     for (const partition of partitions) {
       const { from, to } = unsettledRange(this.#deps.shard.tip, partition);
-      count += partition.pending + to - from;
+      // Retries and parked events wait outside of that range.
+      const waiting = Array.from(partition.positions, (group) => group.waiting);
+      count += partition.pending + waiting.reduce((a, b) => Math.max(a, b), to - from);
     }
     return count >= countMin;
   }
@@ -302,11 +305,13 @@ export class ChangePreparer {
       return yield* lookUpIds(shard.tip, dedup, { topic, ids, often, unknown: new Set() });
     }
     const view = shard.tipSnapshot();
-    for (const partition of ends.keys()) scanned.set(partition, unsettledRange(view, partition));
+    for (const partition of ends.keys())
+      scanned.set(partition, { ...unsettledRange(view, partition), seen: new OffsetSet() });
     try {
       for (const range of scanned.values()) {
         yield* scanPendingEvents(view, range.partition, selection.matches);
         yield* scanFired(view, range, selection.matches);
+        yield* scanRetries(view, range, selection.matches);
       }
     } finally {
       view.release();
@@ -397,11 +402,11 @@ function findRest(view: ReadView, plan: ChangePlan, rest: EventLocation[]): Even
   for (const partition of topic.partitions) {
     if (selection.kind === "matching") {
       const { from, to } = unsettledRange(view, partition);
-      const seen = scanned.get(partition) ?? { from, to: from };
+      const done = scanned.get(partition) ?? { partition, from, to: from, seen: new OffsetSet() };
       // A seek or a new group may have made earlier events unfinished.
-      addAll(scanFired(view, { partition, from, to: seen.from }, matches));
-      addAll(scanFired(view, { partition, from: Math.max(from, seen.to), to }, matches));
-      addAll(scanRetries(view, partition, matches));
+      addAll(scanFired(view, { partition, from, to: done.from }, matches));
+      addAll(scanFired(view, { partition, from: Math.max(from, done.to), to }, matches));
+      addAll(scanNewRetries(view, done, matches));
     }
     // Retention may have removed or merged new blocks, but keeps the id of an unfinished event.
     const end = ends.get(partition) ?? 0;

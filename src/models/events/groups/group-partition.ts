@@ -314,6 +314,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     yield* this.parked.rows(view);
   }
 
+  *offsetsWithRows(): Generator<number> {
+    yield* this.retries.offsets();
+    yield* this.parked.offsets();
+  }
+
   hasRowsIn(view: ReadView, offsets: { readonly offset: number; readonly end: number }): boolean {
     for (let { offset } = offsets; offset < offsets.end; offset++) {
       if (this.retries.find(offset) ?? this.parked.find(offset)) return true;

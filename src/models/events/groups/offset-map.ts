@@ -22,6 +22,10 @@ export class OffsetMap<Value> {
     if (chunk?.size === 0) this.#chunks.delete(chunkOf(offset));
   }
 
+  *offsets(): Generator<number> {
+    for (const chunk of this.#chunks.values()) yield* chunk.keys();
+  }
+
   clear(): void {
     this.#chunks.clear();
   }

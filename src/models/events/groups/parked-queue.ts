@@ -135,6 +135,10 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     return this.takeRow(row);
   }
 
+  offsets(): Iterable<number> {
+    return this.#rowsByOffset.offsets();
+  }
+
   *rows(view: ReadView): Generator<{ readonly offset: number; readonly value: Uint8Array }> {
     for (const [row, value] of view.range(this.#prefix, this.#end)) {
       yield { offset: offsetOf(row), value };

@@ -156,6 +156,10 @@ export class RetryQueue implements RetryOrParkedQueue {
     return retryAt === undefined ? undefined : retryKey(this.#prefix, retryAt, offset);
   }
 
+  offsets(): Iterable<number> {
+    return this.#times.offsets();
+  }
+
   *rows(view: ReadView): Generator<{ readonly offset: number; readonly value: Uint8Array }> {
     for (const [key, value] of view.range(this.#prefix, this.#end)) {
       yield { offset: readRetryKey(key).offset, value };

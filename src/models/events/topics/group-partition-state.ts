@@ -38,6 +38,8 @@ export interface GroupPartitionState {
    * Yields the stored rows of the group's events that wait for a retry or for their key's limit.
    */
   rowsIn(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
+  /** Yields the offsets of those rows in the newest state, without reading them. */
+  offsetsWithRows(): Iterable<number>;
   /**
    * Returns whether any event in [offset, end) waits for a retry or for its key's limit, or is a
    * dead letter.
