@@ -70,3 +70,24 @@ test("the history of a dropped bucket is kept while it is a small part of the qu
   await engine.limits.set(quota, { storageBytes: 50_000 });
   assert.ok((await usedLater()) < 2_000);
 });
+
+test("a purge frees the history, also if the namespace and its bucket are created again", async (t) => {
+  const clock = new SimulatedClock();
+  const { engine, documents, session } = await documentsDatabase(clock);
+  t.after(() => engine.close());
+  const usedLater = async (): Promise<number> => {
+    await clock.advance(DROPPED_HISTORY_MS + 5_000);
+    return (engine.limits.list()[0] ?? assert.fail()).used;
+  };
+  await engine.namespaces.create("team");
+  await engine.limits.set({ kind: "namespaces", name: "team" }, { storageBytes: 300_000 });
+  documents.watch(session.context, { isEverywhere: true }).close();
+  const insert = (text: string) => engine.namespace("team").bucket("b").insert({ text });
+  await insert("x".repeat(100_000));
+  assert.ok((await usedLater()) > 200_000);
+  await engine.namespaces.remove("team");
+  await engine.namespaces.purge("team");
+  await engine.namespaces.create("team");
+  await insert("");
+  assert.ok((await usedLater()) < 2_000);
+});
