@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
-import { documentOf } from "../../../test/support/documents-fixture.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import {
   documentsDatabase,
   hasMongoCode,
@@ -12,6 +12,7 @@ import { readField } from "../../bson/read.ts";
 import { CHANGE_RETENTION_MS } from "../../models/documents/watched-scopes.ts";
 import { receiptSessionKey } from "../../models/documents/retryable-write-receipts.ts";
 import { RECENT_CHANGES_BUFFER_BYTES } from "../../models/documents/recent-changes.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { ChangeFeed, DocumentChange } from "./documents-api.ts";
 
@@ -327,3 +328,34 @@ test("a feed can begin with the changes that are not durable yet", async (t) => 
   );
   feed.close();
 });
+
+for (const [name, { total, every, count, bytes }] of Object.entries({
+  "in large batches": { total: 1_200, every: 1, count: 1_000, bytes: 0 },
+  "one change at a time": { total: 200, every: 1, count: 1, bytes: 0 },
+  "of large documents": { total: 12, every: 1, count: 1, bytes: 200_000 },
+  "of a quiet bucket beside a busy one": { total: 1_200, every: 100, count: 1, bytes: 0 },
+})) {
+  test(`a feed pauses while it reads a backlog ${name}`, async (t) => {
+    const clock = new SimulatedClock();
+    const { engine, documents, session, insert } = await documentsDatabase(clock);
+    t.after(() => engine.close());
+    documents.watch(session.context, { bucket: "busy" }).close();
+    const feed = documents.watch(session.context, { bucket: "b" });
+    const wanted = numberedDocuments(total / every, () => ({ text: "x".repeat(bytes) }));
+    const others = Array.from({ length: every - 1 }, () => encodeObject({}));
+    for (const document of wanted) {
+      if (every > 1) await documents.insert(session.context, { bucket: "busy", documents: others });
+      await insert(document);
+    }
+    await session.settled();
+    const pauses = t.mock.method(schedulerOf(clock), "nextSlice").mock;
+    const ids: unknown[] = [];
+    while (ids.length < wanted.length) {
+      const changes = await feed.next(count, 0);
+      assert.notEqual(changes.length, 0);
+      ids.push(...changes.map(({ id }) => id));
+    }
+    assert.deepEqual(ids, [...wanted.keys()]);
+    assert.ok(pauses.callCount() >= 1 && pauses.callCount() <= 4, `${pauses.callCount()} pauses`);
+  });
+}

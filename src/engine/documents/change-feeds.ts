@@ -33,10 +33,11 @@ import type {
 } from "./documents-api.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 
-/** The number of changes that a feed reads before it yields to the event loop. */
+/** A feed pauses after it has seen this many changes, or this many bytes of documents. */
 const STEP_CHANGES = 500;
-/** A read ends when it has seen this many bytes of documents. */
 const STEP_BYTES = 1024 * 1024;
+/** Starting a read and handling its result cost about as much as this many changes. */
+const READ_COST_CHANGES = 5;
 /** The interval at which an open feed extends the retention of the changes that it watches. */
 export const RENEW_MS = 60 * 60 * 1000;
 
@@ -139,6 +140,11 @@ export class BucketChangeFeed implements ChangeFeed {
   /** The final invalidate event, set when the watched bucket is dropped or renamed. */
   #end: DocumentChange | undefined;
   #isEnded = false;
+  /**
+   * The work since the last pause. It spans calls of next(), because a caller that filters or
+   * buffers the changes calls again without yielding to the event loop.
+   */
+  #slice = { changes: 0, bytes: 0 };
   #stopWaiting: (() => void) | undefined;
   #isClosed = false;
 
@@ -228,12 +234,18 @@ export class BucketChangeFeed implements ChangeFeed {
         throw new CronosError("CLOSED", "The change feed was closed");
       }
       if (clock.monotonic() - this.#renewedAt >= RENEW_MS) this.#renewRetention();
+      if (this.#isSliceOver && this.#hasMore()) {
+        await nextSlice(clock);
+        this.#slice = { changes: 0, bytes: 0 };
+        continue;
+      }
       const found = this.#read(count);
       if (found.length > 0 || this.#isEnded) return found;
+      if (this.#hasMore()) continue;
       const left = deadline - clock.monotonic();
-      if (this.#hasMore()) await nextSlice(clock);
-      else if (left <= 0) return [];
-      else await this.#wait(Math.min(left, RENEW_MS));
+      if (left <= 0) return [];
+      await this.#wait(Math.min(left, RENEW_MS));
+      this.#slice = { changes: 0, bytes: 0 };
     }
   }
 
@@ -249,6 +261,10 @@ export class BucketChangeFeed implements ChangeFeed {
     if (renew !== undefined) return renew();
     const options = { storesRecent: !isDiskFull() };
     this.#context.writeApart((tx) => changes.watch(tx, this.#scope, options));
+  }
+
+  get #isSliceOver(): boolean {
+    return this.#slice.changes >= STEP_CHANGES || this.#slice.bytes >= STEP_BYTES;
   }
 
   #hasMore(): boolean {
@@ -282,8 +298,10 @@ export class BucketChangeFeed implements ChangeFeed {
         if (this.#endsWith(change)) break;
       }
       bytes += (change.before?.length ?? 0) + (change.after?.length ?? 0);
-      if (found.length >= count || ++steps === STEP_CHANGES || bytes >= STEP_BYTES) break;
+      if (++steps === STEP_CHANGES || found.length >= count || bytes >= STEP_BYTES) break;
     }
+    this.#slice.changes += steps + READ_COST_CHANGES;
+    this.#slice.bytes += bytes;
     return found;
   }
 

@@ -2,7 +2,6 @@
  * Implements `BucketCallExecutor` on this process's engine, for the embedded library and for remote
  * clients.
  */
-import { nextSlice } from "../../../ports/scheduler.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { CallGate } from "../../common/call-gate.ts";
 import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
@@ -25,8 +24,6 @@ import type { BucketCallContext } from "./run-call.ts";
 const BATCH_DOCUMENTS = 1_000;
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_CHANGES = 100;
-/** Awaiting changes that are stored already does not yield, so a reader pauses after this many. */
-const SLICE_CHANGES = 500;
 
 export interface LocalBucketCallDependencies extends BucketCallContext {
   readonly use: BucketCallGuard;
@@ -132,7 +129,6 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   readonly #deps: LocalBucketCallDependencies;
   readonly #request: WatchRequest;
   #feed: ChangeFeed | undefined;
-  #readInSlice = 0;
   #isReturned = false;
 
   constructor(deps: LocalBucketCallDependencies, request: WatchRequest) {
@@ -143,16 +139,10 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
   async next(): Promise<IteratorResult<ChangeBatch, undefined>> {
     if (this.#feed === undefined) return this.#open();
     const feed = this.#feed;
-    if (this.#readInSlice >= SLICE_CHANGES) {
-      this.#readInSlice = 0;
-      await nextSlice(this.#deps.documents.shardParts.parts.clock);
-    }
     try {
       while (this.#isOpen && !feed.isEnded) {
         const changes = await feed.next(BATCH_CHANGES, Number.POSITIVE_INFINITY);
         if (changes.length === 0) continue;
-        // A short batch means that the reader has caught up, and will wait for the next change.
-        this.#readInSlice = changes.length < BATCH_CHANGES ? 0 : this.#readInSlice + changes.length;
         return { done: false, value: { token: feed.token, changes: changes.map(encodeChange) } };
       }
     } catch (error) {
