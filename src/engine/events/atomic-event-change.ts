@@ -1,11 +1,13 @@
 /** A cancel or reschedule that is one operation. A large one is prepared in time slices first. */
 import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { EndsToDraft } from "../../models/events/changes/drafted-ends.ts";
 import type { PreparedChange } from "../../models/events/changes/prepared-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { DraftedPredecessors } from "../../models/events/publish/debounce.ts";
 import { DraftedPredecessorIndex } from "../../models/events/publish/drafted-predecessors.ts";
+import type { RunCancellation } from "../../models/events/runs/run-cancellation.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { createRescheduleChange } from "./event-lookup-and-change.ts";
@@ -21,6 +23,8 @@ export interface AtomicEventChangeRequest {
   readonly isReplacing?: boolean;
   /** Whether a debounced publish follows, so that only pending events are prepared. */
   readonly isForDebounce?: boolean;
+  /** It is set if the cancel stands for commands on these runs. */
+  readonly runs?: RunCancellation | undefined;
 }
 
 export class AtomicEventChange implements CommitPreparation {
@@ -47,7 +51,7 @@ export class AtomicEventChange implements CommitPreparation {
   }
 
   async prepare(): Promise<void> {
-    const { at, isForDebounce, isReplacing = false } = this.#request;
+    const { at, runs, isForDebounce, isReplacing = false } = this.#request;
     const change =
       at === undefined
         ? ({ kind: "cancel" } as const)
@@ -56,7 +60,15 @@ export class AtomicEventChange implements CommitPreparation {
       isForDebounce === true
         ? () => (this.#predecessors = new DraftedPredecessorIndex())
         : undefined;
-    const request = change && { selector: this.#selector, change, isReplacing, newCollector };
+    const draftEnds =
+      runs && ((ends: EndsToDraft) => this.#model.runs.draftEnds({ ...ends, runs }));
+    const request = change && {
+      selector: this.#selector,
+      change,
+      isReplacing,
+      newCollector,
+      draftEnds,
+    };
     const prepared = request && (await this.#model.changes.preparer.prepare(request));
     if (!(prepared instanceof CronosError)) this.#prepared = prepared;
     else if (!isReplacing) this.#sizeError = prepared;

@@ -7,11 +7,13 @@ import { seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
 import type { SaveRunRequest, StepChange } from "../../models/events/run-data/run-requests.ts";
+import { acceptsCancel } from "../../models/events/run-data/run-types.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
 import { outboxPrefix, workflowRowPrefix } from "../../models/events/topics/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { WriteDraft } from "../../shard/write-draft.ts";
+import { CancelGroup } from "../library/cancel-group.ts";
 import { open } from "../open/open.ts";
 
 const HOUR_MS = 3_600_000;
@@ -161,6 +163,92 @@ for (const [name, request] of Object.entries(changes)) {
     });
   }
 }
+
+/** Cancels all runs with one call each, and calls `meanwhile` just before the first commit. */
+async function cancelEach(
+  t: TestContext,
+  db: Database,
+  how: { isDrafted: boolean; undo: boolean; meanwhile(): Promise<unknown> },
+) {
+  const { undo } = how;
+  const { changes: service, runs } = db.shardParts.topics.model;
+  t.mock.method(service.preparer, "isLarge", () => true);
+  const commands = t.mock.method(runs, "apply");
+  const { prepare } = CancelGroup.prototype;
+  let attempts = 0;
+  const hook = t.mock.method(CancelGroup.prototype, "prepare", async function (this: CancelGroup) {
+    if (how.isDrafted) await prepare.call(this);
+    if (attempts++ === 0) await how.meanwhile();
+  });
+  await db.transactAsync(async (tx) => {
+    for (const id of [...allIds, "unknown"]) {
+      const run = await db.events.getRun({ topic, id, isBrief: true });
+      const expected = run !== undefined && acceptsCancel(run, undo);
+      await tx.events.changeRun({ operation: "cancelRun", request: { topic, id, undo }, expected });
+    }
+  });
+  hook.mock.restore();
+  return { attempts, commands: commands.mock.callCount() };
+}
+
+for (const undo of [true, false]) {
+  for (const seed of [undefined, ...seeds(3, 30)]) {
+    const how = seed === undefined ? "undisturbed" : `seed ${seed}`;
+    test(`drafted cancelRun calls with undo: ${undo} have the same effect, ${how}`, async (t) => {
+      const outcomes = [];
+      for (const isDrafted of [true, false]) {
+        const db = await openWithRuns(t);
+        const random = new SeededRandom(seed ?? 0);
+        const meanwhile = async () => {
+          for (let n = seed === undefined ? 0 : 4; n > 0; n--) await disturb(db, random);
+        };
+        await meanwhile();
+        const { attempts, commands } = await cancelEach(t, db, { isDrafted, undo, meanwhile });
+        // Only the unknown run, and the batch's four runs that have no row yet, need a command.
+        if (isDrafted && seed === undefined) assert.equal(commands, 5);
+        outcomes.push({ attempts, ...(await stateOf(db)) });
+      }
+      assert.deepEqual(outcomes[0], outcomes[1]);
+    });
+  }
+}
+
+const signal = { topic, name: "go", data: "1" };
+const duringDraft: Record<string, [attempts: number, (db: Database) => Promise<unknown>]> = {
+  "is cancelled": [2, (db) => db.events.cancelRun({ topic, id: "asleep3" })],
+  "is started": [2, (db) => db.events.startRun({ ...common, id: "unknown" })],
+  wakes: [1, (db) => db.events.signalRun({ ...signal, id: "asleep3" })],
+  "wakes with steps to undo": [1, (db) => db.events.signalRun({ ...signal, id: "undo3" })],
+  "stores a signal": [1, (db) => db.events.signalRun({ ...signal, id: "undo3", name: "other" })],
+};
+
+for (const [name, [expected, change]] of Object.entries(duringDraft)) {
+  test(`drafted cancelRun calls notice a run that ${name} meanwhile`, async (t) => {
+    const outcomes = [];
+    for (const isDrafted of [true, false]) {
+      const db = await openWithRuns(t);
+      const how = { isDrafted, undo: true, meanwhile: () => change(db) };
+      assert.equal((await cancelEach(t, db, how)).attempts, expected);
+      outcomes.push(await stateOf(db));
+    }
+    assert.deepEqual(outcomes[0], outcomes[1]);
+  });
+}
+
+test("drafted cancelRun calls are undone if a later call fails", async (t) => {
+  const db = await openWithRuns(t);
+  const before = await stateOf(db);
+  t.mock.method(db.shardParts.topics.model.changes.preparer, "isLarge", () => true);
+  const applyTo = t.mock.method(WriteDraft.prototype, "applyTo");
+  const committing = db.transactAsync(async (tx) => {
+    for (const id of allIds)
+      await tx.events.changeRun({ operation: "cancelRun", request: { topic, id }, expected: true });
+    await tx.events.changeRun({ operation: "signalRun", request: { ...signal, id: "unknown" } });
+  });
+  await assert.rejects(committing, { code: "NOT_FOUND" });
+  assert.equal(applyTo.mock.calls[0]?.result, true);
+  assert.deepEqual(await stateOf(db), before);
+});
 
 test("the draft of a replacement does not cancel runs", async (t) => {
   const db = await openWithRuns(t);

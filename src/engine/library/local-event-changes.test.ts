@@ -44,6 +44,28 @@ test("publishes to several topics and with options are stored together", async (
   assert.equal((await engine.stats()).eventsPending, 60);
 });
 
+test("consecutive cancels are drafted together, and do not overtake a publish", async (t) => {
+  const { engine } = await openLimitsTestEngine();
+  t.after(() => engine.close({ timeoutMs: 0 }));
+  const ids = Array.from({ length: 1600 }, (_, n) => String(n));
+  await engine.events.publishBatch(ids.map(event));
+  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  await engine.transactAsync(async (tx) => {
+    for (const id of ids) await tx.events.cancel({ topic: "t", ids: [id] });
+    for (const id of ["7", "late"]) await tx.events.publish(event(id));
+    await tx.events.cancel({ topic: "t", ids: ["late"] });
+  });
+  assert.deepEqual(
+    apply.mock.calls.map(({ result }) => result),
+    [ids.length],
+  );
+  const { items } = await engine.events.listPending({ topic: "t" });
+  assert.deepEqual(
+    items.map(({ id }) => id),
+    ["7"],
+  );
+});
+
 for (const isDisturbed of [false, true]) {
   test(`a transaction drafts the replacement of many events, disturbed: ${isDisturbed}`, async (t) => {
     const { engine } = await openLimitsTestEngine();

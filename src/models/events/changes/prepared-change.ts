@@ -128,6 +128,8 @@ interface ChangeToPrepare {
   readonly change: EventChange;
   /** Whether new events replace the cancelled ones. */
   readonly isReplacing: boolean;
+  /** Replaces what the change usually does to runs and batches. */
+  readonly draftEnds: ChangePreparerDependencies["draftEnds"] | undefined;
   /** For a debounced publish. It is called for each attempt. */
   readonly newCollector: (() => PredecessorCollector) | undefined;
 }
@@ -238,7 +240,7 @@ export class ChangePreparer {
 
   *#plan(
     draft: WriteDraft,
-    { selector, change, isReplacing, newCollector }: ChangeToPrepare,
+    { selector, change, isReplacing, newCollector, draftEnds }: ChangeToPrepare,
   ): Steps<ChangePlan | undefined> {
     const { shard, catalog } = this.#deps;
     const selection = compileEventSelector(selector);
@@ -261,7 +263,7 @@ export class ChangePreparer {
       isDue,
       reportsEnds,
       hasBatches: topic.jobs.hasBatches,
-      draftedEnds: reportsEnds ? this.#deps.draftEnds(target) : undefined,
+      draftedEnds: reportsEnds ? (draftEnds?.(target) ?? this.#deps.draftEnds(target)) : undefined,
       ends: new Map(topic.partitions.map((partition) => [partition, partition.nextOffset])),
       pending: [],
       fired: new DraftedFiredEvents(this.#deps, draft, change),

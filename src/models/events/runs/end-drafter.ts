@@ -27,6 +27,7 @@ import type { RunRow } from "../run-data/run-types.ts";
 import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
 import { decodeJsonRowValue } from "../topics/rows.ts";
 import { eventOfRunEnded } from "./claim-run.ts";
+import type { RunCancellation } from "./run-cancellation.ts";
 import type { RunDependencies, RunEvents } from "./run-dependencies.ts";
 import { isWorkflowTopic, runRowKey } from "./run-keys.ts";
 import { RunRehearsal, unexpectedInDraft } from "./run-rehearsal.ts";
@@ -43,6 +44,11 @@ export interface EndDrafterDependencies {
   readonly results: EventResultStore;
   readonly runs: RunDependencies;
   readonly changes: CancelRescheduleService;
+}
+
+export interface RunEndsToDraft extends EndsToDraft {
+  /** It is set if the cancel stands for commands on these runs. */
+  readonly runs?: RunCancellation | undefined;
 }
 
 interface End {
@@ -63,15 +69,15 @@ interface RunEffects {
 
 export class EndDrafter implements DraftedEnds {
   readonly #deps: EndDrafterDependencies;
-  readonly #target: EndsToDraft;
+  readonly #target: RunEndsToDraft;
   readonly #rehearsal: RunRehearsal;
   readonly #ends = new Map<string, End>();
-  readonly #runs: { part: DraftPart; run: Rehearsed<RunEffects> }[] = [];
+  readonly #runs: { id: string; part: DraftPart; run: Rehearsed<RunEffects> }[] = [];
   readonly #children: { part: DraftPart; child: DraftedChild }[] = [];
   #messageCount = 0;
   #effects: RunEffects = {};
 
-  constructor(deps: EndDrafterDependencies, target: EndsToDraft) {
+  constructor(deps: EndDrafterDependencies, target: RunEndsToDraft) {
     this.#deps = deps;
     this.#target = target;
     const recording: RunDependencies = {
@@ -105,10 +111,13 @@ export class EndDrafter implements DraftedEnds {
   }
 
   check(tx: Transaction): void {
-    const { draft, topic } = this.#target;
+    const { draft, topic, runs } = this.#target;
     // A purge discards messages when they are sent.
     if (this.#messageCount > 0 && areTopicsBeingPurged(tx, topic.namespaceId))
       for (const { part } of this.#ends.values()) draft.drop(part);
+    if (runs === undefined) return;
+    const drafted = this.#runs.filter(({ part }) => !part.isDropped).map(({ id }) => id);
+    if (!runs.begin(tx, drafted)) draft.release();
   }
 
   finishRuns(tx: Transaction): void {
@@ -193,29 +202,31 @@ export class EndDrafter implements DraftedEnds {
 
   /** Returns false if the operation must change the run. */
   #writeRun(end: End, row: RunRow): boolean {
-    const { topic, change } = this.#target;
+    const { topic, change, runs } = this.#target;
     const { changes, tip } = this.#deps;
     // These runs also change the deployment, a dead letter or the topic's settings.
     if (!isRunUnfinished(row) || row.isUncounted === true || row.deadLetter !== undefined)
       return false;
-    if (topic.jobs.hasRunRows !== true) return false;
-    const others = changes
-      .locationsOf(topic, end.id)
-      .filter((it) => it.offset !== end.offset || it.partition.number !== end.partition);
+    if (topic.jobs.hasRunRows !== true || runs?.accepts(row) === false) return false;
+    const places = changes.locationsOf(topic, end.id);
+    const others = places.filter(
+      (it) => it.offset !== end.offset || it.partition.number !== end.partition,
+    );
     if (others.some((location) => changes.isUnfinishedAt(location))) return false;
     const run = this.#rehearsal.run(topic, (op): RunEffects => {
       const opened = must(op.find(end.id));
       this.#effects = {};
-      if (change.kind === "cancel") eventOfRunEnded(opened, end, cancelled);
+      if (runs !== undefined) runs.stop(opened);
+      else if (change.kind === "cancel") eventOfRunEnded(opened, end, cancelled);
       else setStart(opened, change.due);
       return this.#effects;
     });
     if (run === undefined) return false;
     const { event, outcome } = run.result;
-    if (event !== undefined) run.result.progress = lastProgressAt(tip, others);
+    if (event !== undefined) run.result.progress = lastProgressAt(tip, runs ? places : others);
     if (outcome !== undefined && outcome.state !== "cancelled") return false;
     if (outcome !== undefined) this.#writeReport(end, outcome);
-    this.#runs.push({ part: end.part, run });
+    this.#runs.push({ id: end.id, part: end.part, run });
     return true;
   }
 }

@@ -15,9 +15,9 @@ import type { EndedEvent } from "../results/event-results.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { Topic } from "../topics/topic.ts";
 import { claimRun, eventOfRunEnded } from "./claim-run.ts";
-import type { DraftedEnds, EndsToDraft } from "../changes/drafted-ends.ts";
+import type { DraftedEnds } from "../changes/drafted-ends.ts";
 import { EndDrafter } from "./end-drafter.ts";
-import type { EndDrafterDependencies } from "./end-drafter.ts";
+import type { EndDrafterDependencies, RunEndsToDraft } from "./end-drafter.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
@@ -28,6 +28,7 @@ import type { DraftedRetry, DraftedSteps } from "./open-run.ts";
 import { RunOperation } from "./open-run.ts";
 import { writeOutput } from "./output-streams.ts";
 import type { RunMessage } from "../results/run-message.ts";
+import type { RunCancellation } from "./run-cancellation.ts";
 import type { RunDependencies } from "./run-dependencies.ts";
 import { formatRunLabel, unknownRunError } from "./run-errors.ts";
 import { RunEventAdapter } from "./run-event-adapter.ts";
@@ -83,6 +84,7 @@ export class WorkflowRuns {
   readonly #childStarts: ChildStartDependencies;
   readonly #ends: EndDrafterDependencies;
   #isReplacing = false;
+  #cancellation: RunCancellation | undefined;
 
   constructor(deps: WorkflowRunsDependencies) {
     const { catalog, clock, results } = deps;
@@ -182,7 +184,7 @@ export class WorkflowRuns {
   }
 
   /** Returns undefined for a reschedule of jobs, which their batches and steps do not notice. */
-  draftEnds(target: EndsToDraft): DraftedEnds | undefined {
+  draftEnds(target: RunEndsToDraft): DraftedEnds | undefined {
     const isNoticed = target.change.kind === "cancel" || isWorkflowTopic(target.topic);
     return isNoticed ? new EndDrafter(this.#ends, target) : undefined;
   }
@@ -243,8 +245,12 @@ export class WorkflowRuns {
     if (!isWorkflowTopic(topic)) return false;
     return this.#operate(tx, topic, (op) => {
       const run = op.find(id) ?? (end.state === "done" ? createSkippedRun(op, id) : undefined);
-      if (run !== undefined) this.#allowRunRows(tx, topic);
-      return run !== undefined && (this.#isReplacing || eventOfRunEnded(run, position, end));
+      if (run === undefined) return false;
+      this.#allowRunRows(tx, topic);
+      if (this.#isReplacing) return true;
+      if (end.state === "cancelled" && this.#cancellation?.onEventCancelled(run) === true)
+        return true;
+      return eventOfRunEnded(run, position, end);
     });
   }
 
@@ -252,6 +258,21 @@ export class WorkflowRuns {
   eventRescheduled(tx: Transaction, { topic, id }: EndedEvent): void {
     if (!isWorkflowTopic(topic)) return;
     this.#operate(tx, topic, (op) => moveStart(op, id));
+  }
+
+  /** Adds the run to the cancellation if that can stand for its command. */
+  select(cancellation: RunCancellation, id: string): void {
+    cancellation.select(this.#ends.tip, id);
+  }
+
+  /** Calls a function that applies the draft of the cancellation. */
+  whileCancelling<T>(cancellation: RunCancellation, apply: () => T): T {
+    this.#cancellation = cancellation;
+    try {
+      return apply();
+    } finally {
+      this.#cancellation = undefined;
+    }
   }
 
   /** Calls a function that replaces events. That wakes their runs, and does not cancel them. */

@@ -1,0 +1,61 @@
+/**
+ * Makes a drafted cancel of events stand for `cancelRun` commands. A run that merely loses its event
+ * can be retried, whereas these runs get the command's stop.
+ */
+import type { ReadView } from "../../../store/base-tree.ts";
+import { readJsonRow } from "../results/batch-rows.ts";
+import { isRunUnfinished } from "../run-data/run-types.ts";
+import type { RunRow } from "../run-data/run-types.ts";
+import type { Topic } from "../topics/topic.ts";
+import { cancelRun } from "./end-run.ts";
+import type { OpenRun } from "./open-run.ts";
+import { runRowKey } from "./run-keys.ts";
+
+export class RunCancellation {
+  readonly topic: Topic;
+  /** The runs whose events are selected. */
+  readonly ids = new Set<string>();
+  /** The runs that the running operation has cancelled. The others still need their command. */
+  cancelled = new Set<string>();
+  readonly #undo: boolean;
+
+  constructor(topic: Topic, undo: boolean) {
+    this.topic = topic;
+    this.#undo = undo;
+  }
+
+  /** Whether the command would reply true and remove the run's event. */
+  accepts(row: RunRow | undefined): boolean {
+    if (row === undefined || !isRunUnfinished(row)) return false;
+    const keepsEvent = this.#undo && row.state === "running" && row.hasUndo === true;
+    return !keepsEvent && row.stop === undefined && row.documentSignals === undefined;
+  }
+
+  select(view: ReadView, id: string): void {
+    if (this.#acceptsStored(view, id)) this.ids.add(id);
+  }
+
+  /** Begins an operation. Returns false if a run that is not `drafted` must now keep its event. */
+  begin(view: ReadView, drafted: Iterable<string>): boolean {
+    this.cancelled = new Set(drafted);
+    return [...this.ids].every((id) => this.cancelled.has(id) || this.#acceptsStored(view, id));
+  }
+
+  stop(run: OpenRun): void {
+    cancelRun(run, { state: "cancelled", skipsUndo: this.#undo ? undefined : true }, true);
+  }
+
+  /** Stops a selected run that the draft has left out. Returns false for any other run. */
+  onEventCancelled(run: OpenRun): boolean {
+    const { op, id, row } = run;
+    if (op.topic !== this.topic || !this.ids.has(id)) return false;
+    if (!isRunUnfinished(row) || row.stop !== undefined) return false;
+    this.stop(run);
+    this.cancelled.add(id);
+    return true;
+  }
+
+  #acceptsStored(view: ReadView, id: string): boolean {
+    return this.accepts(readJsonRow<RunRow>(view, runRowKey(this.topic.id, id)));
+  }
+}
