@@ -75,3 +75,11 @@ test("an atomic cancel drafts parked events, and adds a dead letter that is redr
   assert.equal(lookups.mock.callCount(), 1);
   assert.equal((await db.events.cancelEvents({ topic: "t", prefix: "e" })).changed, 1200);
 });
+
+test("a cancel counts an event once that is parked behind a running one", async (t) => {
+  const db = await openWithBacklog(t, 1500);
+  await db.subscribe();
+  await db.advance(1);
+  const { changed, finished } = await db.events.cancelEvents({ topic: "t", prefix: "e" });
+  assert.deepEqual({ changed, finished }, { changed: 1500, finished: 0 });
+});

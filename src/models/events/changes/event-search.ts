@@ -110,8 +110,18 @@ export function* lookUpIds(
 function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventSearchGenerator {
   for (const partition of topic.partitions) {
     yield* scanPendingEvents(view, partition, matches);
-    yield* scanFired(view, unsettledRange(view, partition), matches);
-    yield* scanRetries(view, { partition }, matches);
+    // An event that is found again after its change would be counted as finished.
+    const found = new OffsetSet();
+    yield* withoutRepeats(scanFired(view, unsettledRange(view, partition), matches), found);
+    yield* withoutRepeats(scanRetries(view, { partition }, matches), found);
+  }
+}
+
+function* withoutRepeats(search: EventSearchGenerator, found: OffsetSet): EventSearchGenerator {
+  for (const step of search) {
+    const offsets = step?.offsets.filter((offset) => found.next(offset) !== offset) ?? [];
+    for (const offset of offsets) found.add(offset, 1);
+    yield step && { partition: step.partition, offsets };
   }
 }
 
