@@ -23,8 +23,11 @@ test("calls and workers switch to their shard's process without reordering or du
   const proxy = await TcpRelay.to(t, must(server.ready.grpc));
   const db = await connect(proxy.address);
   t.after(() => db.close());
-  await db.bucket("done").insert({});
-  await db.events.configureTopic("jobs", { partitions: 1 });
+  // A client that has used the topic may already know its shard, and would have nothing to switch.
+  const setup = await connect(must(server.ready.grpc));
+  t.after(() => setup.close());
+  await setup.bucket("done").insert({});
+  await setup.events.configureTopic("jobs", { partitions: 1 });
   await moveToShard(server, 1, [{ bucket: "done" }, { topic: "jobs" }]);
 
   const seen = { subscriptions: 0 };
