@@ -118,6 +118,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/resp/commands/scripts.test.ts",
   "src/protocols/resp/commands/transactions.test.ts",
   "src/protocols/resp/connection.test.ts",
+  "src/protocols/resp/deleted-rows.test.ts",
   "src/protocols/resp/dispatch.fuzz.test.ts",
   "src/protocols/resp/drafted-events.test.ts",
   "src/protocols/resp/relay.test.ts",

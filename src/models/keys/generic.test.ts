@@ -9,12 +9,12 @@ import {
   setKeyExpiry,
   expiryOfKey,
   listKeys,
-  randomKey,
   removeKeysInNamespace,
   removeKeysInAllNamespaces,
   renameKey,
 } from "./generic.ts";
 import { getHashField, setHashFields } from "./hashes.ts";
+import { randomKey } from "./random-key.ts";
 import { countKeys } from "./keys.ts";
 import { Keyspace } from "./rows.ts";
 import { getString, setString, setStringWithOptions } from "./strings.ts";
@@ -111,14 +111,14 @@ test("renameKey, copyKey: keep fields and expiry, and replace the target", async
 test("randomKey: finds some key among few and many", async () => {
   const db = await keysFixture();
   const random = new SeededRandom(1);
-  assert.equal(randomKey(db.shard.tip, db.context(), random), undefined);
+  assert.equal(finishSteps(randomKey(db.shard.tip, db.context(), random)), undefined);
   for (const count of [1, 1000]) {
     db.run((tx, keys) => {
       for (let each = 0; each < count; each++) setString(tx, keys, { key: `k:${each}`, value });
     });
     const drawn = new Set<string | undefined>();
     for (let draws = 0; draws < 100; draws++) {
-      drawn.add(randomKey(db.shard.tip, db.context(), random));
+      drawn.add(finishSteps(randomKey(db.shard.tip, db.context(), random)));
     }
     assert.ok(!drawn.has(undefined));
     assert.ok(drawn.size >= Math.min(count, 30), `${drawn.size} of ${count}`);

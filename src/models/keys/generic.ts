@@ -2,12 +2,12 @@
  * Operations on keys of any type: existence, deletion, expiry, renaming, copying, listing.
  */
 import type { Key } from "../../base/key.ts";
-import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
+import { keyAfterPrefix } from "../../base/key.ts";
 import { forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
-import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import { isLargeHash, listHashFields } from "./hashes.ts";
 import {
   COLLECTION_HEADER_BYTES,
@@ -27,7 +27,6 @@ import { isInt64Text } from "./numbers.ts";
 import type { KeyOperationContext } from "./keys.ts";
 import {
   notifyKeyChanged,
-  countKeys,
   findHeaderWithConflictScope,
   findHeaderForWrite,
   findLiveKeyHeader,
@@ -216,7 +215,7 @@ export interface KeyPage {
 
 /**
  * Lists the live keys among the next `limit` rows from the cursor `from`, in key order. A key that
- * exists throughout a paged scan appears in exactly one page.
+ * exists throughout a paged scan appears in exactly one page. Many deleted rows end a page early.
  */
 export function listKeys(
   view: ReadView,
@@ -226,14 +225,15 @@ export function listKeys(
   const { headers, headersEnd } = keys.space;
   const listed: { key: Key; type: KeyType }[] = [];
   let seen = 0;
-  for (const [row, value] of view.range(headers + page.from, headersEnd)) {
+  const scan = new TombstoneLimitedScan(headers + page.from, headersEnd);
+  for (const [row, value] of scan.rows(view)) {
     const tail = row.slice(headers.length);
     if (seen++ >= page.limit) return { keys: listed, next: tail };
     const expiry = expiryFromHeader(value);
     if (expiry !== 0 && expiry <= keys.now) continue;
     listed.push({ key: keyNameFromHeader(tail, value), type: keyTypeFromHeader(value) });
   }
-  return { keys: listed, next: undefined };
+  return { keys: listed, next: scan.next?.slice(headers.length) };
 }
 
 /** Implements KEYS. The rows of all matching keys must start with `prefix`. */
@@ -245,15 +245,19 @@ export function* findMatchingKeys(
   const start = space.headers + prefix;
   const found: Key[] = [];
   const meter = new StepMeter();
-  for (const [row, value] of view.range(start, keyAfterPrefix(start))) {
-    const key = keyNameFromHeader(row.slice(space.headers.length), value);
-    if (matches(key)) {
-      const expiry = expiryFromHeader(value);
-      if (expiry === 0 || expiry > now) found.push(key);
+  const scan = new TombstoneLimitedScan(start, keyAfterPrefix(start));
+  for (;;) {
+    for (const [row, value] of scan.rows(view)) {
+      const key = keyNameFromHeader(row.slice(space.headers.length), value);
+      if (matches(key)) {
+        const expiry = expiryFromHeader(value);
+        if (expiry === 0 || expiry > now) found.push(key);
+      }
+      if (meter.add(value.length)) yield;
     }
-    if (meter.add(value.length)) yield;
+    if (scan.next === undefined) return found;
+    yield;
   }
-  return found;
 }
 
 /**
@@ -269,51 +273,6 @@ export function removeKeysInNamespace(tx: Transaction, space: Keyspace): void {
 export function removeKeysInAllNamespaces(tx: Transaction): void {
   tx.deleteRange(keysModelPrefix, keysModelPrefixEnd);
   tx.deleteRange(keyCountPrefix, keyCountPrefixEnd);
-}
-
-/** The number of consecutive keys from which randomKey() picks uniformly. */
-const EVEN_DRAW_KEYS = 256;
-
-/**
- * Returns a random unexpired key, or undefined if there is none. The choice is uniform in a small
- * namespace. In a large one, the key is picked near a random position between the first and last
- * key.
- */
-export function randomKey(
-  view: ReadView,
-  keys: KeyOperationContext,
-  random: Random,
-): Key | undefined {
-  const from = randomCursor(view, keys.space, random);
-  const near = listKeys(view, keys, { from, limit: EVEN_DRAW_KEYS }).keys;
-  const first = { from: "", limit: EVEN_DRAW_KEYS };
-  const some = near.length > 0 ? near : listKeys(view, keys, first).keys;
-  return some[random.below(Math.max(1, some.length))]?.key;
-}
-
-/**
- * Returns a random scan cursor between the first and last key, or "" if all keys fit into one page.
- */
-function randomCursor(view: ReadView, space: Keyspace, random: Random): Key {
-  if (countKeys(view, space) <= EVEN_DRAW_KEYS) return "";
-  const { headers, headersEnd } = space;
-  const [first] = view.range(headers, headersEnd, { limit: 1 });
-  const [last] = view.range(headers, headersEnd, { limit: 1, reverse: true });
-  if (first === undefined || last === undefined) return "";
-  const low = first[0].slice(headers.length);
-  const high = last[0].slice(headers.length);
-  let same = 0;
-  while (same < low.length && low[same] === high[same]) same++;
-  const lowest = low.length > same ? low.charCodeAt(same) : 0;
-  const highest = high.length > same ? high.charCodeAt(same) : 0xff;
-  let position = low.slice(0, same) + encodeKeyU8(lowest + random.below(highest - lowest + 1));
-  // Draw further bytes from the range that real keys use, which always includes the digits.
-  for (let index = same + 1; index < Math.min(low.length, high.length, same + 9); index++) {
-    const a = Math.min(low.charCodeAt(index), high.charCodeAt(index), 0x30);
-    const b = Math.max(low.charCodeAt(index), high.charCodeAt(index), 0x39);
-    position += encodeKeyU8(a + random.below(b - a + 1));
-  }
-  return position;
 }
 
 /** The result of one batch of background expiry. */

@@ -16,7 +16,8 @@ import {
 } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
-import type { ReadView } from "../../store/base-tree.ts";
+import type { ReadView, Row } from "../../store/base-tree.ts";
+import { readRowPage, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import { rowExistsEvenIfCorrupt } from "./damaged-key.ts";
 import {
   collectionIdFromHeader,
@@ -43,6 +44,7 @@ import {
 } from "./keys.ts";
 import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
+import type { MemberPage } from "./members.ts";
 import { formatInt64Ascii, parseInt64 } from "./numbers.ts";
 import { ResultSizeLimiter } from "./result-limit.ts";
 import { needsNameShortening, shortenLongName } from "./rows.ts";
@@ -103,11 +105,24 @@ export function listHashFields(
   const prefix = fieldsPrefix(keys, key, header);
   const start = after === undefined ? prefix : `${prefix}${shortenLongName(after)}\x00`;
   const fields: HashField[] = [];
-  for (const [row, value] of view.range(start, keyAfterPrefix(prefix))) {
+  for (const row of view.range(start, keyAfterPrefix(prefix))) {
     if (fields.length >= limit) break;
-    fields.push([fieldName(row.slice(prefix.length), value), fieldValue(value)]);
+    fields.push(decodeField(prefix, row));
   }
   return fields;
+}
+
+/** Returns a page of HSCAN. */
+export function scanHashFields(
+  view: ReadView,
+  keys: KeyOperationContext,
+  page: { readonly key: Key; readonly from: Key; readonly limit: number },
+): MemberPage<HashField> {
+  const header = hashHeader(view, keys, page.key);
+  if (header === undefined) return { items: [], next: undefined };
+  const prefix = fieldsPrefix(keys, page.key, header);
+  const { rows, next } = readRowPage(view, prefix, page);
+  return { items: rows.map((row) => decodeField(prefix, row)), next };
 }
 
 /** Returns all fields. */
@@ -122,12 +137,16 @@ export function* readHashFields(
   const fields: HashField[] = [];
   const meter = new StepMeter();
   const limit = new ResultSizeLimiter(Infinity);
-  for (const [row, value] of view.range(prefix, keyAfterPrefix(prefix))) {
-    limit.add(value.length);
-    fields.push([fieldName(row.slice(prefix.length), value), fieldValue(value)]);
-    if (meter.add(value.length)) yield;
+  const scan = new TombstoneLimitedScan(prefix, keyAfterPrefix(prefix));
+  for (;;) {
+    for (const row of scan.rows(view)) {
+      limit.add(row[1].length);
+      fields.push(decodeField(prefix, row));
+      if (meter.add(row[1].length)) yield;
+    }
+    if (scan.next === undefined) return fields;
+    yield;
   }
-  return fields;
 }
 
 /** Stores the distinct fields of a new hash with an id. The caller stores the header. */
@@ -380,6 +399,10 @@ function putField(
   bytes.writeUInt32LE(name.length, 1);
   bytes.write(name, 5, "latin1");
   bytes.set(value, 5 + name.length);
+}
+
+function decodeField(prefix: Key, [key, value]: Row): HashField {
+  return [fieldName(key.slice(prefix.length), value), fieldValue(value)];
 }
 
 function fieldValue(row: Uint8Array): Buffer {

@@ -5,6 +5,7 @@
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import { expiryFromHeader, keyNameFromHeader } from "./header.ts";
 import type { KeyTypeName } from "./header.ts";
 import { keyTypeInfoOfHeader } from "./key-types.ts";
@@ -67,9 +68,11 @@ export function scanKeyBatchByPrefix(
   const start = scanCursorForPrefix(prefix);
   const end = keyAfterPrefix(space.headers + start) as Key;
   const begin = space.headers + (from > start ? from : start);
+  if (begin >= end) return { scanned: 0, next: undefined };
+  const scan = new TombstoneLimitedScan(begin, end);
   let scanned = 0;
   let bytes = 0;
-  for (const [row, value] of begin < end ? view.range(begin, end) : []) {
+  for (const [row, value] of scan.rows(view)) {
     const rowKeySuffix = row.slice(space.headers.length);
     if (scanned === SLICE_ROWS || bytes > SLICE_BYTES) return { scanned, next: rowKeySuffix };
     const listed = listedKey(rowKeySuffix, value, now);
@@ -79,7 +82,7 @@ export function scanKeyBatchByPrefix(
     bytes += value.length;
     if (taking !== "taken") return { scanned, next: keyAfterPrefix(taking.level) };
   }
-  return { scanned, next: undefined };
+  return { scanned, next: scan.next?.slice(space.headers.length) };
 }
 
 /**

@@ -17,7 +17,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     latency monitor cluster readonly readwrite asking wait dbsize flushdb flushall
     subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe publish spublish pubsub
     type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist object
-    scan hscan sscan zscan randomkey
+    scan hscan sscan zscan
     get set setnx setex psetex getex getdel getset append strlen getrange substr setrange
     incr decr incrby decrby incrbyfloat setbit getbit bitcount bitpos bitfield bitfield_ro
     pfadd pfcount pfmerge
@@ -39,7 +39,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     bucket.create bucket.locate bucket.remove bucket.purge bucket.close bucket.cursors
     bucket.watch`),
   sliced: words(`
-    exists touch keys move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
+    exists touch keys randomkey move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
     lpush rpush lpushx rpushx lrange lpos linsert lrem lpop rpop lmpop blmpop ltrim
     hset hmset hdel hmget hgetall hkeys hvals hrandfield
     sadd srem smismember smembers spop srandmember sinter sunion sdiff sinterstore sunionstore

@@ -10,6 +10,7 @@ import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { readRowPage } from "../../../store/tombstone-limited-scan.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import { rowExistsEvenIfCorrupt } from "../damaged-key.ts";
 import { decodeMember, memberKeySuffix, encodeMemberRowValue, randomSample } from "../members.ts";
@@ -101,9 +102,8 @@ export class MemberSet {
   }
 
   page(from: Key, limit: number): MemberPage<Key> {
-    const rows = [...this.#rows(from, limit + 1)];
-    const next = rows[limit]?.[0].slice(this.collection.prefix.length);
-    return { items: rows.slice(0, limit).map((row) => this.#memberOf(row)), next };
+    const { rows, next } = readRowPage(this.#view, this.collection.prefix, { from, limit });
+    return { items: rows.map((row) => this.#memberOf(row)), next };
   }
 
   /** Returns up to `count` distinct random members. A negative count allows repeats. */

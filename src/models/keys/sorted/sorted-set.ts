@@ -24,6 +24,7 @@ import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { RangeScanOptions, ReadView, Row } from "../../../store/base-tree.ts";
+import { readRowPage } from "../../../store/tombstone-limited-scan.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import {
   LONG_MEMBER_BYTES_MIN,
@@ -257,8 +258,8 @@ export class SortedSet {
   /** Returns one ZSCAN page. Pages are in member order, so score changes do not disturb a scan. */
   page(from: Key, limit: number): MemberPage<ScoredMember> {
     const start = this.#members;
-    const rows = [...this.#view.range(start + from, keyAfterPrefix(start), { limit: limit + 1 })];
-    const items = rows.slice(0, limit).map(([row, value]) => {
+    const { rows, next } = readRowPage(this.#view, start, { from, limit });
+    const items = rows.map(([row, value]) => {
       const score = asBuffer(value).readDoubleLE(0);
       const tail = row.slice(start.length);
       const isLong = tail.length > LONG_MEMBER_BYTES_MIN;
@@ -267,7 +268,7 @@ export class SortedSet {
         : undefined;
       return { member: long === undefined ? tail : keyFromBytes(long), score };
     });
-    return { items, next: rows[limit]?.[0].slice(start.length) };
+    return { items, next };
   }
 
   /** Returns up to `count` distinct random members. A negative count allows repeats. */

@@ -4,11 +4,12 @@
  */
 import { compileGlob, globMatches, globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
-import { findMatchingKeys, listKeys, randomKey, typeOfKey } from "../../../models/keys/generic.ts";
-import { countHashFields, listHashFields } from "../../../models/keys/hashes.ts";
+import { findMatchingKeys, listKeys, typeOfKey } from "../../../models/keys/generic.ts";
+import { countHashFields, listHashFields, scanHashFields } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { MemberPage } from "../../../models/keys/members.ts";
+import { randomKey } from "../../../models/keys/random-key.ts";
 import { shortenLongName } from "../../../models/keys/rows.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
@@ -188,15 +189,7 @@ export function handleHscanCommand(
     const page = (from: Key, limit: number): MemberPage<HashField> => {
       const all = from === "" && length <= UNPAGED_SCAN_ELEMENTS_MAX && whole();
       if (all) return { items: all, next: undefined };
-      const after = from === "" ? {} : { after: from.slice(1) };
-      const found = listHashFields(session.view(), session.keys(), {
-        key,
-        limit: limit + 1,
-        ...after,
-      });
-      // The "=" prefix distinguishes an empty field name from the start position.
-      const next = found.length > limit ? `=${found[limit - 1]?.[0]}` : undefined;
-      return { items: found.slice(0, limit), next };
+      return scanHashFields(session.view(), session.keys(), { key, from, limit });
     };
     return length === 0 ? undefined : { nameOf: ([name]) => name, page };
   });
@@ -244,10 +237,15 @@ function cursorOf(text: Buffer): number {
   return sign === "-" ? -1 : Number(digits);
 }
 
-function randomkey({ session }: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const view = session.view();
-  const at = session.keys();
-  const key = randomKey(view, at, at.watcher.random);
-  if (key === undefined || typeOfKey(view, at, key) === undefined) reply.null();
-  else reply.binary(key);
+function randomkey(
+  client: RespClient,
+  _args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  const { random } = client.session.keys().watcher;
+  return readInSlices(client, reply, function* (view, at) {
+    const key = yield* randomKey(view, at, random);
+    const exists = key !== undefined && typeOfKey(view, at, key) !== undefined;
+    return (out) => (exists ? out.binary(key) : out.null());
+  });
 }

@@ -1,0 +1,63 @@
+/**
+ * A scan that stops after a fixed number of deleted rows. Until they are flushed, those take
+ * as long to read as live rows, but a loop over range() does not see them and so cannot pause.
+ */
+import { keyAfterPrefix } from "../base/key.ts";
+import type { Key } from "../base/key.ts";
+import type { Steps } from "../base/steps.ts";
+import type { ReadView, Row } from "./base-tree.ts";
+
+export const SCAN_TOMBSTONES_MAX = 2048;
+
+export class TombstoneLimitedScan {
+  /** The key at which the remaining range starts, or undefined unless deleted rows stopped rows(). */
+  next: Key | undefined;
+  #end: Key | undefined;
+  readonly #reverse: boolean;
+
+  constructor(start: Key, end: Key | undefined, reverse = false) {
+    this.next = start;
+    this.#end = end;
+    this.#reverse = reverse;
+  }
+
+  /** Returns the rows up to the next stop. */
+  rows(view: ReadView, limit = Number.POSITIVE_INFINITY): Iterable<Row> {
+    const start = this.next;
+    if (start === undefined) return [];
+    this.next = undefined;
+    const reverse = this.#reverse;
+    let tombstones = 0;
+    const stopsAtTombstone = (key: Key): boolean => {
+      if (++tombstones < SCAN_TOMBSTONES_MAX) return false;
+      // Continue at the deleted row itself, so that a cursor is never longer than a key.
+      this.next = reverse ? start : key;
+      if (reverse) this.#end = key;
+      return true;
+    };
+    return view.range(start, this.#end, { limit, reverse, stopsAtTombstone });
+  }
+
+  *firstRow(view: ReadView): Steps<Row | undefined> {
+    for (;;) {
+      const [row] = this.rows(view, 1);
+      if (this.next === undefined) return row;
+      yield;
+    }
+  }
+}
+
+/**
+ * Reads up to `limit` rows with a prefix. The positions `from` and `next` do not include the prefix.
+ * A page can be short or empty although `next` is set.
+ */
+export function readRowPage(
+  view: ReadView,
+  prefix: Key,
+  { from, limit }: { readonly from: Key; readonly limit: number },
+): { readonly rows: readonly Row[]; readonly next: Key | undefined } {
+  const scan = new TombstoneLimitedScan(prefix + from, keyAfterPrefix(prefix));
+  const rows = [...scan.rows(view, limit + 1)];
+  const next = rows[limit]?.[0] ?? scan.next;
+  return { rows: rows.slice(0, limit), next: next?.slice(prefix.length) };
+}
