@@ -14,6 +14,7 @@ import type {
   KeyHitCounters,
   KeyWatcher,
 } from "../../models/keys/keys.ts";
+import { RowSampler } from "../../models/keys/row-sampler.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -48,6 +49,7 @@ interface KnownSpace {
 export class SharedKeyspaceServices implements KeyWatcher {
   readonly random: Random;
   readonly cursors: ScanCursorRegistry;
+  readonly rowSampler: RowSampler;
   readonly waiters: KeyWaiterRegistry;
   readonly slicedWriter: SlicedKeyWriter;
   readonly sliceClock: Clock;
@@ -72,6 +74,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
     this.random = random;
     this.newId = createCollectionIdGenerator(clock, random);
     this.cursors = new ScanCursorRegistry(clock.now());
+    this.rowSampler = new RowSampler(random);
     this.waiters = new KeyWaiterRegistry(shard, clock);
     const { queryClock = clock, capabilities = allCapabilities } = options;
     this.sliceClock = queryClock;

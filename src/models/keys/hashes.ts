@@ -133,7 +133,10 @@ export function* readHashFields(
 ): Steps<HashField[]> {
   const header = hashHeader(view, keys, key);
   if (header === undefined) return [];
-  const prefix = fieldsPrefix(keys, key, header);
+  return yield* readFieldRows(view, fieldsPrefix(keys, key, header));
+}
+
+export function* readFieldRows(view: ReadView, prefix: Key): Steps<HashField[]> {
   const fields: HashField[] = [];
   const meter = new StepMeter();
   const limit = new ResultSizeLimiter(Infinity);
@@ -329,7 +332,7 @@ function storeIncrement(
   notifyKeyChanged(tx, keys, { event, key });
 }
 
-function fieldsPrefix(
+export function fieldsPrefix(
   { space }: KeyOperationContext,
   key: Key,
   header: Uint8Array | undefined,
@@ -338,7 +341,11 @@ function fieldsPrefix(
   return hasId ? space.elements + collectionIdFromHeader(header) : space.hashFields(key);
 }
 
-function hashHeader(view: ReadView, keys: KeyOperationContext, key: Key): Uint8Array | undefined {
+export function hashHeader(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): Uint8Array | undefined {
   const row = readHeaderAndRecordHit(view, keys, key);
   requireKeyType(row, keyTypeCodes.hash);
   return row;
@@ -401,7 +408,7 @@ function putField(
   bytes.set(value, 5 + name.length);
 }
 
-function decodeField(prefix: Key, [key, value]: Row): HashField {
+export function decodeField(prefix: Key, [key, value]: Row): HashField {
   return [fieldName(key.slice(prefix.length), value), fieldValue(value)];
 }
 

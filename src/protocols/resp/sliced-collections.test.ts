@@ -36,6 +36,18 @@ test("many members of a sorted set are drawn and popped in slices", async (t) =>
   assertClean();
 });
 
+test("HRANDFIELD draws current fields of a large hash, also in a script", async (t) => {
+  const { call } = await start(t);
+  await call(["HSET", "a", ...pairs]);
+  for (let round = 0; round < 20; round++) {
+    const drawn = (await call("HRANDFIELD a 70")) as string[];
+    assert.equal(await call(["HDEL", "a", ...drawn]), "70");
+  }
+  const script = "return redis.call('HRANDFIELD', KEYS[1], -1, 'WITHVALUES')";
+  const [name, value] = (await call(["EVAL", script, "1", "a"])) as string[];
+  assert.equal(await call(`HGET a ${name}`), value);
+});
+
 test("BITOP and LCS give the same results when they take several steps", async (t) => {
   const { call } = await start(t);
   await call("SETBIT a 20000000 1");

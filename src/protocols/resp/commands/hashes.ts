@@ -19,7 +19,7 @@ import type { HashField } from "../../../models/keys/hashes.ts";
 import { nonFiniteValueMessage } from "../../../models/keys/key-error.ts";
 import type { KeyOperationContext } from "../../../models/keys/keys.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
-import { randomSample } from "../../../models/keys/members.ts";
+import { findFieldRange, randomFields } from "../../../models/keys/random-fields.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, ReplyError } from "../reply-error.ts";
@@ -273,18 +273,13 @@ function hrandfield(
 ): void | Promise<void> {
   const count = args.length > 1 ? parseRandomMemberCount(args, "WITHVALUES") : 1;
   const { random } = client.session;
+  const { rowSampler } = client.session.keys().watcher;
+  // A cross-shard transaction has its own random source, because it must be able to repeat a draw.
+  const sampler = rowSampler.random === random ? rowSampler : undefined;
   return readInSlices(client, reply, function* (view, keys) {
-    const fields = yield* readHashFields(view, keys, keyArgumentAt(args, 0));
-    const population = {
-      size: fields.length,
-      all: () => fields,
-      draw: () => fields[random.below(fields.length)] as HashField,
-      memberOf: ([name]: HashField) => name,
-    };
-    const chosen =
-      fields.length === 0
-        ? []
-        : yield* randomSample(population, validateRandomMemberCount(count), random);
+    const range = findFieldRange(view, keys, keyArgumentAt(args, 0));
+    if (range !== undefined) validateRandomMemberCount(count);
+    const chosen = range ? yield* randomFields(view, range, { count, random, sampler }) : [];
     return (out) => {
       if (args.length > 1) return writeFields(chosen, out, args.length === 3);
       return chosen[0] === undefined ? out.null() : out.binary(chosen[0][0]);
