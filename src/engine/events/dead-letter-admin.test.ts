@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import type { DeadLetterQuery } from "./events-api.ts";
-import { Scheduler } from "../../ports/scheduler.ts";
+import { Scheduler, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
 /** Turns the events with these ids into dead letters of group "g". */
 async function withDead(t: TestContext, ids: readonly string[]): Promise<EngineFixture> {
@@ -91,4 +91,18 @@ test("a redrive pauses while it searches other dead letters, or deleted ones", a
   pauses.resetCalls();
   assert.equal(await db.events.redriveDeadLetters({ topic: "t" }), 1);
   assert.equal(pauses.callCount(), 2);
+});
+
+test("a listing pauses among deleted dead letters, and returns a full page of its own moment", async (t) => {
+  const ids = Array.from({ length: 2100 }, (_, n) => `e${n}`);
+  const db = await withDead(t, ids);
+  await db.events.purgeDeadLetters({ topic: "t", ids: ids.slice(0, -2) });
+  const pauses = t.mock.method(Scheduler.prototype, "nextSlice").mock;
+  let ms = db.clock.monotonic();
+  const slowed = t.mock.method(db.clock, "monotonic", () => (ms += TIME_SLICE_MS)).mock;
+  const page = list(db);
+  slowed.restore();
+  assert.equal(pauses.callCount(), 1);
+  await db.events.deleteTopic("t");
+  assert.deepEqual(await page, { ids: "e2098 e2099", next: undefined });
 });

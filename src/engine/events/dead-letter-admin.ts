@@ -1,6 +1,8 @@
 /** Implements the dead-letter methods of EventsApi. */
 import type { Key } from "../../base/key.ts";
 import { throwPartlyApplied } from "../../base/outcome.ts";
+import { mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type {
   DeadLetterFilter,
   DeadLetterChange,
@@ -9,7 +11,7 @@ import type {
 } from "../../models/events/groups/dead-letters.ts";
 import {
   redriveOrPurgeDeadLetters,
-  readDeadLetters,
+  readDeadLettersInSteps,
 } from "../../models/events/groups/dead-letters.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -22,7 +24,10 @@ import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { runSlice } from "../../ports/run-slice.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { ResumableView } from "../../store/resumable-view.ts";
 import {
   decodeDeadLetterPosition,
   encodeDeadLetterPosition,
@@ -51,7 +56,20 @@ export class DeadLetterAdmin {
     this.#clock = options.clock;
   }
 
-  list(query: WithTopicRef<DeadLetterQuery>): Page<DeadLetter> {
+  list(query: WithTopicRef<DeadLetterQuery>): Promise<Page<DeadLetter>> {
+    return this.#model.reads.run(async (snapshot, pause) => {
+      const view = new ResumableView(snapshot);
+      const steps = this.#readPage(view, query);
+      for (;;) {
+        const step = runSlice(steps, this.#clock);
+        if (step.done === true) return step.value;
+        view.pause();
+        await pause();
+      }
+    });
+  }
+
+  *#readPage(view: ReadView, query: WithTopicRef<DeadLetterQuery>): Steps<Page<DeadLetter>> {
     const topic = this.#model.catalog.get(query.topic);
     const filter = this.#filter(topic, query);
     const limit = resolvePageLimit(query.limit);
@@ -59,11 +77,14 @@ export class DeadLetterAdmin {
       query.after === undefined ? undefined : decodeDeadLetterPosition(query.after, topic.id);
     const isByName = isListedByName(after, this.#model.capabilities.supports("deadLettersByName"));
     const range = isByName ? this.#rangeByName(filter, after) : { after: after?.key };
-    const { letters, next } = readDeadLetters(this.#shard.current, filter, { ...range, limit });
     const names = new Map(this.#groups(topic).map(({ id, name }) => [id, name]));
-    const items = letters.map((letter) => toDeadLetter(letter, names.get(letter.groupId) ?? ""));
+    const { letters, next } = yield* readDeadLettersInSteps(view, filter, { ...range, limit });
+    const items = yield* mapInSteps(letters, (letter) =>
+      toDeadLetter(letter, names.get(letter.groupId) ?? ""),
+    );
+    const sizes = yield* mapInSteps(items, deadLetterResponseBytes);
     const byteBudget = new PageByteBudget();
-    const over = items.findIndex((item) => !byteBudget.take(deadLetterResponseBytes(item)));
+    const over = sizes.findIndex((bytes) => !byteBudget.take(bytes));
     const last = over < 0 ? next : letters[over - 1]?.key;
     if (last === undefined) return { items };
     const group = isByName ? names.get(readDeadLetterKey(last).groupId) : undefined;
@@ -93,10 +114,10 @@ export class DeadLetterAdmin {
     let count = 0;
     let after: Key | undefined;
     do {
-      const start: Key | undefined = after;
+      const position = { after, isContinued: count > 0 };
       const step = this.#shard.execute((tx) => {
         const { history, results } = this.#model;
-        const work = { filter, after: start, groups: this.#groups(topic), history, results };
+        const work = { filter, ...position, groups: this.#groups(topic), history, results };
         return redriveOrPurgeDeadLetters(tx, work, change());
       });
       const { letters, next } = await (count > 0 ? step.catch(throwPartlyApplied) : step);

@@ -27,7 +27,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     bucket: "insertOne listIndexes watch create describe put createView",
     events: `publish subscribe work result reportProgress setFailurePolicy getBatch listBatches
       listBatchChildren startRun signalRun importRun claimRun writeOutput getRun
-      listRunSteps listRunSignals listRuns countRuns readOutput listDeadLetters schedule pauseSchedule
+      listRunSteps listRunSignals listRuns countRuns readOutput schedule pauseSchedule
       runSchedule deleteSchedule previewSchedule configureTopic pauseTopic createGroup pauseGroup
       limitGroup listBlockedKeys publishEncoded subscribeEncoded takeEncoded settleEncoded
       extendEncoded`,
@@ -46,6 +46,6 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     events: `publishBatch replay cancel cancelEvents reschedule rescheduleEvents get eventState
       listPending cancelRun forkRun deployWorkflow redriveDeadLetters purgeDeadLetters listSchedules
       deleteTopic listTopics listPartitions schedulerStatus runRetention getGroup listGroups
-      deleteGroup seekGroup saveRun retryRun publishBatchEncoded replayEncoded`,
+      deleteGroup seekGroup saveRun retryRun publishBatchEncoded replayEncoded listDeadLetters`,
   }),
 };

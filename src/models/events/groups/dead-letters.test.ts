@@ -107,15 +107,15 @@ test("redriveOrPurgeDeadLetters() redrives dead letters as first attempts in the
 });
 
 test("redriveOrPurgeDeadLetters() changes a bounded batch in one operation", () => {
-  const { store, groups, counted } = withLetters({ 1: 1500 });
+  const { store, groups, counted } = withLetters({ 1: 1200 });
   const purge = (after: Key | undefined) => {
     const work = { filter: all, after, groups, history, results };
     return store.run((tx) => redriveOrPurgeDeadLetters(tx, work, { kind: "purged" }));
   };
   const first = purge(undefined);
-  assert.equal(first.letters.length, 1000);
-  assert.equal(groups[0]?.deadLetters, 500);
+  assert.equal(first.letters.length, 200);
+  assert.equal(groups[0]?.deadLetters, 1000);
   const second = purge(first.next);
-  assert.deepEqual([second.letters.length, second.next], [500, undefined]);
+  assert.deepEqual([second.letters.length, second.next], [1000, undefined]);
   assert.deepEqual([counted(), groups[0]?.deadLetters], [[0], 0]);
 });

@@ -6,8 +6,11 @@
  * each batch.
  */
 import type { Key } from "../../../base/key.ts";
+import { finishSteps, StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../../store/tombstone-limited-scan.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Group } from "./group.ts";
 import type { FailedEvent } from "./retry.ts";
@@ -29,6 +32,8 @@ import { markRedrivenRunEvent } from "../run-data/redriven-event.ts";
 /** The limits on the dead letters that one operation changes, and on the rows that it examines. */
 const OPERATION_LETTERS = 1000;
 const OPERATION_ROWS = 10_000;
+/** A selection that needs several operations anyway uses smaller ones, which delay jobs less. */
+const PART_LETTERS = 200;
 /** An operation that has found nothing to change ends after this many rows, deleted or not. */
 const SEARCH_ROWS = 1024;
 /** A batch accepts no more dead letters once it has this many bytes. */
@@ -62,6 +67,7 @@ export interface DeadLetterRange {
   readonly groupIds?: readonly number[];
 }
 
+/** Yields undefined after many deleted rows, so that the caller can pause. */
 function* rowsInRange(
   view: ReadView,
   { topic, groupId }: DeadLetterFilter,
@@ -70,7 +76,15 @@ function* rowsInRange(
   for (const id of groupIds ?? [groupId]) {
     const prefix = deadLettersPrefix(topic.id, id);
     const isResumed = groupIds === undefined ? after >= prefix : after.startsWith(prefix);
-    yield* view.range(isResumed ? `${after}\x00` : prefix, prefixUpperBound(prefix));
+    const scan = new TombstoneLimitedScan(
+      isResumed ? `${after}\x00` : prefix,
+      prefixUpperBound(prefix),
+    );
+    yield* scan.rows(view);
+    while (scan.next !== undefined) {
+      yield undefined;
+      yield* scan.rows(view);
+    }
   }
 }
 
@@ -80,17 +94,30 @@ export function readDeadLetters(
   filter: DeadLetterFilter,
   page: DeadLetterRange,
 ): DeadLetterBatch {
+  return finishSteps(readDeadLettersInSteps(view, filter, page));
+}
+
+export function* readDeadLettersInSteps(
+  view: ReadView,
+  filter: DeadLetterFilter,
+  page: DeadLetterRange,
+): Steps<DeadLetterBatch> {
+  const isHeld = heldLetterTest(filter.topic);
+  const meter = new StepMeter();
   const letters: StoredDeadLetter[] = [];
   let rows = 0;
   let bytes = 0;
   let last: Key | undefined;
-  for (const [key, value] of rowsInRange(view, filter, page)) {
+  for (const row of rowsInRange(view, filter, page)) {
+    if (row === undefined || meter.add(0)) yield;
+    if (row === undefined) continue;
+    const [key, value] = row;
     if (letters.length >= page.limit || bytes >= PART_BYTES || rows >= OPERATION_ROWS) {
       return { letters, next: last };
     }
     rows++;
     last = key;
-    if (!isHeld(filter.topic, key)) continue;
+    if (!isHeld(key)) continue;
     const failed = decodeFailedEvent(value);
     if (filter.ids !== undefined && !filter.ids.has(eventIdOf(failed.event))) continue;
     letters.push({ key, ...readDeadLetterKey(key), failed });
@@ -101,17 +128,20 @@ export function readDeadLetters(
 
 export function countDeadLetters(view: ReadView, topic: Topic, groupId: number): number {
   const prefix = deadLettersPrefix(topic.id, groupId);
+  const isHeld = heldLetterTest(topic);
   let count = 0;
-  for (const [key] of view.range(prefix, prefixUpperBound(prefix))) if (isHeld(topic, key)) count++;
+  for (const [key] of view.range(prefix, prefixUpperBound(prefix))) if (isHeld(key)) count++;
   return count;
 }
 
 /**
- * Returns whether this shard owns the dead letter's partition. It also has rows of partitions that
- * are still being copied here, which it does not own yet.
+ * Returns a test of whether this shard owns a dead letter's partition at this moment. It also has
+ * rows of partitions that are still being copied here, which it does not own yet.
  */
-function isHeld(topic: Topic, key: Key): boolean {
-  return !topic.isDivided || topic.partitionAt(readDeadLetterKey(key).partition) !== undefined;
+function heldLetterTest(topic: Topic): (key: Key) => boolean {
+  if (!topic.isDivided) return () => true;
+  const held = new Set(topic.partitions.map(({ number }) => number));
+  return (key) => held.has(readDeadLetterKey(key).partition);
 }
 
 export interface DeadLetterHooks {
@@ -123,6 +153,8 @@ export interface DeadLetterHooks {
 export interface DeadLetterChangeRequest extends DeadLetterHooks {
   readonly filter: DeadLetterFilter;
   readonly after: Key | undefined;
+  /** Whether an earlier operation has changed some of the selected dead letters. */
+  readonly isContinued?: boolean;
   /** The topic's groups. */
   readonly groups: readonly Group[];
 }
@@ -137,12 +169,12 @@ export type DeadLetterChange =
 /** Redrives or purges one batch of dead letters, and returns that batch. */
 export function redriveOrPurgeDeadLetters(
   tx: Transaction,
-  { filter, after, groups, ...hooks }: DeadLetterChangeRequest,
+  { filter, after, isContinued = false, groups, ...hooks }: DeadLetterChangeRequest,
   change: DeadLetterChange,
 ): DeadLetterBatch {
   const next = skipUnselectedRows(tx, filter, after);
   if (next !== undefined) return { letters: [], next };
-  const part = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
+  const part = readPart(tx, filter, { after, isContinued });
   const byId = new Map(groups.map((group) => [group.id, group]));
   for (const letter of part.letters) {
     const group = byId.get(letter.groupId);
@@ -150,6 +182,21 @@ export function redriveOrPurgeDeadLetters(
     else redriveOrPurgeDeadLetter(tx, { group, letter, ...hooks }, change);
   }
   return part;
+}
+
+function readPart(
+  view: ReadView,
+  filter: DeadLetterFilter,
+  { after, isContinued }: { readonly after: Key | undefined; readonly isContinued: boolean },
+): DeadLetterBatch {
+  const limit = isContinued ? PART_LETTERS : OPERATION_LETTERS;
+  const batch = readDeadLetters(view, filter, { after, limit });
+  const { length } = batch.letters;
+  const mayBeAll =
+    batch.next === undefined || length < OPERATION_LETTERS || length === filter.ids?.size;
+  if (mayBeAll) return batch;
+  const letters = batch.letters.slice(0, PART_LETTERS);
+  return { letters, next: letters.at(-1)?.key };
 }
 
 /** Returns the last of the next SEARCH_ROWS rows, if there are so many and none is selected. */
