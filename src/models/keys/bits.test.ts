@@ -5,6 +5,7 @@ import {
   bitAt,
   countOnes,
   findBit,
+  putBit,
   applyBitfieldOverflow,
   readBitfield,
   writeBitfield,
@@ -27,6 +28,18 @@ test("countOnes, findBit: agree with a bit-by-bit scan", () => {
       assert.equal(findBit(bytes, bit, { first, last }), found < 0 ? -1 : first + found);
     }),
   );
+});
+
+test("countOnes, findBit: see one differing bit at any position of several words", () => {
+  for (const bit of [0, 1] as const) {
+    for (let at = 3; at <= 140; at++) {
+      const bytes = Buffer.alloc(19, bit === 1 ? 0 : 0xff).subarray(1);
+      putBit(bytes, at, bit);
+      assert.equal(findBit(bytes, bit, { first: 3, last: 140 }), at);
+      assert.equal(findBit(bytes, bit, { first: 3, last: at - 1 }), -1);
+      assert.equal(countOnes(bytes, 3, 140), bit === 1 ? 1 : 137);
+    }
+  }
 });
 
 test("writeBitfield: round-trips the value and preserves the surrounding bits", () => {

@@ -20,18 +20,41 @@ export function putBit(bytes: Uint8Array, offset: number, bit: 0 | 1): void {
   bytes[at] = bit === 1 ? byte | mask : byte & ~mask;
 }
 
-const onesOf = Uint8Array.from({ length: 256 }, (_, byte) => {
+/** Returns the whole 32-bit words from bit `first`, which starts a byte, through bit `last`. */
+function wordsBetween(bytes: Uint8Array, first: number, last: number): DataView {
+  const part = bytes.subarray(first / 8, Math.floor((last + 1) / 8));
+  return new DataView(part.buffer, part.byteOffset, part.length & ~3);
+}
+
+/** Adds neighbouring groups of 1, 2 and 4 bits in parallel, and then the four bytes of each word. */
+function countOnesInWords(words: DataView): number {
   let ones = 0;
-  for (let rest = byte; rest > 0; rest &= rest - 1) ones++;
+  for (let at = 0, end = words.byteLength; at < end; at += 4) {
+    let word = words.getInt32(at, true);
+    word = (word & 0x55555555) + ((word >>> 1) & 0x55555555);
+    word = (word & 0x33333333) + ((word >>> 2) & 0x33333333);
+    ones += Math.imul((word + (word >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
+  }
   return ones;
-});
+}
+
+/** Returns the number of bits in the leading words that equal `word`. */
+function leadingBits(words: DataView, word: number): number {
+  const end = words.byteLength;
+  let at = 0;
+  while (at < end && words.getInt32(at, true) === word) at += 4;
+  return 8 * at;
+}
 
 /** Counts the 1 bits from bit offset `first` through `last`. */
 export function countOnes(bytes: Uint8Array, first: number, last: number): number {
   let ones = 0;
   let at = first;
   for (; at <= last && at % 8 !== 0; at++) ones += bitAt(bytes, at);
-  for (; at + 7 <= last; at += 8) ones += onesOf[bytes[at / 8] as number] as number;
+  if (at > last) return ones;
+  const words = wordsBetween(bytes, at, last);
+  ones += countOnesInWords(words);
+  at += 8 * words.byteLength;
   for (; at <= last; at++) ones += bitAt(bytes, at);
   return ones;
 }
@@ -45,12 +68,10 @@ export function findBit(
   bit: 0 | 1,
   { first, last }: { readonly first: number; readonly last: number },
 ): number {
-  const without = bit === 1 ? 0x00 : 0xff;
-  for (let at = first; at <= last;) {
-    if (at % 8 === 0 && at + 7 <= last && bytes[at / 8] === without) at += 8;
-    else if (bitAt(bytes, at) === bit) return at;
-    else at++;
-  }
+  let at = first;
+  for (; at <= last && at % 8 !== 0; at++) if (bitAt(bytes, at) === bit) return at;
+  if (at <= last) at += leadingBits(wordsBetween(bytes, at, last), bit === 1 ? 0 : -1);
+  for (; at <= last; at++) if (bitAt(bytes, at) === bit) return at;
   return -1;
 }
 
