@@ -6,6 +6,7 @@ import { collectItems } from "../../../test/support/library-database.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
+import { lastOutboxKey } from "../../models/events/results/outbox-rows.ts";
 import type { SaveRunRequest, StepChange } from "../../models/events/run-data/run-requests.ts";
 import { acceptsCancel } from "../../models/events/run-data/run-types.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
@@ -107,7 +108,7 @@ async function disturb(db: Database, random: SeededRandom): Promise<unknown> {
 /** The order of the runs in the operation decides the offsets of new events and the order of fields. */
 async function stateOf(db: Database) {
   const { shard, topics: parts } = db.shardParts;
-  await parts.model.results.outbox.whenDelivered();
+  while (lastOutboxKey(shard.tip) !== undefined) await parts.model.results.outbox.flush();
   const links = topics.map((name) => batchRowKeys.links(parts.model.catalog.get(name).id));
   const rows = [workflowRowPrefix, outboxPrefix, ...links].flatMap((prefix) =>
     Array.from(rowsUnder(shard.tip, prefix), ([key, value]) => {
@@ -263,50 +264,47 @@ test("the draft of a replacement does not cancel runs", async (t) => {
   assert.deepEqual((await stateOf(db)).rows, before.rows);
 });
 
-test("a drafted retry includes the children that fail or stop before and during the draft", async (t) => {
-  const outcomes = [];
-  for (const isDrafted of [true, false]) {
-    const db = await openWithRuns(t);
-    const { events } = db;
-    const saveNext = async (name: string, changed: Partial<SaveRunRequest>) => {
-      for await (const { deliveryId } of events.subscribe({ topic: name, group: "workers" })) {
-        const claimed = await events.claimRun({ topic: name, deliveryId });
-        assert.ok(claimed.status === "claimed");
-        await events.saveRun({ topic: name, deliveryId, revision: claimed.revision, ...changed });
-        break;
-      }
-    };
-    const parent = { topic: "workflow.large", id: "p" };
-    const child = (n: number) => ({ topic: `workflow.child${n}`, id: "c", input: "1" });
-    const steps = Array.from({ length: 1500 }, (_, n): StepChange => {
-      if (n < 3) return { name: `z${n}`, kind: "child", state: "waiting", start: child(n) };
-      return n < 200 ? childStep("job", `j${n}`) : { name: `s${n}`, kind: "step", state: "done" };
-    });
-    await events.startRun({ ...parent, input: "1" });
-    await saveNext(parent.topic, { steps, failure: { error: "x" }, end: {} });
-    const stop = async (n: number) => {
-      const { topic: name, id } = child(n);
-      await saveNext(name, { steps: [{ name: "s", kind: "step", state: "done", hasUndo: true }] });
-      await events.cancelRun({ topic: name, id });
-      await events.cancel({ topic: "jobs", prefix: `j${n + 1}` });
-    };
-    await stop(0);
-    const { drafts } = db.shardParts.shard;
-    const build = drafts.build.bind(drafts);
-    t.mock.method(drafts, "build", async (...args: Parameters<typeof build>) => {
-      const drafted = isDrafted ? await build(...args) : undefined;
-      await stop(1);
-      return drafted;
-    });
-    const applyTo = t.mock.method(WriteDraft.prototype, "applyTo");
-    assert.equal(await events.retryRun(parent), true);
-    assert.deepEqual(
-      applyTo.mock.calls.map(({ result }) => result),
-      isDrafted ? [true] : [],
-    );
-    applyTo.mock.restore();
-    outcomes.push(await stateOf(db));
-  }
-  assert.deepEqual(outcomes[0], outcomes[1]);
-  assert.equal(JSON.stringify(outcomes[0]).match(/retryAfterUndo/g)?.length, 2);
+test("a retry in a transaction reaches failed and stopping children in pages", async (t) => {
+  const db = await openWithRuns(t);
+  const { events } = db;
+  const saveNext = async (name: string, changed: Partial<SaveRunRequest>) => {
+    for await (const { deliveryId } of events.subscribe({ topic: name, group: "workers" })) {
+      const claimed = await events.claimRun({ topic: name, deliveryId });
+      assert.ok(claimed.status === "claimed");
+      await events.saveRun({ topic: name, deliveryId, revision: claimed.revision, ...changed });
+      break;
+    }
+  };
+  const parent = { topic: "workflow.large", id: "p" };
+  const child = (n: number) => ({ topic: `workflow.child${n}`, id: "c", input: "1" });
+  const steps = Array.from({ length: 400 }, (_, n): StepChange => {
+    if (n < 3) return { name: `z${n}`, kind: "child", state: "waiting", start: child(n) };
+    return childStep("job", `j${n}`);
+  });
+  await events.startRun({ ...parent, input: "1" });
+  await saveNext(parent.topic, { steps, failure: { error: "x" }, end: {} });
+  const stop = async (n: number) => {
+    const { topic: name, id } = child(n);
+    await saveNext(name, { steps: [{ name: "s", kind: "step", state: "done", hasUndo: true }] });
+    await events.cancelRun({ topic: name, id });
+    await events.cancel({ topic: "jobs", prefix: `j${n + 1}` });
+  };
+  await stop(0);
+  await stop(1);
+  const reopened = () => {
+    const { shard, topics: parts } = db.shardParts;
+    const listed = parts.model.runs
+      .reader(shard.tip, parent.topic)
+      .listRunSteps({ ...parent, limit: 400 });
+    return listed.filter(({ state }) => state === "running").length;
+  };
+  const retrying = db.transact((tx) =>
+    tx.events.changeRun({ operation: "retryRun", request: parent }),
+  );
+  assert.equal(reopened(), 32);
+  await retrying;
+  await db.clock.advance(1000);
+  assert.equal(reopened(), 220);
+  assert.equal(JSON.stringify(await stateOf(db)).match(/retryAfterUndo/g)?.length, 2);
+  await saveNext(parent.topic, {});
 });

@@ -39,21 +39,8 @@ export class RunsService implements RunsApi {
     return this.#write("cancelRun", request);
   }
 
-  async retryRun(request: RequestOf<"retryRun">): Promise<boolean> {
-    checkRunRequest("retryRun", request);
-    const { shard, model } = this.#parts.options;
-    const reporting = model.runs.whenChildrenReported(this.#namespaceId(), request);
-    if (reporting !== undefined) await reporting;
-    const drafting = model.runs.draftRetry(this.#namespaceId(), request);
-    if (drafting === undefined) return this.#write("retryRun", request);
-    const command = { operation: "retryRun", request, draftedRetry: await drafting } as const;
-    try {
-      return await shard.execute(
-        (tx) => model.runs.apply(tx, this.#namespaceId(), command) === true,
-      );
-    } finally {
-      command.draftedRetry?.draft.release();
-    }
+  retryRun(request: RequestOf<"retryRun">) {
+    return this.#write("retryRun", request);
   }
 
   forkRun(request: RequestOf<"forkRun">) {

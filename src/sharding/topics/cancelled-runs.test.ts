@@ -18,6 +18,7 @@ const topic = "workflow.w";
 const parents = "workflow.parent";
 const children = "workflow.child";
 const selector = { topic, prefix: "r" };
+const retry = { operation: "retryRun", request: { topic, id: "r" } } as const;
 const keyed = { topic, input: "1", key: "k", runsPerKey: 1 };
 
 type Call = "takeEncoded" | "deleteTopic";
@@ -29,6 +30,7 @@ interface Database {
   tip(): ReadView;
   done<T>(work: Promise<T>): Promise<T>;
   cancel(): Promise<unknown>;
+  retryInTransaction(): Promise<unknown>;
   rest(): Promise<void>;
   restart(): Promise<unknown>;
 }
@@ -48,6 +50,7 @@ async function openAlone(t: TestContext): Promise<Database & { lives: CrashableD
     tip: () => lives.db.shardParts.shard.tip,
     done,
     cancel: () => done(lives.db.transactAsync((tx) => tx.events.cancel(selector))),
+    retryInTransaction: () => done(lives.db.transactAsync((tx) => tx.events.changeRun(retry))),
     rest: async () => {
       for (let n = 0; n < 30; n++) await lives.advance(100);
     },
@@ -68,6 +71,7 @@ async function openOnShard(t: TestContext, shard: number): Promise<Database> {
     tip: () => world.all.engine(shard).shardParts.shard.tip,
     done: (work) => world.done(work),
     cancel: () => world.done(world.transact((events) => events.cancel(selector))),
+    retryInTransaction: () => world.done(world.transact((events) => events.changeRun(retry))),
     rest: () => world.rest(3000),
     restart: () => {
       world.all.kill(shard);
@@ -76,9 +80,13 @@ async function openOnShard(t: TestContext, shard: number): Promise<Database> {
   };
 }
 
-async function claim(db: Database, from: string) {
+async function take(db: Database, from: string) {
   const poll = db.events().takeEncoded({ topic: from, group: "workers", count: 1, waitMs: 5000 });
-  const delivery = { topic: from, deliveryId: must((await db.done(poll.taken))[0]).deliveryId };
+  return { topic: from, deliveryId: must((await db.done(poll.taken))[0]).deliveryId };
+}
+
+async function claim(db: Database, from: string) {
+  const delivery = await take(db, from);
   const claimed = await db.done(db.events().claimRun(delivery));
   assert.ok(claimed.status === "claimed");
   return { ...delivery, revision: claimed.revision };
@@ -139,6 +147,18 @@ for (const [place, open] of Object.entries(places)) {
     await db.rest();
     const steps = db.model().runs.reader(db.tip(), topic).listRunSteps({ topic, id: "r" });
     assert.equal(steps[0]?.state, "running");
+  });
+
+  test(`a retry in a transaction on ${place} holds the run until its child has replied`, async (t) => {
+    const db = await open(t);
+    await cancelWithoutDelivery(t, db);
+    await db.retryInTransaction();
+    assert.equal((await db.done(db.events().claimRun(await take(db, topic)))).status, "settled");
+    await db.restart();
+    await db.rest();
+    const steps = db.model().runs.reader(db.tip(), topic).listRunSteps({ topic, id: "r" });
+    assert.equal(steps[0]?.state, "running");
+    assert.equal(await statesOf(db, topic, "r"), "running");
   });
 
   test(`a child on ${place} that fails before its cancellation arrives is disowned`, async (t) => {

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
+import type { SaveRunRequest } from "../../models/events/run-data/run-requests.ts";
 
 const topic = "workflow.parent";
 const run = { topic, id: "a" };
@@ -87,6 +89,82 @@ test("a child is cancelled although its parent has moved ahead of the child's st
   deliver();
   await world.rest(500);
   assert.equal((await world.done(events.getRun(child)))?.state, "cancelled");
+});
+
+/** Starts a run on shard 1 that waits for a job on shard 2. */
+async function startWithJob(t: TestContext, rest: Partial<SaveRunRequest> = { wait: {} }) {
+  const world = await TopicShards.start(t);
+  await world.create(topic, 1);
+  await world.create("jobs", 2);
+  await world.done(world.events.startRun(start));
+  const steps = [stepThatStarts("job", "jobs")];
+  await world.done(world.events.saveRun({ ...(await claim(world)), steps, ...rest }));
+  await world.rest(200);
+  return world;
+}
+
+/** Returns a function that resumes the delivery. */
+function holdOutbox(world: TopicShards, shard: number): () => Promise<void> {
+  const { outbox } = world.model(shard).results;
+  const deliver = must(outbox.onAdded);
+  outbox.onAdded = () => {};
+  return () => {
+    (outbox.onAdded = deliver)();
+    return world.rest(500);
+  };
+}
+
+const failed = { failure: { error: "x" }, end: {} };
+
+async function assertJobIsRepeated(world: TopicShards): Promise<void> {
+  const saving = world.events.saveRun({ ...(await claim(world)), waits: [] });
+  assert.deepEqual((await world.done(saving)).ended, []);
+  assert.equal((await world.done(world.events.listRunSteps(run)))[0]?.state, "running");
+}
+
+test("a redrive includes a job whose outcome is still in an outbox", async (t) => {
+  const world = await startWithJob(t, failed);
+  const deliver = holdOutbox(world, 2);
+  await world.done(world.events.cancel({ topic: "jobs", ids: ["a"] }));
+  await world.done(world.events.redriveDeadLetters({ topic, group: "workers" }));
+  const claimed = await world.done(world.events.claimRun(await take(world, topic)));
+  assert.equal(claimed.status, "settled");
+  await deliver();
+  await assertJobIsRepeated(world);
+});
+
+test("a retry includes a job that has moved ahead of its outcome", async (t) => {
+  const world = await startWithJob(t, failed);
+  const deliver = holdOutbox(world, 2);
+  await world.done(world.events.cancel({ topic: "jobs", ids: ["a"] }));
+  await world.move("jobs", 0);
+  await world.done(world.transact((tx) => tx.changeRun({ operation: "retryRun", request: run })));
+  await world.rest(500);
+  const outdated = await claim(world);
+  await deliver();
+  await assert.rejects(world.done(world.events.saveRun({ ...outdated, id: run.id, wait: {} })));
+  await assertJobIsRepeated(world);
+});
+
+test("a cancellation that the retry of a moved run has overtaken is ignored", async (t) => {
+  const world = await startWithJob(t);
+  const deliver = holdOutbox(world, 1);
+  await world.done(world.events.cancel({ topic, ids: ["a"] }));
+  await world.move(topic, 0);
+  await world.done(world.events.retryRun(run));
+  await world.rest(500);
+  await deliver();
+  assert.equal(await world.done(world.events.eventState("jobs", "a")), "ready");
+  await claim(world);
+});
+
+test("a retry includes a job whose topic has just been deleted", async (t) => {
+  const world = await startWithJob(t, failed);
+  const deliver = holdOutbox(world, 2);
+  await world.done(world.events.deleteTopic("jobs"));
+  await world.done(world.events.retryRun(run));
+  await deliver();
+  await assertJobIsRepeated(world);
 });
 
 for (const [kind, target] of [

@@ -8,7 +8,6 @@
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -31,8 +30,6 @@ import { areTopicsBeingPurged } from "./topic-purge.ts";
 
 /** An operation cancels this many children and further descendants, and stores the other messages. */
 export const CANCELS_PER_OPERATION = 32;
-/** Each round of whenDelivered() covers the messages that the previous one has caused. */
-const DELIVERY_WAIT = { rounds: 8, ms: 10_000 } as const;
 
 /** A message to the shard of a batch. Release 0.2.0 omits the namespace of its shared batches. */
 export type BatchOutboxMessage = BatchAddress &
@@ -110,8 +107,6 @@ export class CrossShardOutbox {
   linked: LinkedShardState | undefined;
   /** Called when a message was stored for later delivery. It is set only with several shards. */
   onAdded: (() => void) | undefined;
-  /** Delivers the current messages. It is replaced when `onAdded` is set. */
-  flush = (): Promise<void> => this.#local.flush();
   readonly #deps: OutboxDependencies;
   readonly #local: LocalOutboxSender;
   readonly #order = new OutboxOrder();
@@ -166,20 +161,9 @@ export class CrossShardOutbox {
     tx.onApplied(this.onAdded ?? this.#wakeLocal);
   }
 
-  /** Waits a limited time for the stored messages and their replies. Returns undefined without any. */
-  whenDelivered(): Promise<unknown> | undefined {
-    const { shard, clock } = this.#deps;
-    if (!this.#hasMessages(shard.tip)) return undefined;
-    const flushRounds = async (): Promise<void> => {
-      for (let n = 0; n < DELIVERY_WAIT.rounds && this.#hasMessages(shard.tip); n++)
-        await this.flush();
-    };
-    // The sender reports its failures and tries again.
-    return awaitWithTimeout(
-      clock,
-      DELIVERY_WAIT.ms,
-      flushRounds().catch(() => {}),
-    );
+  /** Delivers the current messages of a database with one shard. */
+  flush(): Promise<void> {
+    return this.#local.flush();
   }
 
   /** Returns whether send() would handle the message in the same operation. */

@@ -17,8 +17,10 @@ export type RunAction =
   | { kind: "cancelChild"; link: StepLink; stop: RunStop }
   /** Keeps a failed child run or job from being redriven, because its parent is being undone. */
   | { kind: "disownChild"; link: StepLink; stop: RunStop; isLate?: true }
-  /** Makes a child run that is being undone continue afterwards, because its parent is retried. */
+  /** Announces the parent's retry. A child run that is being undone continues afterwards. */
   | { kind: "resumeChild"; link: StepLink; force: boolean }
+  /** The reply to every "resumeChild", even if the child is gone. */
+  | { kind: "childResumed"; link: StepLink }
   | { kind: "childEnded"; link: StepLink; end: BatchChildOutcome; at: number }
   /** Notifies a parent that has moved that its former shard has only now started its child. */
   | { kind: "childStartedLate"; link: StepLink }

@@ -111,7 +111,19 @@ export interface StepLink {
   readonly id: string;
   /** The `historyId` of the step's run. */
   readonly historyId: number;
+  /** The run's `retries` when it sent the link. It shows whether a message has preceded a retry. */
+  readonly retries?: number | undefined;
   readonly step: string;
+}
+
+/** How far a retry has got with the run's children. See runs/resume-children.ts. */
+interface ChildResumption {
+  readonly force: boolean;
+  /** The rows of the next page. It is unset after the last page. */
+  part?: "childEnd" | "openChild" | undefined;
+  /** The name of the step after which the next page starts. */
+  after?: string | undefined;
+  awaitedReplies: number;
 }
 
 /** The row of a run. It has no payloads, because every step rewrites it. */
@@ -173,6 +185,9 @@ export interface RunRow {
   deadLetter?: { partition: number; offset: number } | undefined;
   /** The name of the step after which cancelling the children continues. */
   cancelChildrenAfter?: string | undefined;
+  /** How often the run was retried while it had children. */
+  retries?: number | undefined;
+  resuming?: ChildResumption | undefined;
   /** Whether this failed run's parent was undone, so that a retry of it alone needs `force`. */
   isDisowned?: true | undefined;
   /** Set if the parent was retried while this run was being undone. It continues after the undo. */

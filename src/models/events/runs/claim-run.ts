@@ -101,7 +101,8 @@ function mayExecute(run: OpenRun, request: ClaimRunRequest): boolean {
   // An operator, or a batch that has ended, may have made the event due early.
   row.startAt = Math.min(row.startAt, op.now);
   applySettings(run, request);
-  if (row.copying !== undefined || (row.stop === undefined && !takeKeySlot(run))) {
+  const isHeld = row.copying !== undefined || row.resuming !== undefined;
+  if (isHeld || (row.stop === undefined && !takeKeySlot(run))) {
     scheduleRun(run, Infinity);
     return false;
   }

@@ -2,7 +2,8 @@
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import type { OpenRun } from "./open-run.ts";
-import { cancelChildren, reopenFailedChildren } from "./run-children.ts";
+import { resumeChildren } from "./resume-children.ts";
+import { cancelChildren } from "./run-children.ts";
 import { disownedChildError, needsForceError } from "./run-errors.ts";
 import { readTextRow } from "./run-keys.ts";
 import { scheduleRun, settleDelivery } from "./run-scheduling.ts";
@@ -30,6 +31,7 @@ export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): voi
   // library cancels the document itself, together with the event.
   const hasDocument = row.documentSignals !== undefined && !isEventGone;
   row.stop = stop;
+  row.resuming = undefined;
   row.deadline = row.copying = row.cancelChildrenAfter = row.retryAfterUndo = undefined;
   purgeDeadLetter(run);
   if (row.hasChildren === true) cancelChildren(run);
@@ -69,6 +71,7 @@ export function markFinished(run: OpenRun): void {
   row.finishedAt = op.now;
   row.revision++;
   row.awaited = row.deadline = row.copying = row.refusals = row.retryAfterUndo = undefined;
+  row.resuming = undefined;
   row.isKeptForParent = row.parent?.historyId === undefined ? undefined : true;
   planExpiry(run, op.now);
   releaseKeySlot(run);
@@ -142,8 +145,8 @@ export function reopenRun(run: OpenRun, force = false): void {
   row.mustReach = row.stop?.lastStep;
   row.stop = row.cancelChildrenAfter = undefined;
   setDeadline(row, run.op.now);
-  reopenFailedChildren(run, force);
-  return resumeRun(run, force ? "forced" : "all");
+  resumeRun(run, force ? "forced" : "all");
+  return resumeChildren(run, force);
 }
 
 /** Makes a finished run unfinished, without changing its `stop`. */

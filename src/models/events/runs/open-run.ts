@@ -47,12 +47,6 @@ export type DraftedSteps = Drafted<{
   readonly starts: { check(tx: Transaction): readonly RunMessage[]; finish(tx: Transaction): void };
 }>;
 
-/**
- * See drafted-retry.ts. The function applies the draft, and returns the steps whose children are left
- * to the operation, or undefined if the draft is outdated.
- */
-export type DraftedRetry = Drafted<(op: RunOperation) => readonly string[] | undefined>;
-
 export class RunOperation {
   readonly tx: Transaction;
   readonly deps: RunDependencies;
@@ -64,7 +58,6 @@ export class RunOperation {
   /** Whether the operation writes to a draft, so that it can reach other runs only by messages. */
   isRehearsal = false;
   draftedSteps: DraftedSteps | undefined;
-  draftedRetry: DraftedRetry | undefined;
   readonly #runs = new Map<string, OpenRun>();
   readonly #effects: (() => void)[] = [];
 
@@ -219,6 +212,7 @@ export function isRunBlocked(row: RunRow): boolean {
 /** Returns when the run next needs background work (run-timers.ts). */
 export function timerOfRun(row: RunRow): number | undefined {
   if (row.copying !== undefined || row.cancelChildrenAfter !== undefined) return 0;
+  if (row.resuming?.awaitedReplies === 0) return 0;
   return isRunUnfinished(row) ? row.deadline : row.expiresAt;
 }
 

@@ -4,14 +4,13 @@ import { readKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { rowsUnder, runRowKey } from "./run-keys.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
-import { readJsonRow } from "../results/batch-rows.ts";
 import { CANCELS_PER_OPERATION } from "../results/outbox.ts";
 import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
 import { wakeRun } from "./run-scheduling.ts";
-import { findStep, reopenStep, stepNamesIn } from "./run-steps.ts";
+import { findStep, stepNamesIn } from "./run-steps.ts";
 import type { RunWithSteps } from "./run-steps.ts";
 import type { RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
 
@@ -145,45 +144,10 @@ export function repeatChildCancellation(run: OpenRun, link: StepLink): void {
   const child = run.read<RunAddress>(run.keys.named("openChild", link.step));
   if (child === undefined || run.row.stop?.state !== "cancelled") return;
   const { state, skipsUndo, isResumable } = run.row.stop;
-  run.op.send(child, { kind: "cancelChild", link, stop: { state, skipsUndo, isResumable } });
+  const stop = { state, skipsUndo, isResumable };
+  run.op.send(child, { kind: "cancelChild", link: { ...link, retries: run.row.retries }, stop });
 }
 
-/** Makes a retry include the children that failed after their parent had, or are being undone. */
-export function reopenFailedChildren(run: OpenRun, force: boolean): void {
-  const left = run.op.draftedRetry?.result(run.op);
-  resumeChildren(run, left ?? stepNamesIn(run, "openChild"), force);
-  for (const name of left ?? stepNamesIn(run, "childEnd")) reopenIfChildFailed(run, name);
-}
-
-export function reopenIfChildFailed(run: RunWithSteps & Pick<ParentRun, "tx">, name: string): void {
-  const key = run.keys.named("childEnd", name);
-  const state = readJsonRow<ChildEnd>(run.tx, key)?.state;
-  if (state === undefined || state === "done") return;
-  run.tx.delete(key);
-  const step = must(findStep(run.tx, run.keys, name));
-  reopenStep(run, { ...step, hasChildDied: state === "dead" || undefined });
-}
-
-/** Only a child that is being undone needs a message, so the steps of the others are not read. */
-function resumeChildren(run: OpenRun, steps: readonly string[], force: boolean): void {
-  const { tx, keys, op } = run;
-  const { namespaceId } = op.topic;
-  const children = steps.flatMap((step) => {
-    const child = run.read<RunAddress>(keys.named("openChild", step));
-    if (child === undefined) return [];
-    const action = { kind: "resumeChild", link: linkTo(run, step), force } as const;
-    return { kind: "run", namespaceId, topic: child.topic, id: child.id, action } as const;
-  });
-  // An earlier message of this operation may still stop a child.
-  op.afterwards(() => {
-    for (const message of children) {
-      if (!op.deps.mayReachStoppedRun(tx, message)) continue;
-      const { kind, child } = must(findStep(tx, keys, message.action.link.step));
-      if (kind === "child") op.deps.send(tx, { ...message, ...must(child) });
-    }
-  });
-}
-
-function linkTo({ topic, id, row }: ParentRun, step: string): StepLink {
-  return { topic, id, historyId: row.historyId, step };
+export function linkTo({ topic, id, row }: ParentRun, step: string): StepLink {
+  return { topic, id, historyId: row.historyId, retries: row.retries, step };
 }

@@ -46,8 +46,6 @@ export interface RunDependencies {
   readonly clock: Clock;
   readonly events: RunEvents;
   send(tx: Transaction, message: RunMessage): void;
-  /** Returns false if send() would handle the message at once, and its target has no `stop`. */
-  mayReachStoppedRun(view: ReadView, message: RunMessage): boolean;
   /** Reports the end of a run or job to the batch or step that waits for it. */
   reportEnd(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void;
   wakeAt(topic: Topic, at: number): void;

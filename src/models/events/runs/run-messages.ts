@@ -17,6 +17,7 @@ import {
 } from "./end-run.ts";
 import { freeSlot } from "./key-slots.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
+import { includeInRetry, receiveChildResumed } from "./resume-children.ts";
 import {
   cancelChildren,
   eventOfRequest,
@@ -46,9 +47,13 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
     case "disownChild":
       return disownChild(op, id, action);
     case "resumeChild":
-      return run && resumeChild(run, action);
+      return resumeChild(op, id, action);
+    case "childResumed":
+      return run && receiveChildResumed(run, action.link);
     case "childEnded":
-      return run && receiveChildEnd(run, action.link, { ...action.end, at: action.at });
+      if (run === undefined) return;
+      receiveChildEnd(run, action.link, { ...action.end, at: action.at });
+      return includeInRetry(run, action.link);
     case "childStartedLate":
       return run && repeatChildCancellation(run, action.link);
     case "freeSlot":
@@ -129,16 +134,20 @@ function retryChildRun(op: RunOperation, id: string, { link, force }: Action<"re
   putLink(op, id, link);
   run.row.isDisowned = undefined;
   retryRun(run, force);
-  resumeChild(run, { link, force });
+  retryAfterUndo(run, force);
   if (!isRunUnfinished(run.row)) reportEnd(run);
 }
 
-function resumeChild(
-  { op, id, row }: OpenRun,
-  { link, force }: Omit<Action<"resumeChild">, "kind">,
-) {
-  const isUndoing = isRunUnfinished(row) && row.stop !== undefined;
-  if (isUndoing && isSameLink(linkOf(op, id), link)) row.retryAfterUndo = { force };
+function resumeChild(op: RunOperation, id: string, { link, force }: Action<"resumeChild">): void {
+  op.send(link, { kind: "childResumed", link });
+  if (!isCurrentLink(op, id, link)) return;
+  putLink(op, id, link);
+  const run = op.find(id);
+  if (run?.row.parent !== undefined) retryAfterUndo(run, force);
+}
+
+function retryAfterUndo({ row }: OpenRun, force: boolean): void {
+  if (isRunUnfinished(row) && row.stop !== undefined) row.retryAfterUndo = { force };
 }
 
 function startJob(op: RunOperation, action: Action<"startJob">): void {
@@ -169,7 +178,7 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
 
 function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cancelChild">): void {
   const { tx, topic, deps } = op;
-  if (!isSameLink(linkOf(op, id), link)) return;
+  if (!isCurrentLink(op, id, link)) return;
   const run = op.find(id);
   if (run === undefined) {
     deps.events.cancel(tx, topic, id);
@@ -212,6 +221,12 @@ function isChildOf({ row: { parent } }: OpenRun, link: StepLink): boolean {
   return (
     parent?.topic === link.topic && parent.id === link.id && parent.historyId === link.historyId
   );
+}
+
+/** After the parent has moved, its retry can overtake the messages in its former shard's outbox. */
+function isCurrentLink(op: RunOperation, id: string, link: StepLink): boolean {
+  const stored = linkOf(op, id);
+  return isSameLink(stored, link) && (stored?.retries ?? 0) <= (link.retries ?? 0);
 }
 
 function isSameLink(a: Partial<StepLink> | undefined, b: StepLink): boolean {

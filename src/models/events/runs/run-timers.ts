@@ -1,6 +1,6 @@
 /**
  * Does the background work of runs when their timer rows are due: timeouts, expiry, and the rest of
- * a large fork, cancellation or change of a limit.
+ * a large fork, cancellation, retry or change of a limit.
  */
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { readKeyText, readKeyU48 } from "../../../base/key.ts";
@@ -16,6 +16,7 @@ import { continueFork } from "./fork-run.ts";
 import { timerOfRun } from "./open-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import { checkJobOutput } from "./output-streams.ts";
+import { continueResuming } from "./resume-children.ts";
 import { cancelChildren } from "./run-children.ts";
 import { rowsUnder, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
@@ -111,7 +112,7 @@ export class RunTimers {
         if (id === DEPLOYMENT_TIMER_ID) applyDeployedLimit(op, runsMax);
         else if (run === undefined) checkJobOutput(op, id);
       });
-      // A page of a fork, a cancellation or a changed limit fills an operation.
+      // A page of a fork, a cancellation, a retry or a changed limit fills an operation.
       if (at === 0) return;
     }
   }
@@ -121,6 +122,7 @@ function continueRun(run: OpenRun): void {
   const { row, op, topic, id } = run;
   if (row.copying !== undefined) continueFork(run);
   else if (row.cancelChildrenAfter !== undefined) cancelChildren(run);
+  else if (row.resuming?.awaitedReplies === 0) continueResuming(run);
   else if (isRunUnfinished(row)) {
     // Use a message, which waits for a step's transaction that is prepared on this shard.
     row.deadline = undefined;

@@ -21,10 +21,9 @@ import type { EndDrafterDependencies, RunEndsToDraft } from "./end-drafter.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
-import { isLargeRetry, writeRetry } from "./drafted-retry.ts";
 import { writeSteps } from "./drafted-steps.ts";
 import type { DraftRegistry } from "../../../shard/write-draft.ts";
-import type { DraftedRetry, DraftedSteps } from "./open-run.ts";
+import type { DraftedSteps } from "./open-run.ts";
 import { RunOperation } from "./open-run.ts";
 import { writeOutput } from "./output-streams.ts";
 import type { RunMessage } from "../results/run-message.ts";
@@ -34,13 +33,12 @@ import { formatRunLabel, unknownRunError } from "./run-errors.ts";
 import { RunEventAdapter } from "./run-event-adapter.ts";
 import type { RunEventAdapterDependencies } from "./run-event-adapter.ts";
 import { addSignal, checkInboxSpace, isSignalKnown } from "./run-inbox.ts";
-import { isWorkflowTopic, readTextRow, runRowKey } from "./run-keys.ts";
+import { isWorkflowTopic, runRowKey } from "./run-keys.ts";
 import { receiveRunMessage } from "./run-messages.ts";
 import { noRuns, RunReader } from "./run-reader.ts";
 import type { RunReads } from "./run-reader.ts";
 import type {
   CancelRunRequest,
-  RunAddress,
   RunCommand,
   RunReply,
   SaveRunRequest,
@@ -98,13 +96,6 @@ export class WorkflowRuns {
       clock,
       events: new RunEventAdapter(deps),
       send: (tx, message) => results.outbox.send(tx, message),
-      mayReachStoppedRun: (view, message) => {
-        if (!results.outbox.isHandledAtOnce(view, message)) return true;
-        const topic = catalog.find(topicRef(message.namespaceId, message.topic));
-        const row = topic && readTextRow(view, runRowKey(topic.id, message.id));
-        // Searching the text is much faster than parsing it, and a false match does no harm.
-        return row?.includes('"stop":') === true;
-      },
       reportEnd: (tx, event, end) => results.batches.count(tx, event, end),
       wakeAt: (topic, at) => this.timers.wakeAt(topic.id, at),
     };
@@ -128,7 +119,7 @@ export class WorkflowRuns {
   apply(
     tx: Transaction,
     namespaceId: number,
-    command: RunCommand & Partial<Pick<RunOperation, "draftedSteps" | "draftedRetry">>,
+    command: RunCommand & Partial<Pick<RunOperation, "draftedSteps">>,
   ): RunReply {
     const { operation, request, expected } = command;
     const ref = topicRef(namespaceId, request.topic);
@@ -146,7 +137,6 @@ export class WorkflowRuns {
         ? replyWithoutTopic(command)
         : this.#operate(tx, topic, (op) => {
             op.draftedSteps = command.draftedSteps;
-            op.draftedRetry = command.draftedRetry;
             return this.#applyIfSupported(op, command);
           });
     if (reply === true) this.#quota.check(tx, namespaceId, command);
@@ -163,24 +153,6 @@ export class WorkflowRuns {
     return this.#drafts.build((draft) =>
       writeSteps(draft, request, { topic, id, deps: this.#childStarts }),
     );
-  }
-
-  /** A retry must wait for this, or it would miss the children whose cancellation is under way. */
-  whenChildrenReported(namespaceId: number, run: RunAddress): Promise<unknown> | undefined {
-    const { tip, results } = this.#ends;
-    const topic = this.#catalog.find(topicRef(namespaceId, run.topic));
-    const row = topic && readJsonRow<RunRow>(tip, runRowKey(topic.id, run.id));
-    const isRelevant = row?.stop !== undefined && row.hasChildren === true;
-    return isRelevant ? results.outbox.whenDelivered() : undefined;
-  }
-
-  /** Returns undefined unless the run has many children. The caller must release the result's draft. */
-  draftRetry(namespaceId: number, run: RunAddress): Promise<DraftedRetry | undefined> | undefined {
-    const deps = this.#childStarts;
-    const { id } = run;
-    const topic = this.#catalog.find(topicRef(namespaceId, run.topic));
-    if (!topic || !isLargeRetry(readJsonRow(deps.tip, runRowKey(topic.id, id)))) return undefined;
-    return this.#drafts.build((draft) => writeRetry(draft, { topic, id, deps }));
   }
 
   /** Returns undefined for a reschedule of jobs, which their batches and steps do not notice. */
@@ -217,6 +189,11 @@ export class WorkflowRuns {
     }
     const topic = this.#openTopicFor(tx, message);
     if (topic === undefined) {
+      if (action.kind === "resumeChild") {
+        const parent = { topic: action.link.topic, id: action.link.id };
+        const resumed = { kind: "childResumed", link: action.link } as const;
+        return this.#deps.send(tx, { ...message, ...parent, action: resumed });
+      }
       if (action.kind !== "checkParent") return;
       const ended = { kind: "parentEnded", at: 0 } as const;
       return this.#deps.send(tx, { ...message, ...action.child, action: ended });

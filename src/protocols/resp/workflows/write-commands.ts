@@ -88,7 +88,7 @@ function run(client: RespClient, call: Call, reply: ReplyWriter): void | Promise
 /** Commands that need not wait share a log record with the rest of their pipeline. */
 function mustWait(client: RespClient, { operation, request }: RunCommand): boolean {
   if (operation === "claimRun" || remoteEvents(client, request.topic) !== undefined) return true;
-  if (operation === "retryRun" || (operation === "saveRun" && isLargeSave(request))) return true;
+  if (operation === "saveRun" && isLargeSave(request)) return true;
   return !("deliveryId" in request) && mayHaveDocuments(client, request.topic);
 }
 

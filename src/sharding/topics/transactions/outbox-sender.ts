@@ -68,10 +68,6 @@ export class OutboxSender {
     const { links, model } = (this.#deps = deps);
     this.#service = links.offer<Calls>("outbox", { flush: () => this.#flush() });
     model.results.outbox.onAdded = () => this.#wake();
-    model.results.outbox.flush = async () => {
-      await this.#flush();
-      await this.catchUp(links.others, links.own);
-    };
     this.#wake();
   }
 
