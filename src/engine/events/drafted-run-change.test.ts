@@ -236,6 +236,24 @@ for (const [name, [expected, change]] of Object.entries(duringDraft)) {
   });
 }
 
+test("a run that drops out of drafted cancelRun calls keeps its progress report", async (t) => {
+  const db = await openWithRuns(t);
+  const { shard, topics: parts } = db.shardParts;
+  const { results, catalog } = parts.model;
+  const find = (id: string) => must(results.find(shard.tip, catalog.get(topic), id));
+  // Only the current event has such a report, as when retention has removed the earlier events.
+  const report = (id: string) =>
+    (shard as Shard).execute((tx) => results.progressed(tx, find(id).place, "newest"));
+  await report("undo3");
+  const meanwhile = async () => {
+    await db.events.signalRun({ ...signal, id: "undo3", name: "other" });
+    await report("undo4");
+  };
+  await cancelEach(t, db, { isDrafted: true, undo: true, meanwhile });
+  const reports = ["undo3", "undo4"].map((id) => find(id).value.progress);
+  assert.deepEqual(reports, ["newest", "newest"]);
+});
+
 test("drafted cancelRun calls are undone if a later call fails", async (t) => {
   const db = await openWithRuns(t);
   const before = await stateOf(db);

@@ -36,14 +36,17 @@ export function checkTextSize(field: string, value: string | undefined, bytesMax
   throw new CronosError("TOO_LARGE", `${field} must have at most ${bytesMax} bytes: got ${size}`);
 }
 
-export function readResultRow(view: ReadView, location: EventLocation): ResultRow | undefined {
+export function readResultRow(
+  view: Pick<ReadView, "get">,
+  location: EventLocation,
+): ResultRow | undefined {
   const value = view.get(keyAt(location));
   return value && decodeJsonRowValue<ResultRow>(value);
 }
 
 /** Returns the newest progress report of these events. */
 export function lastProgressAt(
-  view: ReadView,
+  view: Pick<ReadView, "get">,
   places: readonly EventLocation[],
 ): ResultRow | undefined {
   const [report] = places
@@ -55,7 +58,11 @@ export function lastProgressAt(
 }
 
 export function updateResultRow(tx: Transaction, location: EventLocation, change: ResultRow): void {
-  tx.put(keyAt(location), encodeJsonRowValue({ ...readResultRow(tx, location), ...change }));
+  putResultRow(tx, location, { ...readResultRow(tx, location), ...change });
+}
+
+export function putResultRow(tx: Transaction, location: EventLocation, row: ResultRow): void {
+  tx.put(keyAt(location), encodeJsonRowValue(row));
 }
 
 /** Deletes the result rows of the events. Each read skips the events before the next row. */

@@ -19,7 +19,7 @@ import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import type { DraftedChild } from "../results/batches.ts";
 import type { EventResultStore } from "../results/event-results.ts";
 import type { OutboxMessage } from "../results/outbox.ts";
-import { lastProgressAt, updateResultRow } from "../results/result-row.ts";
+import { lastProgressAt, putResultRow } from "../results/result-row.ts";
 import type { ResultRow } from "../results/result-row.ts";
 import { areTopicsBeingPurged } from "../results/topic-purge.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
@@ -117,7 +117,9 @@ export class EndDrafter implements DraftedEnds {
       for (const { part } of this.#ends.values()) draft.drop(part);
     if (runs === undefined) return;
     const drafted = this.#runs.filter(({ part }) => !part.isDropped).map(({ id }) => id);
-    if (!runs.begin(tx, drafted)) draft.release();
+    const progressOf = (id: string) =>
+      lastProgressAt(tx, this.#deps.changes.locationsOf(topic, id, tx));
+    if (!runs.begin(tx, drafted, progressOf)) draft.release();
   }
 
   finishRuns(tx: Transaction): void {
@@ -161,7 +163,7 @@ export class EndDrafter implements DraftedEnds {
           storedEventIn(blocks.find(tx, partition, offset), offset),
         );
         const report = reports.get(bytes.toString("utf8", idStart, idEnd));
-        if (report !== undefined) updateResultRow(tx, { partition, offset }, report);
+        if (report !== undefined) putResultRow(tx, { partition, offset }, report);
       }
     }
   }
@@ -202,8 +204,8 @@ export class EndDrafter implements DraftedEnds {
 
   /** Returns false if the operation must change the run. */
   #writeRun(end: End, row: RunRow): boolean {
-    const { topic, change, runs } = this.#target;
-    const { changes, tip } = this.#deps;
+    const { draft, topic, change, runs } = this.#target;
+    const { changes } = this.#deps;
     // These runs also change the deployment, a dead letter or the topic's settings.
     if (!isRunUnfinished(row) || row.isUncounted === true || row.deadLetter !== undefined)
       return false;
@@ -223,7 +225,8 @@ export class EndDrafter implements DraftedEnds {
     });
     if (run === undefined) return false;
     const { event, outcome } = run.result;
-    if (event !== undefined) run.result.progress = lastProgressAt(tip, runs ? places : others);
+    const checked = { get: draft.getChecked.bind(draft) };
+    if (event !== undefined) run.result.progress = lastProgressAt(checked, runs ? places : others);
     if (outcome !== undefined && outcome.state !== "cancelled") return false;
     if (outcome !== undefined) this.#writeReport(end, outcome);
     this.#runs.push({ id: end.id, part: end.part, run });

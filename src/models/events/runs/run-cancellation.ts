@@ -2,8 +2,11 @@
  * Makes a drafted cancel of events stand for `cancelRun` commands. A run that merely loses its event
  * can be retried, whereas these runs get the command's stop.
  */
+import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
+import { putResultRow } from "../results/result-row.ts";
+import type { ResultRow } from "../results/result-row.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import type { RunRow } from "../run-data/run-types.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -18,6 +21,8 @@ export class RunCancellation {
   /** The runs that the running operation has cancelled. The others still need their command. */
   cancelled = new Set<string>();
   readonly #undo: boolean;
+  /** The progress of the runs that the draft leaves out. Their events are gone when they stop. */
+  #reports = new Map<string, ResultRow | undefined>();
 
   constructor(topic: Topic, undo: boolean) {
     this.topic = topic;
@@ -36,9 +41,15 @@ export class RunCancellation {
   }
 
   /** Begins an operation. Returns false if a run that is not `drafted` must now keep its event. */
-  begin(view: ReadView, drafted: Iterable<string>): boolean {
+  begin(
+    view: ReadView,
+    drafted: Iterable<string>,
+    progressOf: (id: string) => ResultRow | undefined,
+  ): boolean {
     this.cancelled = new Set(drafted);
-    return [...this.ids].every((id) => this.cancelled.has(id) || this.#acceptsStored(view, id));
+    const others = [...this.ids].filter((id) => !this.cancelled.has(id));
+    this.#reports = new Map(others.map((id) => [id, progressOf(id)]));
+    return others.every((id) => this.#acceptsStored(view, id));
   }
 
   stop(run: OpenRun): void {
@@ -51,6 +62,11 @@ export class RunCancellation {
     if (op.topic !== this.topic || !this.ids.has(id)) return false;
     if (!isRunUnfinished(row) || row.stop !== undefined) return false;
     this.stop(run);
+    const report = this.#reports.get(id);
+    if (report !== undefined && isRunUnfinished(row)) {
+      const { partition, offset } = must(op.deps.events.find(op.tx, op.topic, id)).position;
+      putResultRow(op.tx, { partition: op.topic.partition(partition), offset }, report);
+    }
     this.cancelled.add(id);
     return true;
   }
