@@ -12,6 +12,7 @@ import { EventResultStore } from "../../models/events/results/event-results.ts";
 import { LocalOutboxSender } from "../../models/events/results/local-outbox-sender.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox-rows.ts";
 import type { StepChange } from "../../models/events/run-data/run-requests.ts";
+import { WorkflowRuns } from "../../models/events/runs/workflow-runs.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
 const topic = "workflow.w";
@@ -92,14 +93,18 @@ async function claim(db: Database, from: string) {
   return { ...delivery, revision: claimed.revision };
 }
 
-async function startChildren(db: Database, from: string, starts: StepChange["start"][]) {
-  const steps = starts.map((start, n): StepChange => {
+function starts(name: string, prefix: string, length: number) {
+  return Array.from({ length }, (_, n) => ({ topic: name, id: `${prefix}${n}`, input: "1" }));
+}
+
+async function startChildren(db: Database, from: string, all: StepChange["start"][]) {
+  const steps = all.map((start, n): StepChange => {
     return { name: `s${n}`, kind: "child", state: "waiting", start };
   });
   await db.done(db.events().saveRun({ ...(await claim(db, from)), steps, waits: [], wait: {} }));
 }
 
-/** Cancels a run that has a parent, a child and a slot. Messages fail until the result is called. */
+/** Cancels a run that has a parent, a child and a slot. Its messages fail until the result is called. */
 async function cancelWithoutDelivery(t: TestContext, db: Database): Promise<() => void> {
   await db.done(db.events().startRun({ topic: parents, id: "p", input: "1" }));
   await startChildren(db, parents, [{ ...keyed, id: "r" }]);
@@ -108,7 +113,11 @@ async function cancelWithoutDelivery(t: TestContext, db: Database): Promise<() =
   await db.rest();
   t.mock.method(ChangePreparer.prototype, "isLarge", () => true);
   const undrafted = t.mock.method(EventResultStore.prototype, "changed");
-  const failing = t.mock.method(db.model().runs, "receive", () => {
+  const { runs } = db.model();
+  const receive = runs.receive.bind(runs);
+  const failing = t.mock.method(runs, "receive", (...[tx, message]: Parameters<typeof receive>) => {
+    const { action } = message;
+    if (action.kind === "childEnded" && action.end.state === "dead") return receive(tx, message);
     throw new CronosError("UNAVAILABLE", "Not now");
   });
   await db.cancel();
@@ -161,6 +170,56 @@ for (const [place, open] of Object.entries(places)) {
     assert.equal(await statesOf(db, topic, "r"), "running");
   });
 
+  test(`other runs overtake the messages of a cancel after a restart of ${place}`, async (t) => {
+    const db = await open(t);
+    for (let n = 0; n < 10; n++) {
+      await db.done(db.events().startRun({ topic, id: `r${n}`, input: "1" }));
+      await startChildren(db, topic, starts(children, `c${n}-`, 30));
+    }
+    await db.done(db.events().startRun({ topic, id: "other", input: "1" }));
+    await db.rest();
+    t.mock.method(ChangePreparer.prototype, "isLarge", () => true);
+    const { receive } = WorkflowRuns.prototype;
+    const received = new Set<string>();
+    let isBlocked = true;
+    const record: typeof receive = function (this: WorkflowRuns, tx, message) {
+      if (isBlocked && message.id !== "new") throw new CronosError("UNAVAILABLE", "Not now");
+      if (message.topic === children) received.add(message.id);
+      receive.call(this, tx, message);
+    };
+    t.mock.method(WorkflowRuns.prototype, "receive", record);
+    await db.cancel();
+    await db.restart();
+    await startChildren(db, topic, [{ topic: children, id: "new", input: "1" }]);
+    isBlocked = false;
+    await db.rest();
+    assert.deepEqual([[...received].indexOf("new"), received.size], [0, 301]);
+    assert.equal(lastOutboxKey(db.tip()), undefined);
+  });
+
+  test(`a job on ${place} whose id is reused starts after its cancellation`, async (t) => {
+    const db = await open(t);
+    const start = { topic: "jobs", id: "j", input: "1", hasOwnId: true };
+    const startJob = async (id: string) => {
+      await db.done(db.events().startRun({ topic, id, input: "1" }));
+      const steps = [{ name: "s", kind: "job", state: "waiting", start } as const];
+      await db.done(db.events().saveRun({ ...(await claim(db, topic)), steps, wait: {} }));
+    };
+    await startJob("r");
+    await db.rest();
+    t.mock.method(ChangePreparer.prototype, "isLarge", () => true);
+    const failing = t.mock.method(WorkflowRuns.prototype, "receive", () => {
+      throw new CronosError("UNAVAILABLE", "Not now");
+    });
+    await db.cancel();
+    await db.restart();
+    await startJob("other");
+    failing.mock.restore();
+    await db.rest();
+    assert.equal(await statesOf(db, topic, "other"), "waiting");
+    await take(db, "jobs");
+  });
+
   test(`a child on ${place} that fails before its cancellation arrives is disowned`, async (t) => {
     const db = await open(t);
     const resume = await cancelWithoutDelivery(t, db);
@@ -207,8 +266,6 @@ test("a full disk accepts a cancel and delivers its messages", async (t) => {
 test("one operation cancels at most 32 descendants", async (t) => {
   const db = await openAlone(t);
   await db.done(db.events().startRun({ topic: parents, id: "p", input: "1" }));
-  const starts = (name: string, prefix: string, length: number) =>
-    Array.from({ length }, (_, n) => ({ topic: name, id: `${prefix}${n}`, input: "1" }));
   await startChildren(db, parents, starts(topic, "r", 2));
   for (const prefix of ["a", "b"]) await startChildren(db, topic, starts(children, prefix, 20));
   const cancelled = () =>
@@ -220,7 +277,7 @@ test("one operation cancels at most 32 descendants", async (t) => {
   assert.equal(cancelled(), 40);
 });
 
-test("the messages of a cancel delay only the workflows that they concern", async (t) => {
+test("the messages of a cancel delay only the runs that they concern", async (t) => {
   const db = await openAlone(t);
   const sending = t.mock.method(LocalOutboxSender.prototype, "wake", () => {});
   (await cancelWithoutDelivery(t, db))();
@@ -230,7 +287,7 @@ test("the messages of a cancel delay only the workflows that they concern", asyn
     { topic: children, id: "later", input: "1" },
   ]);
   assert.equal(await statesOf(db, "workflow.unrelated", "u"), "running");
-  assert.equal(await statesOf(db, children, "later"), "");
+  assert.equal(await statesOf(db, children, "c", "later"), "running running");
   sending.mock.restore();
   await db.done(db.model().results.outbox.flush());
   assert.equal(await statesOf(db, children, "c", "later"), "cancelled running");

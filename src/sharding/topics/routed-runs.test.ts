@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
+import { isBacklogKey, lastOutboxKey } from "../../models/events/results/outbox-rows.ts";
 import type { SaveRunRequest } from "../../models/events/run-data/run-requests.ts";
 
 const topic = "workflow.parent";
@@ -165,6 +166,24 @@ test("a retry includes a job whose topic has just been deleted", async (t) => {
   await world.done(world.events.retryRun(run));
   await deliver();
   await assertJobIsRepeated(world);
+});
+
+test("a retry follows a paged cancellation into the backlog, and survives a restart", async (t) => {
+  const steps = Array.from({ length: 200 }, (_, n) => {
+    const job = { topic: "jobs", id: `j${n}`, input: "1" };
+    return { name: job.id, kind: "job", state: "waiting", start: job } as const;
+  });
+  const world = await startWithJob(t, { steps, wait: {} });
+  holdOutbox(world, 1);
+  await world.done(world.events.cancel({ topic, ids: ["a"] }));
+  await world.rest(500);
+  assert.ok(isBacklogKey(must(lastOutboxKey(world.all.engine(1).shardParts.shard.tip))));
+  await world.done(world.events.retryRun(run));
+  await world.all.restart(1);
+  await world.rest(2000);
+  await assertJobIsRepeated(world);
+  const listed = await world.done(world.events.listRunSteps({ ...run, limit: steps.length }));
+  assert.equal(listed.filter(({ state }) => state === "running").length, steps.length);
 });
 
 for (const [kind, target] of [

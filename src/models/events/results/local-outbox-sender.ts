@@ -9,7 +9,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import { outboxPrefix, prefixUpperBound } from "../topics/rows.ts";
-import { hasMessagesUpTo, lastOutboxKey } from "./outbox-rows.ts";
+import { lastOutboxKey, watchCurrentMessages } from "./outbox-rows.ts";
 
 /** A page is longer than a time slice, because each waits for the disk. */
 const PAGE = { messages: 200, ms: 10 } as const;
@@ -45,8 +45,8 @@ export class LocalOutboxSender implements AlarmTarget {
   /** Resolves when the current messages are delivered. */
   async flush(): Promise<void> {
     const { shard, isResponsible } = this.#deps;
-    const last = lastOutboxKey(shard.tip);
-    while (isResponsible() && hasMessagesUpTo(shard.tip, last))
+    const areLeft = watchCurrentMessages(shard.tip);
+    while (isResponsible() && areLeft())
       await (this.#page ??= this.#sendPage().finally(() => (this.#page = undefined)));
   }
 

@@ -1,6 +1,6 @@
 /**
- * Knows which stored messages a new message between runs must follow: those with the same target
- * topic or parent topic. So the messages of a large cancel do not delay other workflows.
+ * Knows which queued messages a new message between runs must follow: those with the same target
+ * topic or parent topic. So children start in order, and other workflows need not wait.
  */
 import { crc16 } from "../../../base/crc16.ts";
 import type { RunMessage } from "./run-message.ts";

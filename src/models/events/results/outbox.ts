@@ -4,7 +4,8 @@
  * sharding/topics/transactions/outbox-sender.ts delivers that exactly once.
  *
  * Work that would make an operation long is stored too: the messages of a draft, and those of a
- * cancellation with many descendants. With one shard, local-outbox-sender.ts delivers them.
+ * cancellation with many descendants. They form the backlog (outbox-rows.ts). With one shard,
+ * local-outbox-sender.ts delivers them.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -12,24 +13,28 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import {
-  encodeJsonRowValue,
-  outboxPrefix,
-  decodeJsonRowValue,
-  eventOffsetFromKeySuffix,
-} from "../topics/rows.ts";
+import { encodeJsonRowValue, decodeJsonRowValue } from "../topics/rows.ts";
 import { batchRowKeys, namespaceIdOfBatchTable, tableOfBatch } from "./batch-rows.ts";
 import type { BatchAddress, BatchRow, BatchChildOutcome } from "./batch-rows.ts";
 import { LocalOutboxSender } from "./local-outbox-sender.ts";
 import type { LocalOutboxSenderDependencies } from "./local-outbox-sender.ts";
 import { OutboxOrder } from "./outbox-order.ts";
-import { hasMessagesUpTo, lastOutboxKey } from "./outbox-rows.ts";
-import { linkAddedBy } from "./run-message.ts";
+import {
+  backlogPrefixOf,
+  hasMessagesUpTo,
+  lastBacklogNumber,
+  lastOutboxKey,
+  lastQueueNumber,
+  queueKey,
+} from "./outbox-rows.ts";
+import { isCancellation, linkAddedBy } from "./run-message.ts";
 import type { RunMessage } from "./run-message.ts";
 import { areTopicsBeingPurged } from "./topic-purge.ts";
 
 /** An operation cancels this many children and further descendants, and stores the other messages. */
 export const CANCELS_PER_OPERATION = 32;
+/** Behind a queue of this length, a cancellation joins the backlog. */
+const LONG_QUEUE_MESSAGES = 128;
 
 /** A message to the shard of a batch. Release 0.2.0 omits the namespace of its shared batches. */
 export type BatchOutboxMessage = BatchAddress &
@@ -110,7 +115,8 @@ export class CrossShardOutbox {
   readonly #deps: OutboxDependencies;
   readonly #local: LocalOutboxSender;
   readonly #order = new OutboxOrder();
-  #last: number | undefined;
+  #lastInQueue: number | undefined;
+  #lastInBacklog = 0;
   /** The number of children that the running operation has cancelled. */
   #cancels = 0;
 
@@ -125,34 +131,35 @@ export class CrossShardOutbox {
 
   /** Resumes the delivery after a start, or after writes were lost. */
   load(view: ReadView): void {
-    const last = lastOutboxKey(view);
-    if (last === undefined) return;
-    this.#order.addUnknown(eventOffsetFromKeySuffix(last));
+    if (lastOutboxKey(view) === undefined) return;
+    this.#order.addUnknown(lastQueueNumber(view));
     this.#local.mayHaveMessages = true;
     this.#deps.alarm.set(this.#local, 0);
   }
 
   send(tx: Transaction, message: OutboxMessage): void {
     if (this.#isDiscarded(tx, message)) return;
-    if (this.#isLocal(tx, message) && this.#fitsOperation(tx, message))
-      return this.#deps.receive(tx, message);
-    return this.queue(tx, message);
+    const isLocal = this.#isLocal(tx, message);
+    if (isLocal && this.#fitsOperation(tx, message)) return this.#deps.receive(tx, message);
+    if (message.kind === "run" && (isLocal || this.#belongsInBacklog(tx, message)))
+      this.#addToBacklog(tx, tx, message);
+    else this.#addToQueue(tx, message);
+    return this.deliverAfter(tx);
   }
 
   /** Leaves the message to a later operation, even if it is for this shard. */
-  queue(tx: Transaction, message: OutboxMessage): void {
-    this.write(tx, message);
+  queue(tx: Transaction, message: BatchOutboxMessage): void {
+    this.#addToQueue(tx, message);
     this.deliverAfter(tx);
   }
 
   /**
-   * Stores a message, possibly in a draft. It then precedes those that are sent during the draft,
-   * which come from other runs, because a change of its run drops its part.
+   * Stores a message in a draft. It may then precede those that are sent during the draft, which
+   * come from other runs, because a change of its run drops its part.
    */
-  write(rows: Pick<Transaction, "put">, message: OutboxMessage): void {
-    this.#last ??= eventOffsetFromKeySuffix(lastOutboxKey(this.#deps.shard.tip) ?? encodeKeyU48(0));
-    rows.put(outboxPrefix + encodeKeyU48(++this.#last), encodeJsonRowValue(message));
-    if (message.kind === "run") this.#order.add(message, this.#last);
+  write(draft: Pick<Transaction, "put">, message: OutboxMessage): void {
+    if (message.kind === "run") this.#addToBacklog(draft, this.#deps.shard.tip, message);
+    else this.#addToQueue(draft, message);
   }
 
   /** Must be called in the operation that stores the rows of write(), before it sends anything. */
@@ -179,6 +186,27 @@ export class CrossShardOutbox {
   }
 
   readonly #wakeLocal = (): void => this.#deps.alarm.set(this.#local, 0);
+
+  #addToQueue(rows: Pick<Transaction, "put">, message: OutboxMessage): void {
+    this.#lastInQueue ??= lastQueueNumber(this.#deps.shard.tip);
+    rows.put(queueKey(++this.#lastInQueue), encodeJsonRowValue(message));
+    if (message.kind === "run") this.#order.add(message, this.#lastInQueue);
+  }
+
+  #addToBacklog(rows: Pick<Transaction, "put">, view: ReadView, message: RunMessage): void {
+    this.#lastInBacklog = Math.max(this.#lastInBacklog, lastBacklogNumber(view, message)) + 1;
+    const key = backlogPrefixOf(message) + encodeKeyU48(this.#lastInBacklog);
+    rows.put(key, encodeJsonRowValue(message));
+  }
+
+  /** A large cancel without a draft arrives as many small operations. */
+  #belongsInBacklog(view: ReadView, message: RunMessage): boolean {
+    if (lastBacklogNumber(view, message) > 0) return true;
+    const earlier = (this.#lastInQueue ?? 0) - LONG_QUEUE_MESSAGES;
+    return (
+      earlier > 0 && isCancellation(message.action) && hasMessagesUpTo(view, queueKey(earlier))
+    );
+  }
 
   #deliver(tx: Transaction, message: OutboxMessage): void {
     const { catalog, receive } = this.#deps;
@@ -224,15 +252,10 @@ export class CrossShardOutbox {
 
   /** The messages of runs keep their order, also if their target has just moved to this shard. */
   #wouldOvertake(view: ReadView, message: OutboxMessage): boolean {
-    if (message.kind !== "run" || !this.#hasMessages(view)) return false;
-    const number = this.#order.predecessorOf(message);
-    return number > 0 && hasMessagesUpTo(view, outboxPrefix + encodeKeyU48(number));
-  }
-
-  #hasMessages(view: ReadView): boolean {
+    if (message.kind !== "run") return false;
     if (this.onAdded === undefined && !this.#local.mayHaveMessages) return false;
-    // Reading the newest row is much faster than reading a range.
-    const newest = view.get(outboxPrefix + encodeKeyU48(this.#last ?? 0));
-    return (newest ?? lastOutboxKey(view)) !== undefined;
+    const number = this.#order.predecessorOf(message);
+    if (number > 0 && hasMessagesUpTo(view, queueKey(number))) return true;
+    return lastBacklogNumber(view, message) > 0;
   }
 }

@@ -44,3 +44,9 @@ export function linkAddedBy(action: RunAction): StepLink | undefined {
   const isStart = kind === "startChild" || kind === "startJob" || kind === "retryChild";
   return isStart ? action.link : undefined;
 }
+
+/** Whether the action passes a cancellation on to a child or a parent. */
+export function isCancellation(action: RunAction): boolean {
+  if (action.kind === "childEnded") return action.end.state === "cancelled";
+  return action.kind === "cancelChild" || action.kind === "disownChild";
+}

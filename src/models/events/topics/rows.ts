@@ -38,7 +38,7 @@
  *   31 batch child     topic id, id text                                    JSON (batch-rows.ts)
  *   32 blocker         topic id, group id, partition, offset u48            — (dead-letter-blockers.ts)
  *   33 postponed key   topic id, group id, key text                         postponed-key-tracker.ts
- *   34 outbox          number u48                                           JSON (outbox.ts)
+ *   34 outbox          see outbox-rows.ts                                   JSON (outbox.ts)
  *   35 decided step    transaction id text, index u32                       committed-changes.ts
  *   36 task progress   topic id, task id u32                                JSON
  *   37 workflow        topic id, part u8, …                                 runs/run-keys.ts

@@ -9,7 +9,11 @@ import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../../models/events/messages/topic-ref.ts";
-import { hasMessagesUpTo, lastOutboxKey } from "../../../models/events/results/outbox-rows.ts";
+import {
+  isBacklogKey,
+  lastOutboxKey,
+  watchCurrentMessages,
+} from "../../../models/events/results/outbox-rows.ts";
 import type { OutboxMessage } from "../../../models/events/results/outbox.ts";
 import {
   outboxPrefix,
@@ -30,6 +34,8 @@ import type { RunMessage } from "../../../models/events/results/run-message.ts";
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
 /** A message to a run counts as this many, because it usually replaces an event. */
 const RUN_MESSAGE_COST = 4;
+/** Rounds of the backlog are shorter, because a new message waits for the current one. */
+const BACKLOG_MESSAGE_COST = 10;
 /**
  * The longest time that catchUp() delays a read while queued messages between shards are delivered.
  */
@@ -41,7 +47,7 @@ const CATCH_UP_MS_MAX = 2_000;
 const outboxName = eventLockName(0, "outbox");
 
 interface Calls {
-  flush(): void;
+  flush(skipsBacklog: boolean): void;
 }
 
 export interface OutboxSenderDependencies extends TopicRoutingDependencies {
@@ -66,7 +72,9 @@ export class OutboxSender {
 
   constructor(deps: OutboxSenderDependencies) {
     const { links, model } = (this.#deps = deps);
-    this.#service = links.offer<Calls>("outbox", { flush: () => this.#flush() });
+    this.#service = links.offer<Calls>("outbox", {
+      flush: (_from, skipsBacklog) => this.#flush(skipsBacklog),
+    });
     model.results.outbox.onAdded = () => this.#wake();
     this.#wake();
   }
@@ -80,7 +88,8 @@ export class OutboxSender {
   }
 
   /**
-   * Like flushAll(), but skips shards that are down, ignores errors, and gives up after a timeout.
+   * Like flushAll(), but skips backlogs and shards that are down, ignores errors, and gives up after
+   * a timeout.
    */
   async catchUp(senders = this.#deps.links.others, last: number = META_SHARD): Promise<void> {
     const { clock, links } = this.#deps;
@@ -90,17 +99,19 @@ export class OutboxSender {
     await awaitWithTimeout(
       clock,
       CATCH_UP_MS_MAX,
-      this.#flushOn(linked, last).catch(() => {}),
+      this.#flushOn(linked, last, true).catch(() => {}),
     );
   }
 
-  async #flushOn(shards: readonly number[], last: number): Promise<void> {
+  async #flushOn(shards: readonly number[], last: number, skipsBacklog = false): Promise<void> {
     const upgraded = shards.filter((shard) =>
       this.#deps.links.shardSupports(shard, "topicRouting"),
     );
-    await allSettledOrThrow(upgraded.map((shard) => this.#service.call(shard, "flush")));
+    await allSettledOrThrow(
+      upgraded.map((shard) => this.#service.call(shard, "flush", skipsBacklog)),
+    );
     // The other shards' messages can add to the outbox of their receiver.
-    await this.#service.call(last, "flush");
+    await this.#service.call(last, "flush", skipsBacklog);
   }
 
   #wake(): void {
@@ -117,10 +128,10 @@ export class OutboxSender {
     clock.soon(() => void send());
   }
 
-  async #flush(): Promise<void> {
+  async #flush(skipsBacklog = false): Promise<void> {
     const { shard, host } = this.#deps;
-    const last = lastOutboxKey(shard.tip);
-    while (hasMessagesUpTo(shard.tip, last)) {
+    const areLeft = watchCurrentMessages(shard.tip, skipsBacklog);
+    while (areLeft()) {
       this.#round ??= host.routes
         .runRouted(() => this.#send())
         .finally(() => (this.#round = undefined));
@@ -177,7 +188,8 @@ export class OutboxSender {
       if (!isOrphan && message.kind === "run") this.#notifyMovedParent(changes, message);
       tx.checkRow(key);
       tx.delete(key);
-      if (message.kind === "run") count += RUN_MESSAGE_COST;
+      if (isBacklogKey(key)) count += BACKLOG_MESSAGE_COST;
+      else if (message.kind === "run") count += RUN_MESSAGE_COST;
       else count += message.kind === "cancelled" ? message.indexes.length : 1;
       if ((bytes += value.length) >= ROUND.bytes || count >= ROUND.messages) break;
     }
