@@ -220,7 +220,12 @@ export class BucketDefinitionService {
       this.#buckets.drop(tx, namespace, bucket);
       if (meter.add(DROP_BYTES)) yield;
     }
-    this.#buckets.recordChange(tx, { kind: "dropDatabase", namespace: namespace.name, bucket: "" });
+    this.#buckets.recordChange(tx, {
+      kind: "dropDatabase",
+      namespace: namespace.name,
+      namespaceId: namespace.id,
+      bucket: "",
+    });
   }
 
   /**

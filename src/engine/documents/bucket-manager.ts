@@ -198,7 +198,13 @@ export class BucketManager {
     this.catalog.rename(tx, bucket, { namespaceId: to.namespace.id, name: to.name });
     const location = { namespace: to.namespace.name, bucket: to.name };
     const from = changeLocationOf({ namespace, bucket });
-    this.recordChange(tx, { kind: "rename", ...from, to: location, droppedUuid: to.dropped?.uuid });
+    this.recordChange(tx, {
+      kind: "rename",
+      ...from,
+      to: location,
+      toNamespaceId: to.namespace.id,
+      droppedUuid: to.dropped?.uuid,
+    });
   }
 
   /** Records a change of a bucket's definition in the change log. */
@@ -409,7 +415,7 @@ interface DefinitionPart {
 
 function changeLocationOf({ namespace, bucket }: BucketWriteTarget) {
   const uuid = viewDefinitionOf(bucket.settings) === undefined ? bucket.uuid : undefined;
-  return { namespace: namespace.name, bucket: bucket.name, uuid };
+  return { namespace: namespace.name, namespaceId: namespace.id, bucket: bucket.name, uuid };
 }
 
 /**

@@ -21,6 +21,7 @@ import type { NumberedChange } from "../../models/documents/changes.ts";
 import { historyMovedError } from "../../models/documents/namespace-histories.ts";
 import type { ReadableLog } from "../../models/documents/namespace-histories.ts";
 import type { ChangeHistoryStart } from "../../models/documents/watched-scopes.ts";
+import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
@@ -31,6 +32,8 @@ import type {
   DocumentChange,
   WatchRequest,
 } from "./documents-api.ts";
+import { isOfFormerNamespace } from "./former-namespaces.ts";
+import type { FeedOrigin } from "./former-namespaces.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 
 /** A feed pauses after it has seen this many changes, or this many bytes of documents. */
@@ -47,6 +50,7 @@ export interface ChangeFeedDependencies {
   readonly changes: ChangeLog;
   readonly use: QueryResourceTracker;
   readonly isDiskFull: () => boolean;
+  readonly namespaceId?: ((path: string) => number | undefined) | undefined;
   /** Extends the retention in place of the feed, if other shards have to take part. */
   readonly renew?: () => void;
 }
@@ -55,6 +59,7 @@ export interface ChangeFeedDependencies {
 export interface FeedPosition {
   readonly token: string;
   readonly since: number;
+  readonly origin: FeedOrigin;
   readonly end: DocumentChange | undefined;
   readonly isEnded: boolean;
 }
@@ -135,6 +140,7 @@ export class BucketChangeFeed implements ChangeFeed {
    * change log later reports a higher number that the feed has not reached, changes were lost.
    */
   readonly #since: number;
+  readonly #origin: FeedOrigin;
   #token: string;
   #renewedAt: number;
   /** The final invalidate event, set when the watched bucket is dropped or renamed. */
@@ -170,6 +176,11 @@ export class BucketChangeFeed implements ChangeFeed {
     const kept = deps.changes.historyIn(deps.shard.tip, this.log.rows, this.#scope);
     if (kept === undefined || resumed === Infinity) throw historyLost();
     this.#since = position?.since ?? kept.since;
+    this.#origin = position?.origin ?? {
+      nextNumber: nextChangeNumber(deps.shard.tip, this.log.rows),
+      namespaceId: deps.namespaceId?.(this.#namespace),
+      nextNamespaceId: nextNamespaceId(deps.shard.tip),
+    };
     this.#next = position ? must(resumed) : this.#firstNumber(kept, resumed, pendingSince);
     this.#token = token ?? tokenOf(this.log, this.#next - 1);
     this.#end = position?.end;
@@ -197,7 +208,13 @@ export class BucketChangeFeed implements ChangeFeed {
   }
 
   get position(): FeedPosition {
-    return { token: this.#token, since: this.#since, end: this.#end, isEnded: this.#isEnded };
+    return {
+      token: this.#token,
+      since: this.#since,
+      origin: this.#origin,
+      end: this.#end,
+      isEnded: this.#isEnded,
+    };
   }
 
   get token(): string {
@@ -291,9 +308,16 @@ export class BucketChangeFeed implements ChangeFeed {
     let steps = 0;
     let bytes = 0;
     for (const change of readChangesFrom(view, this.#next, rows)) {
+      const isWanted = this.#isWanted(change);
+      const isFormer =
+        isWanted &&
+        this.#scope !== "" &&
+        isOfFormerNamespace(change, this.#namespace, this.#origin);
+      // A client that resumes was reading the former namespace, and must learn of the gap.
+      if (isFormer && this.#request.after !== undefined) throw historyLost();
       this.#next = change.number + 1;
       this.#token = tokenOf(this.log, change.number);
-      if (this.#isWanted(change)) {
+      if (isWanted && !isFormer) {
         found.push(documentChange(change, this.#token));
         if (this.#endsWith(change)) break;
       }
@@ -354,7 +378,15 @@ export class BucketChangeFeed implements ChangeFeed {
 }
 
 function documentChange(
-  { number: _number, after, was, is, ...change }: WantedChange,
+  {
+    number: _number,
+    namespaceId: _id,
+    toNamespaceId: _toId,
+    after,
+    was,
+    is,
+    ...change
+  }: WantedChange,
   token: string,
 ): DocumentChange {
   const { id, before, description } = change;

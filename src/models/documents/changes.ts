@@ -57,6 +57,8 @@ export interface StoredChange {
    */
   readonly kind: StoredChangeKind | "watch";
   readonly namespace: string;
+  /** It is absent in changes that earlier versions stored, and is not stored for "global". */
+  readonly namespaceId?: number | undefined;
   readonly bucket: string;
   readonly id?: BsonValue | undefined;
   readonly before?: Buffer | undefined;
@@ -64,6 +66,7 @@ export interface StoredChange {
   readonly description?: UpdateDescription | undefined;
   /** The new name of the bucket, if the kind is "rename". */
   readonly to?: { readonly namespace: string; readonly bucket: string } | undefined;
+  readonly toNamespaceId?: number | undefined;
   /** The bucket's UUID. It is absent for views and in changes that earlier versions stored. */
   readonly uuid?: Buffer | undefined;
   /** The UUID of the bucket that a rename replaced. */
@@ -81,7 +84,7 @@ export interface NumberedChange extends StoredChange {
   readonly time: number;
 }
 
-export type ChangedBucket = Pick<StoredChange, "namespace" | "bucket" | "uuid">;
+export type ChangedBucket = Pick<StoredChange, "namespace" | "namespaceId" | "bucket" | "uuid">;
 
 /** Estimates the size of the change's row. */
 export function estimateChangeBytes({ before, after, was, is }: StoredChange): number {
@@ -273,6 +276,8 @@ export function encodeChange(change: StoredChange, now: number): Buffer {
     if (bytes !== undefined) fields.set(name, new Binary(0, bytes));
   };
   if (change.happenedAt !== undefined) fields.set("h", new BsonDate(change.happenedAt));
+  if (change.namespaceId) fields.set("e", change.namespaceId);
+  if (change.toNamespaceId) fields.set("f", change.toNamespaceId);
   setBytes("o", before);
   setBytes("d", after);
   setBytes("c", change.uuid);
@@ -306,7 +311,7 @@ export function decodeChange(
   const bucket = fields.get("b") as string;
   const definition = (name: string): Bucket | undefined => {
     const row = bytesOf(name);
-    // A change stores only the name of its namespace, so the id is a placeholder.
+    // Feeds do not use a definition's namespace, so the id is a placeholder.
     return row && decodeBucket(row, 0, bucket);
   };
   return {
@@ -314,6 +319,8 @@ export function decodeChange(
     time: fields.has("h") ? (fields.get("h") as BsonDate).ms : storedAt,
     kind: fields.get("k") as StoredChange["kind"],
     namespace: fields.get("n") as string,
+    namespaceId: fields.get("e") as number | undefined,
+    toNamespaceId: fields.get("f") as number | undefined,
     bucket,
     id: fields.has("i") ? fields.get("i") : document && readField(document, "_id"),
     before,

@@ -5,7 +5,7 @@ import { decodeUnwatchedWrites, encodeUnwatchedWrites } from "./prepared-changes
 import { UnwatchedWriteCollector } from "./recent-changes.ts";
 
 test("prepared writes are decoded in order, or marked as exceeding the limit", () => {
-  const place = { namespace: "shop", bucket: "orders", uuid: Buffer.alloc(16, 7) };
+  const place = { namespace: "shop", namespaceId: 7, bucket: "orders", uuid: Buffer.alloc(16, 7) };
   const first = encodeObject({ _id: 1 });
   const second = encodeObject({ _id: 1, n: 2 });
   const writes = new UnwatchedWriteCollector();

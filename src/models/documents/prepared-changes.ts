@@ -22,10 +22,11 @@ export function encodeUnwatchedWrites(
   changedBucket: ChangedBucket,
   { fits, written }: UnwatchedWriteCollector,
 ): Buffer {
-  const { namespace, bucket } = changedBucket;
+  const { namespace, namespaceId, bucket } = changedBucket;
   const kinds = fits ? written.map(({ kind }) => kind).join() : undefined;
   const head = bsonDocumentFromFields({
     namespace,
+    namespaceId,
     bucket,
     uuid: changedBucket.uuid?.toString("hex"),
     kinds,
@@ -43,12 +44,12 @@ export function decodeUnwatchedWrites(bytes: Buffer): [ChangedBucket, UnwatchedW
     at += length;
     return length === none.length ? undefined : bytes.subarray(at - length, at);
   };
-  const { namespace, bucket, kinds } = head;
+  const { namespace, namespaceId, bucket, kinds } = head;
   const writes = new UnwatchedWriteCollector();
   if (kinds === undefined) writes.count = Infinity;
   for (const kind of kinds?.split(",") ?? []) {
     writes.add({ kind: kind as WrittenDocument["kind"], before: next(), after: next() });
   }
   const uuid = head.uuid === undefined ? undefined : Buffer.from(head.uuid, "hex");
-  return [{ namespace, bucket, uuid }, writes];
+  return [{ namespace, namespaceId, bucket, uuid }, writes];
 }
