@@ -34,12 +34,15 @@ export class LatencyMonitor {
 
   add(name: LatencyEvent, durationMs: number): void {
     if (this.thresholdMs === 0 || durationMs < this.thresholdMs) return;
+    this.addSample(name, { at: Math.floor(this.#clock.now() / 1_000), ms: Math.floor(durationMs) });
+  }
+
+  /** Samples must be added in the order of their times. */
+  addSample(name: string, { at, ms }: LatencySample, longestMs = 0): void {
     let event = this.#events.get(name);
     if (event === undefined) this.#events.set(name, (event = { samples: [], longestMs: 0 }));
     const { samples } = event;
-    const ms = Math.floor(durationMs);
-    const at = Math.floor(this.#clock.now() / 1_000);
-    event.longestMs = Math.max(event.longestMs, ms);
+    event.longestMs = Math.max(event.longestMs, ms, longestMs);
     const last = samples.at(-1);
     if (last?.at === at) samples[samples.length - 1] = { at, ms: Math.max(last.ms, ms) };
     else if (samples.push({ at, ms }) > SAMPLES_MAX) samples.shift();

@@ -1,7 +1,8 @@
 /** Implements the diagnostic commands MONITOR and LATENCY. */
+import type { Clock } from "../../../ports/clock.ts";
 import type { PerCommandCounters } from "../command-stats.ts";
 import type { RespClient } from "../command.ts";
-import type { LatencySample } from "../latency-monitor.ts";
+import type { LatencyMonitor, LatencySample } from "../latency-monitor.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { defineSubcommands } from "../subcommands.ts";
@@ -12,13 +13,36 @@ import { defineCommands } from "./arguments.ts";
 const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
+interface LatencySource {
+  readonly latency: LatencyMonitor;
+  readonly clock: Clock;
+}
+
+type Report = (source: LatencySource, args: readonly Buffer[], reply: ReplyWriter) => void;
+
+/** The subcommands on events. With several processes, they run on the merged samples. */
+export const latencyReports: Readonly<Record<string, Report>> = {
+  "latency|latest": latest,
+  "latency|history": history,
+  "latency|reset": reset,
+  "latency|graph": graph,
+  "latency|doctor": doctor,
+};
+
+function reporting(report: Report) {
+  const run = ({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void =>
+    report({ latency: server.clients.latency, clock: server.clock }, args, reply);
+  return { route: "all", run } as const;
+}
+
 const latencySubcommands: SubcommandDefinitions = {
-  latest: { arity: 2, summary: "Returns each event's latest sample", run: latest },
-  history: { arity: 3, summary: "Returns the samples of an event", run: history },
-  reset: { arity: -2, summary: "Resets events, all if none is named", run: reset },
-  graph: { arity: 3, summary: "Returns a latency graph for an event", run: graph },
-  doctor: { arity: 2, summary: "Returns a latency analysis report", run: doctor },
+  latest: { arity: 2, summary: "Returns each event's latest sample", ...reporting(latest) },
+  history: { arity: 3, summary: "Returns the samples of an event", ...reporting(history) },
+  reset: { arity: -2, summary: "Resets events, all if none is named", ...reporting(reset) },
+  graph: { arity: 3, summary: "Returns a latency graph for an event", ...reporting(graph) },
+  doctor: { arity: 2, summary: "Returns a latency analysis report", ...reporting(doctor) },
   histogram: {
+    route: "all",
     arity: -2,
     summary: "Returns latency histograms of commands",
     run: histogram,
@@ -49,8 +73,7 @@ export const diagnosticCommands = defineCommands(
   },
 );
 
-function latest({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const { latency } = server.clients;
+function latest({ latency }: LatencySource, _args: readonly Buffer[], reply: ReplyWriter): void {
   reply.value(
     latency.names.map((name) => {
       const last = latency.history(name).at(-1);
@@ -59,19 +82,17 @@ function latest({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWr
   );
 }
 
-function history({ server }: RespClient, [name]: readonly Buffer[], reply: ReplyWriter): void {
-  const samples = server.clients.latency.history(String(name));
+function history({ latency }: LatencySource, [name]: readonly Buffer[], reply: ReplyWriter): void {
+  const samples = latency.history(String(name));
   reply.value(samples.map(({ at, ms }) => [at, ms]));
 }
 
-function reset({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { latency } = server.clients;
+function reset({ latency }: LatencySource, args: readonly Buffer[], reply: ReplyWriter): void {
   const names = args.length === 0 ? latency.names : args.map(String);
   reply.integer(names.filter((name) => latency.reset(name)).length);
 }
 
-function doctor({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const { latency } = server.clients;
+function doctor({ latency }: LatencySource, _args: readonly Buffer[], reply: ReplyWriter): void {
   if (latency.thresholdMs === 0) {
     reply.verbatim("No events recorded: use CONFIG SET latency-monitor-threshold <milliseconds>.");
     return;
@@ -84,11 +105,11 @@ function doctor({ server }: RespClient, _args: readonly Buffer[], reply: ReplyWr
   reply.verbatim(lines.length === 0 ? none : [...lines, "SLOWLOG GET shows commands."].join("\n"));
 }
 
-function graph({ server }: RespClient, [word]: readonly Buffer[], reply: ReplyWriter): void {
-  const {
-    clients: { latency },
-    clock,
-  } = server;
+function graph(
+  { latency, clock }: LatencySource,
+  [word]: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const name = String(word);
   const samples = latency.history(name).slice(-GRAPH_COLUMNS);
   if (samples.length === 0) throw new ReplyError(`ERR No samples available for event '${name}'`);

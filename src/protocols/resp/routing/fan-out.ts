@@ -13,11 +13,13 @@ import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-k
 import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { cacheParameters } from "../commands/cache-settings.ts";
+import { latencyReports } from "../commands/diagnostics.ts";
 import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import { writeBinaries } from "../sliced-commands.ts";
 import { parseErrorReply } from "../transaction-failure.ts";
 import { mergeInfoReplies } from "./merge-info.ts";
+import { gatherLatencyEvents, mergeLatencyHistograms } from "./merge-latency.ts";
 import type { RoutingContext } from "./routing-context.ts";
 import { isWriteCommand, fullCommandName } from "./command-routes.ts";
 import {
@@ -50,6 +52,7 @@ const merges: Readonly<Record<string, Merge>> = {
   getapproximatesize: sum,
   "client|unblock": sum,
   "slowlog|len": sum,
+  "latency|histogram": (reply, { replies }) => mergeLatencyHistograms(reply, replies),
   "client|kill": (reply, merging) => (merging.args.length === 2 ? first : sum)(reply, merging),
   "client|list": (reply, { replies }) => reply.verbatim(replies.map(bulkReplyPayload).join("")),
   info: (reply, { replies }) =>
@@ -134,9 +137,19 @@ export async function runInAllProcesses(
   command: ParsedCommand,
   reply: ReplyWriter,
 ): Promise<void> {
-  const { links, client } = routingContext;
+  const { client } = routingContext;
   const name = fullCommandName(command);
   if (name === "config|set") return configure(routingContext, command, reply);
+  if (name in latencyReports) return reportLatency(routingContext, command, reply);
+  const replies = await askAllProcesses(routingContext, command);
+  (merges[name] ?? first)(reply, { replies, args: command.args, client });
+}
+
+async function askAllProcesses(
+  routingContext: RoutingContext,
+  command: ParsedCommand,
+): Promise<Buffer[]> {
+  const { links } = routingContext;
   const requests = [links.own, ...links.others].map((shard) =>
     routingContext.runOnShard(shard, command),
   );
@@ -146,7 +159,22 @@ export async function runInAllProcesses(
   // Some errors are expected, because a given client or transaction exists only in some processes.
   const replies = all.filter((each) => findFirstErrorReply([each]) === undefined);
   if (replies.length === 0) throwIfError(all);
-  (merges[name] ?? first)(reply, { replies, args: command.args, client });
+  return replies;
+}
+
+async function reportLatency(
+  routingContext: RoutingContext,
+  command: ParsedCommand,
+  reply: ReplyWriter,
+): Promise<void> {
+  const { clock, clients } = routingContext.client.server;
+  const ask = (...words: string[]): Promise<Buffer[]> =>
+    askAllProcesses(routingContext, { ...command, args: words.map((word) => Buffer.from(word)) });
+  const latency = await gatherLatencyEvents(ask, clock);
+  latency.thresholdMs = clients.latency.thresholdMs;
+  // This checks the arguments, and makes RESET take effect.
+  await askAllProcesses(routingContext, command);
+  must(latencyReports[fullCommandName(command)])({ latency, clock }, command.args.slice(1), reply);
 }
 
 /** Runs CONFIG SET everywhere. The meta shard validates the values, and alone stores those that are rows. */

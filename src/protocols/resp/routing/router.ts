@@ -153,7 +153,8 @@ export class ShardCommandRouter implements CommandRouter {
     if (route === "keyspace") return this.#onKeyspace(command, reply);
     if (route === "here") return this.#onConnection(command, reply);
     if (route === "shared") return this.#shared(command, reply);
-    const isOwn = command.spec.name === "info" && usesClientSideRouting(this.#client);
+    const isAboutNode = command.spec.name === "info" || command.spec.name === "latency";
+    const isOwn = isAboutNode && usesClientSideRouting(this.#client);
     if (isOwn) return runCommand(this.#client, command, reply);
     return this.#executor.runCrossShard(command, reply, runInAllProcesses);
   }
