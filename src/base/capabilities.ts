@@ -56,6 +56,8 @@ export const announcedCapabilities = [
   /** A long commit extends its timeout on the other shards. */
   "longCommits",
   "memoryReports",
+  /** Each process reports its gauges and its RESP and MongoDB clients for /metrics. */
+  "processFigures",
   /** A shard reports how much memory the snapshots of time-series queries retain. */
   "snapshotCosts",
   /** A failed read of a divided bucket releases its snapshots. */

@@ -452,11 +452,16 @@ export class Engine implements SliceableDatabase, StatsSource {
   }
 
   async stats(): Promise<EngineStats> {
-    const own = await collectShardStatistics(this.#shard, this.#deps);
+    const own = await this.localStats();
     const events =
       (await this.shards?.topics.counts()) ?? (await this.#services.events.countsInSlices());
-    const models = { ...events, ...(await this.documents.countsOfAllShards()) };
-    return { ...models, ...own, ...this.seriesWork.statistics() };
+    return { ...events, ...own, ...(await this.documents.countsOfAllShards()) };
+  }
+
+  /** The statistics that need no other shard. */
+  async localStats() {
+    const own = await collectShardStatistics(this.#shard, this.#deps);
+    return { ...this.documents.counts(), ...own, ...this.seriesWork.statistics() };
   }
 
   memoryUse(): MemoryUse {

@@ -145,8 +145,9 @@ async function listenCommands(
 }
 
 type CommandContext = Pick<ListenerDependencies, "engine" | "clock" | "log" | "clients"> &
-  Pick<ListenerDependencies, "config" | "configNow" | "cluster" | "routing"> &
-  Partial<Pick<ListenerDependencies, "metrics">>;
+  Pick<ListenerDependencies, "config" | "configNow" | "cluster" | "routing"> & {
+    readonly metrics?: Pick<ListenerDependencies["metrics"], "recordRespLatency">;
+  };
 
 export function respServerOptions(context: CommandContext): Omit<RespServerOptions, "table"> {
   const { engine, clock, log, config, clients, metrics, cluster, routing } = context;

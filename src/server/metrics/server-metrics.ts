@@ -23,6 +23,8 @@ import type { BackupStatistics } from "../backup-scheduler.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
 import { MemoryMetrics } from "./memory-metrics.ts";
 import type { MemoryBudgetStatus } from "../../protocols/memory-budget-status.ts";
+import { commandDurationHistograms, mergeGauges } from "./process-figures.ts";
+import type { ProcessFigures } from "./process-figures.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 import { ShardMetrics } from "./shard-metrics.ts";
 import type { ShardReport } from "../../sharding/sharding-runtime.ts";
@@ -140,14 +142,12 @@ export class ServerMetrics implements EngineMetrics {
   #resp: () => RespStatistics = () => ({ clients: 0, connections: 0, commands: 0 });
   #validTo: () => number = () => Number.NaN;
   #backups: () => BackupStatistics = () => noBackups;
-  readonly #respDurations = new TimingHistogram(
-    "cronosdb_resp_command_duration_seconds",
-    "Time from a RESP command's arrival to its reply, excluding time spent blocked",
-  );
-  readonly #mongoDurations = new TimingHistogram(
-    "cronosdb_mongo_command_duration_seconds",
-    "Time from a MongoDB command's arrival to its reply, excluding waits for changes",
-  );
+  readonly #commandDurations = commandDurationHistograms();
+  /** The RESP totals that other processes have reported. */
+  readonly #otherTotals = { connections: 0, commands: 0 };
+  #collectOthers = async (): Promise<readonly ProcessFigures[]> => [];
+  /** The other processes that answered the last scrape. */
+  #others: readonly ProcessFigures[] = [];
   #onLogSync: ((durationMs: number) => void) | undefined;
   readonly #limitMetrics: LimitMetrics;
   readonly #shardMetrics = new ShardMetrics(this.#registry);
@@ -251,7 +251,7 @@ export class ServerMetrics implements EngineMetrics {
 
   /** Records the same latency for this many RESP commands. */
   recordRespLatency(durationMs: number, commands: number): void {
-    this.#respDurations.observe(durationMs, commands);
+    this.#commandDurations.resp.observe(durationMs, commands);
   }
 
   /** Sets the source of the RESP metrics. */
@@ -261,7 +261,7 @@ export class ServerMetrics implements EngineMetrics {
 
   /** Records the latency of a MongoDB command. */
   recordMongoLatency(durationMs: number): void {
-    this.#mongoDurations.observe(durationMs);
+    this.#commandDurations.mongo.observe(durationMs);
   }
 
   /** Sets the source of the number of MongoDB's clients. */
@@ -299,6 +299,18 @@ export class ServerMetrics implements EngineMetrics {
     this.#shards = observe;
   }
 
+  observeOtherProcesses(collect: () => Promise<readonly ProcessFigures[]>): void {
+    this.#collectOthers = collect;
+  }
+
+  /** Adds the increases of another process, also if they arrive too late for their scrape. */
+  addIncreases({ connections, commands, respDurations, mongoDurations }: ProcessFigures): void {
+    this.#otherTotals.connections += connections;
+    this.#otherTotals.commands += commands;
+    this.#commandDurations.resp.add(respDurations);
+    this.#commandDurations.mongo.add(mongoDurations);
+  }
+
   /** Sets the source of the UDP metrics. */
   observeUdp(observe: () => UdpListenerStatistics): void {
     this.#udp = observe;
@@ -307,10 +319,11 @@ export class ServerMetrics implements EngineMetrics {
   /** Updates the gauges from `source`, and returns all metrics as Prometheus text. */
   async text(source: StatsSource): Promise<{ contentType: string; text: string }> {
     const own = await source.stats();
-    const shards = await this.#shards();
+    const [shards, others] = await Promise.all([this.#shards(), this.#collectOthers()]);
+    this.#others = others;
     // Alerts use this gauge for the whole database, so it is 1 if any shard is read-only.
     const isReadOnly = shards.some(({ figures }) => figures?.notWritable !== undefined);
-    const stats = isReadOnly ? { ...own, readOnly: 1 } : own;
+    const stats = mergeGauges(isReadOnly ? { ...own, readOnly: 1 } : own, others);
     for (const [name, gauge] of this.#gauges) gauge.set(stats[name]);
     this.#limitMetrics.set(this.#limits());
     this.#shardMetrics.set(shards);
@@ -322,7 +335,7 @@ export class ServerMetrics implements EngineMetrics {
   async describe(): Promise<string> {
     const registered = await this.#registry.metrics();
     const timed = timingNames.map((name) => this.#timings[name].text());
-    const commands = [this.#respDurations.text(), this.#mongoDurations.text()];
+    const commands = [this.#commandDurations.resp.text(), this.#commandDurations.mongo.text()];
     return [registered, ...commands, ...timed].join("\n");
   }
 
@@ -333,12 +346,14 @@ export class ServerMetrics implements EngineMetrics {
       "Unix time at which the certificate of tls-cert expires; NaN without TLS",
       () => this.#validTo() / 1_000,
     );
-    this.#gauge("cronosdb_resp_clients", "RESP clients connected", () => this.#resp().clients);
+    this.#gauge("cronosdb_resp_clients", "RESP clients connected", () =>
+      this.#others.reduce((sum, it) => sum + it.respClients, this.#resp().clients),
+    );
     this.#gauge("cronosdb_mongo_clients", "Clients of MongoDB's protocol connected", () =>
-      this.#mongoClients(),
+      this.#others.reduce((sum, it) => sum + it.mongoClients, this.#mongoClients()),
     );
     const totals = { connections: "RESP connections accepted", commands: "RESP commands run" };
-    this.#counters("resp_", totals, (name) => this.#resp()[name]);
+    this.#counters("resp_", totals, (name) => this.#resp()[name] + this.#otherTotals[name]);
     this.#counters("udp_", udpTotals, (name) => this.#udp()[name]);
     this.#gauge(
       "cronosdb_backup_last_success_timestamp_seconds",

@@ -15,6 +15,11 @@ export const timingHistogramBoundsMs = [
 
 const bounds = Float64Array.from(timingHistogramBoundsMs);
 
+export interface TimingSamples {
+  readonly counts: readonly number[];
+  readonly sumMs: number;
+}
+
 export class TimingHistogram {
   readonly #name: string;
   readonly #help: string;
@@ -34,6 +39,20 @@ export class TimingHistogram {
     const bucket = lowerBound(bounds, ms);
     this.#counts[bucket] = (this.#counts[bucket] ?? 0) + times;
     this.#sumMs += ms * times;
+  }
+
+  /** Removes and returns the samples, which another histogram can add(). */
+  take(): TimingSamples {
+    const samples = { counts: [...this.#counts], sumMs: this.#sumMs };
+    this.#counts.fill(0);
+    this.#sumMs = 0;
+    return samples;
+  }
+
+  add({ counts, sumMs }: TimingSamples): void {
+    for (const [bucket, count] of counts.entries())
+      this.#counts[bucket] = (this.#counts[bucket] ?? 0) + count;
+    this.#sumMs += sumMs;
   }
 
   /** Returns the histogram in Prometheus' text format. */

@@ -10,7 +10,7 @@ test("the meta shard counts the requests of other processes, periodically and on
   const seen: unknown[] = [];
   const note = (...what: unknown[]): void => void seen.push(what.at(-1));
   meta.sendTo({
-    metrics: { grpcCall: note, httpRequest: note },
+    metrics: { grpcCall: note, httpRequest: note, addIncreases: () => {} },
     requests: { count: note },
     stalls: { add: note },
   });

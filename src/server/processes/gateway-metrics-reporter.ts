@@ -1,6 +1,4 @@
-/**
- * Reports the gRPC and HTTP requests that gateways have served to the meta shard, for its metrics.
- */
+/** Reports the requests that gateways have served, and their processes' state, to the meta shard. */
 import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -12,6 +10,7 @@ import type {
   MemoryBudgetStatus,
   ShardMemoryStatus,
 } from "../../protocols/memory-budget-status.ts";
+import type { ProcessFigures } from "../metrics/process-figures.ts";
 import type { ServerMetrics } from "../metrics/server-metrics.ts";
 import type { RecentStalls, RecordedStall } from "../recent-stalls.ts";
 
@@ -37,12 +36,13 @@ interface Calls {
   served(report: Report): void;
   /** Sends the pending report, and then returns the connection counts. */
   connections(): ConnectionCountsByListener;
-  /** Release 0.2.0 does not have this call. */
+  /** Release 0.2.0 does not have the following calls. */
   memory(): MemoryBudgetStatus | undefined;
+  figures(): ProcessFigures | undefined;
 }
 
 interface Receivers {
-  readonly metrics: Pick<ServerMetrics, "grpcCall" | "httpRequest">;
+  readonly metrics: Pick<ServerMetrics, "grpcCall" | "httpRequest" | "addIncreases">;
   readonly requests: Pick<ClientRequestCounter, "count">;
   readonly stalls: Pick<RecentStalls, "add">;
 }
@@ -50,6 +50,7 @@ interface Receivers {
 export class GatewayMetricsReporter {
   connections: () => ConnectionCountsByListener = () => ({});
   memory: (() => MemoryBudgetStatus) | undefined;
+  figures: (() => Promise<ProcessFigures>) | undefined;
   readonly #links: ShardLinkManager;
   readonly #clock: Clock;
   readonly #service: ShardRpcClient<Calls>;
@@ -63,6 +64,7 @@ export class GatewayMetricsReporter {
     this.#service = links.offer<Calls>("fronts", {
       served: (_from, report) => this.#receivers && replay(report, this.#receivers),
       memory: () => this.memory?.(),
+      figures: () => this.figures?.(),
       connections: () => {
         this.#send();
         return this.connections();
@@ -96,6 +98,20 @@ export class GatewayMetricsReporter {
       return budget ? [{ shard, budget }] : [];
     });
     return (await Promise.all(replies)).flat().sort((a, b) => a.shard - b.shard);
+  }
+
+  /** Returns the figures of the other processes that answer in time. */
+  async collectFigures(): Promise<ProcessFigures[]> {
+    if (!this.#links.supports("processFigures")) return [];
+    const ask = async (shard: number): Promise<ProcessFigures | undefined> => {
+      const figures = await this.#service.call(shard, "figures").catch(() => undefined);
+      if (figures) this.#receivers?.metrics.addIncreases(figures);
+      return figures;
+    };
+    const replies = this.#links.others.map((shard) =>
+      awaitWithTimeout(this.#clock, REPLY_TIMEOUT_MS, ask(shard)),
+    );
+    return (await Promise.all(replies)).flatMap((figures) => figures ?? []);
   }
 
   grpcCall(seen: FinishedCallMetrics): void {

@@ -10,6 +10,7 @@ import { formatListenAddress } from "../config/listen-address.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenForMongo } from "../listen-mongo.ts";
 import { createGrpcCallObserver } from "../listeners.ts";
+import type { ProcessFigureRecorder } from "../metrics/process-figures.ts";
 import type { ListenerDependencies } from "../server.ts";
 import { createWebSettings } from "../web-settings.ts";
 import type { RunningShardServices } from "./serve-shard.ts";
@@ -23,6 +24,7 @@ export interface GatewayDependencies
     >,
     Pick<RunningShardServices, "shards" | "reports" | "relayLink"> {
   readonly engine: Engine;
+  readonly metrics: ProcessFigureRecorder;
   readonly ports: SharedPortAcceptor;
 }
 
@@ -33,11 +35,14 @@ interface GatewayListener {
 
 /** Starts the listeners, and resolves with a function that closes them. */
 export async function startGateway(deps: GatewayDependencies): Promise<() => Promise<unknown>> {
-  const { config, reports } = deps;
+  const { config, reports, metrics, engine } = deps;
   const grpc = config.grpc && (await startGrpc(config.grpc, deps));
   const http = config.http && (await startHttp(config.http, deps));
   const openPort = deps.ports.opener("mongo");
-  const mongo = openPort && (await listenForMongo(must(config.mongo), { ...deps, openPort }));
+  const onAnswered = (durationMs: number): void => metrics.recordMongoLatency(durationMs);
+  const mongo =
+    openPort && (await listenForMongo(must(config.mongo), { ...deps, openPort, onAnswered }));
+  reports.figures = async () => metrics.take(await engine.localStats());
   reports.connections = () => ({
     mongo: deps.clients.countOf("mongo"),
     grpc: (grpc?.connections() ?? 0) - deps.ports.proxiedCount("grpc"),

@@ -41,6 +41,7 @@ import type {
   ServerDependencies,
 } from "../server.ts";
 import { startClusterReconcilers } from "./cluster-reconcilers.ts";
+import { ProcessFigureRecorder } from "../metrics/process-figures.ts";
 import { startGateway } from "./gateway.ts";
 import { preloadProtocolModules } from "./load-protocols.ts";
 import { isSharedPort, sendToSupervisor } from "./messages.ts";
@@ -240,6 +241,7 @@ export class ShardProcess {
     const served = await this.#serve(engine, { ...respServerOptions(context), tls, clients }, node);
     const { shards, reports } = served;
     reports.sendTo(context);
+    context.metrics.observeOtherProcesses(() => reports.collectFigures());
     context.metrics.observeShards(() => shards.report());
     shards.loadBalancer.mode = () => context.configNow().balancer;
     if (this.#config.changeHistory === "home") shards.documents.enableHomeHistories();
@@ -269,7 +271,8 @@ export class ShardProcess {
     engine.limits.start();
     const clients = new ClientRegistry(clock, engine.users, engine.limits);
     clients.allowance.onDisconnect = (message) => log.warn({}, message);
-    const context = { engine, clock, log, clients, config, configNow, tls };
+    const metrics = new ProcessFigureRecorder(clients);
+    const context = { engine, clock, log, clients, config, configNow, tls, metrics };
     const resp = { ...respServerOptions(context), tls };
     const served = await this.#serve(engine, resp, node);
     served.shards.loadBalancer.mode = () => configNow().balancer;

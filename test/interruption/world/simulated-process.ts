@@ -22,6 +22,7 @@ import { readSettings } from "../../../src/server/config/read-settings.ts";
 import { buildServerConfig } from "../../../src/server/config/server-config.ts";
 import { listenLazily } from "../../../src/server/listen-lazily.ts";
 import { respServerOptions, listenerStarters } from "../../../src/server/listeners.ts";
+import { ProcessFigureRecorder } from "../../../src/server/metrics/process-figures.ts";
 import { startGateway } from "../../../src/server/processes/gateway.ts";
 import { serveShard } from "../../../src/server/processes/serve-shard.ts";
 import type {
@@ -188,7 +189,8 @@ export class SimulatedProcess {
       routeToMeta: (port: string) => ({ connect: () => this.#connectToMeta(port) }),
       isMetaAwake: async () => true,
     });
-    const closeFront = await startGateway({ ...context, ...served, ports });
+    const metrics = new ProcessFigureRecorder(clients);
+    const closeFront = await startGateway({ ...context, ...served, ports, metrics });
     this.#stop = async () => {
       await this.#drain(Promise.all([resp.close(), closeFront()]));
       await engine.close();
