@@ -9,6 +9,9 @@
  *
  * `median` and `p99` count the time for which the server's main thread ran while a job was due. The
  * `clock` columns count all time. `work` is the server's processor time for one call of the work.
+ *
+ * `--beside PATH [--runs 3]` compares only `work` with another checkout, alternately and without
+ * jobs, since a server that delays jobs also spends less time on them.
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
@@ -17,6 +20,7 @@ import { must } from "../src/base/assert.ts";
 import { connect } from "../src/index.ts";
 import { checkoutAt, thisCheckout } from "./support/checkout.ts";
 import { withServer } from "./support/cronosdb.ts";
+import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
 import type { Measurements } from "./support/figures.ts";
 import { heavyWork } from "./support/heavy-work.ts";
 import type { HeavyClient, HeavyWork } from "./support/heavy-work.ts";
@@ -30,6 +34,7 @@ export interface LatenessOptions {
   readonly clientCounts: readonly number[];
   readonly durationMs: number;
   readonly checkout: string;
+  readonly withoutJobs?: boolean;
 }
 
 interface Target extends Omit<LatenessWorkerOptions, "queue"> {
@@ -74,7 +79,10 @@ async function measureAll(work: HeavyWork, target: Target, options: LatenessOpti
     const all: Measurements[] = [];
     for (const count of options.clientCounts) {
       const load = { clients: clients.slice(0, count), durationMs: options.durationMs };
-      all.push({ clients: count, ...(await measure(work, target, load)) });
+      const figures = options.withoutJobs
+        ? { workMs: await repeatWork(work, target.pid, load) }
+        : await measure(work, target, load);
+      all.push({ clients: count, ...figures });
     }
     return all;
   } finally {
@@ -82,28 +90,59 @@ async function measureAll(work: HeavyWork, target: Target, options: LatenessOpti
   }
 }
 
+interface Load {
+  readonly clients: readonly HeavyClient[];
+  readonly durationMs: number;
+}
+
 async function measure(
   work: HeavyWork,
   { pid, server }: Target,
-  { clients, durationMs }: { clients: readonly HeavyClient[]; durationMs: number },
+  load: Load,
 ): Promise<Measurements> {
   let workMs = 0;
   const lateness = await latenessDuring(
-    { pid, server, queue: `due-${clients.length}` },
+    { pid, server, queue: `due-${load.clients.length}` },
     async () => {
-      const end = performance.now() + durationMs;
-      const cpuBefore = cpuMs(pid);
-      let calls = 0;
-      const repeat = async (client: HeavyClient): Promise<void> => {
-        // Every client makes a call, even if the others' arguments took all the time to build.
-        do await work.run(client, `${clients.length}x${calls++}`);
-        while (performance.now() < end);
-      };
-      await Promise.all(clients.map(repeat));
-      workMs = (cpuMs(pid) - cpuBefore) / calls;
+      workMs = await repeatWork(work, pid, load);
     },
   );
   return { ...lateness, workMs };
+}
+
+/** Returns the server's processor time for one call. */
+async function repeatWork(
+  work: HeavyWork,
+  pid: number,
+  { clients, durationMs }: Load,
+): Promise<number> {
+  const end = performance.now() + durationMs;
+  const cpuBefore = cpuMs(pid);
+  let calls = 0;
+  const repeat = async (client: HeavyClient): Promise<void> => {
+    // Every client makes a call, even if the others' arguments took all the time to build.
+    do await work.run(client, `${clients.length}x${calls++}`);
+    while (performance.now() < end);
+  };
+  await Promise.all(clients.map(repeat));
+  return (cpuMs(pid) - cpuBefore) / calls;
+}
+
+/** Returns the median cost of the work in this checkout and in `other`. */
+async function compareWork(
+  work: HeavyWork,
+  { other, runs, ...options }: LatenessOptions & { other: string; runs: number },
+): Promise<Measurements> {
+  const costIn = async (checkout: string): Promise<number> => {
+    const alone = { ...options, checkout, clientCounts: [1], withoutJobs: true };
+    return must((await latenessOnCronosDb(work, alone))[0]?.["workMs"]);
+  };
+  const all: Measurements[] = [];
+  for (let run = 0; run < runs; run++) {
+    const [own, theirs] = [await costIn(options.checkout), await costIn(other)];
+    all.push({ own, theirs, ratio: own / theirs });
+  }
+  return medianMeasurements(all);
 }
 
 const columns = {
@@ -126,6 +165,8 @@ async function main(): Promise<void> {
       scale: { type: "string", default: "1" },
       clients: { type: "string", multiple: true, default: ["1", "10"] },
       checkout: { type: "string", default: thisCheckout },
+      beside: { type: "string" },
+      runs: { type: "string", default: "1" },
     },
   });
   const options = {
@@ -134,12 +175,25 @@ async function main(): Promise<void> {
     durationMs: 3000,
     checkout: checkoutAt(values.checkout),
   };
+  const chosen = heavyWork.filter(({ name }) => values.only?.includes(name) ?? true);
+  if (values.beside !== undefined) {
+    const both = { ...options, other: checkoutAt(values.beside), runs: Number(values.runs) };
+    printRow("work (times in ms)", ["this", "other", "ratio"]);
+    for (const work of chosen.filter(({ name }) => name !== "nothing")) {
+      const figures = Object.values(await compareWork(work, both));
+      printRow(
+        work.name,
+        figures.map((each) => formatMeasurement(each)),
+      );
+    }
+    return;
+  }
   const print = (name: string, rows: readonly Measurements[]): void => {
     const cellsOf = (row: Measurements) => Object.keys(columns).map((key) => row[key]?.toFixed(0));
     for (const row of rows) printRow(name, cellsOf(row).map(String));
   };
   printRow("beside (times in ms)", Object.values(columns));
-  for (const work of heavyWork.filter(({ name }) => values.only?.includes(name) ?? true)) {
+  for (const work of chosen) {
     print(work.name, await latenessOnCronosDb(work, options));
     if (work.isRedis) print("  BullMQ on Redis", await latenessOnRedis(work, options));
   }
