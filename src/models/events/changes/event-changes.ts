@@ -42,10 +42,14 @@ import type { DueEvents, EventChange, PendingEventEditorHooks } from "./pending-
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { ChangePreparer } from "./prepared-change.ts";
 import type { ChangePreparerDependencies } from "./prepared-change.ts";
+import { currentLookups, locateIds } from "./located-ids.ts";
+import type { LocatedIds } from "./located-ids.ts";
+import { rescheduleEach } from "./reschedule-each.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
+import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** One operation of a bulk change accepts no more events once it reaches either limit. */
@@ -148,6 +152,35 @@ export class CancelRescheduleService {
     const counts = step.store();
     counts.unknown = wanted.unknown.size;
     return counts;
+  }
+
+  /** Prepares rescheduleEach(). The caller must release the result's draft. */
+  locate(topic: Topic, ids: readonly string[]): Promise<LocatedIds | undefined> {
+    return this.#shard.drafts.build(() => locateIds(this.#shard.tip, this.#dedup, { topic, ids }));
+  }
+
+  /** Reschedules each id to its time. If it returns false, the caller must undo its changes. */
+  rescheduleEach(
+    tx: Transaction,
+    topic: Topic,
+    { byId, located }: { byId: ReadonlyMap<string, number>; located: LocatedIds | undefined },
+  ): boolean {
+    compileEventSelector({ topic: topic.ref, ids: [...byId.keys()] });
+    for (const id of byId.keys()) this.#backlog.publishNow(tx, topic, id);
+    const views = { tip: tx, view: tx, blocks: new RecentBlocks() };
+    const known = located && currentLookups(tx, topic, located);
+    const byPartition = new Map<Partition, Map<number, number>>();
+    for (const [id, at] of byId) {
+      const { places, hasMore } =
+        known?.get(id) ?? findEventsById(views, this.#dedup, { topic, id });
+      // A run with events in several partitions must see all of them changed.
+      if (hasMore || places.some((it) => it.partition !== places[0]?.partition)) return false;
+      for (const { partition, offset } of places.toSorted((a, b) => a.offset - b.offset))
+        byPartition.set(partition, (byPartition.get(partition) ?? new Map()).set(offset, at));
+    }
+    return [...byPartition].every(([partition, times]) =>
+      rescheduleEach(tx, { partition, times }, this.#hooks),
+    );
   }
 
   /** Changes the selected events, using as many operations as necessary. */

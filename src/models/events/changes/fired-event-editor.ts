@@ -115,21 +115,41 @@ export class FiredEventEditor {
       const added = [...(this.#changes.get(partition)?.values() ?? [])];
       const changes =
         added.length === 0 ? known : known.concat(added).sort((a, b) => a.offset - b.offset);
-      const publishCopies = at === undefined ? undefined : this.#copy(partition, changes, at);
+      const publishCopies = at === undefined ? undefined : this.#copy(partition, changes, () => at);
       for (const change of changes) if (!this.#recordHistory(change, at)) break;
       this.#cancel(partition, changes);
       publishCopies?.();
     }
   }
 
+  /** Reschedules the added events of a partition in the order of `times`, which is keyed by offset. */
+  storeEach(partition: Partition, times: ReadonlyMap<number, number>): void {
+    const added = this.#changes.get(partition);
+    if (added === undefined) return;
+    const changes = [...times.keys()].flatMap((offset) => added.get(offset) ?? []);
+    const timeOf = ({ offset }: FiredEvent): number => times.get(offset) as number;
+    const publishCopies = this.#copy(partition, changes, timeOf);
+    for (const change of changes) if (!this.#recordHistory(change, timeOf(change))) break;
+    this.#cancel(
+      partition,
+      changes.toSorted((a, b) => a.offset - b.offset),
+    );
+    publishCopies();
+  }
+
   /** Reads the events while they exist, and returns a function that publishes them again. */
-  #copy(partition: Partition, changes: readonly KnownFiredEvent[], at: number): () => void {
+  #copy(
+    partition: Partition,
+    changes: readonly KnownFiredEvent[],
+    timeOf: (event: FiredEvent) => number,
+  ): () => void {
     const groups = [...partition.positions].filter((group) => !group.ephemeral);
     const copies: (Uint8Array | ListedEvent)[] = [];
     const finished: { group: GroupPartitionState; change: FiredEvent; index: number }[] = [];
     for (const change of changes) {
       const original = change.copy === undefined ? this.#eventOf(change) : undefined;
-      const copy = original === undefined ? change.copy : withScheduleTime(original, at);
+      const copy =
+        original === undefined ? change.copy : withScheduleTime(original, timeOf(change));
       if (copy === undefined) continue;
       const index = copies.push(copy) - 1;
       // The event is unfinished in at least one group.

@@ -15,7 +15,6 @@
  */
 import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
-import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
@@ -28,15 +27,13 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import type { TopicRef, WithTopicRef } from "../messages/topic-ref.ts";
 import type { Delivery } from "../groups/group.ts";
-import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { countRewrittenBlocks } from "../topics/edited-block.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
-import { findBlock } from "../topics/lookup.ts";
+import { eventsFrom } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { firstOffsetFromBlockKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { CheckedEnds } from "./drafted-ends.ts";
 import type { DraftedEnds, EndsToDraft } from "./drafted-ends.ts";
@@ -228,7 +225,7 @@ export class ChangePreparer {
     plan.draftedEnds?.check(tx);
     if (!omitsRows && !draft.applyTo(tx)) return undefined;
     const written = pending.map((writeDropped) => writeDropped());
-    const count = this.#applyPending(tx, plan, written);
+    const count = this.finishPending(tx, plan, written);
     fired.onApplied();
     plan.draftedEnds?.finishRuns(tx);
     const due = dueEventsOf(plan, written);
@@ -341,9 +338,9 @@ export class ChangePreparer {
   }
 
   /** Does for the drafted events what PendingEventEditor does besides writing their rows. */
-  #applyPending(
+  finishPending(
     tx: Transaction,
-    { topic, change, isDue }: ChangePlan,
+    { topic, change, isDue }: Pick<ChangePlan, "topic" | "change" | "isDue">,
     written: readonly WrittenPendingEvents[],
   ): number {
     const hooks = this.#deps;
@@ -410,19 +407,9 @@ function findRest(view: ReadView, plan: ChangePlan, rest: EventLocation[]): Even
       addAll(scanFired(view, { partition, from: Math.max(from, done.to), to }, matches));
       addAll(scanNewRetries(view, done, matches));
     }
-    // Retention may have removed or merged new blocks, but keeps the id of an unfinished event.
-    const end = ends.get(partition) ?? 0;
-    const first = findBlock(view, partition, end)?.firstOffset ?? end;
-    const start = partition.blocksPrefix + encodeKeyU48(first);
-    for (const [key, row] of view.range(start, partition.blocksEnd)) {
-      const block = new EventBlock(row, firstOffsetFromBlockKey(key));
-      for (let k = Math.max(0, end - block.firstOffset); k < block.count; k++) {
-        if (block.length(k) === 0) continue;
-        const from = block.start(k);
-        const to = from + block.length(k);
-        plan.draftedEnds?.onPublished(block.bytes.subarray(from, to));
-        if (matches(block.bytes, from, to)) rest.push({ partition, offset: block.firstOffset + k });
-      }
+    for (const { offset, event } of eventsFrom(view, partition, ends.get(partition) ?? 0)) {
+      plan.draftedEnds?.onPublished(event);
+      if (matches(event, 0, event.length)) rest.push({ partition, offset });
     }
   }
   // Neighbouring events share the reads of their block.

@@ -25,6 +25,13 @@ export type BlockChange =
       readonly due: number;
     };
 
+/** One change for all events, or the change of each offset. */
+type BlockChanges = BlockChange | ((offset: number) => BlockChange);
+
+function changeAt(change: BlockChanges, offset: number): BlockChange {
+  return typeof change === "function" ? change(offset) : change;
+}
+
 /** A new block that replaces a range of the old block's events. */
 export interface ReplacementBlock extends EventBlockInput {
   /** The index that this block's first event had in the old block. */
@@ -38,11 +45,12 @@ export interface ReplacementBlock extends EventBlockInput {
 export function buildReplacementBlocks(
   block: EventBlock,
   isChanged: Uint8Array,
-  change: BlockChange,
+  change: BlockChanges,
 ): ReplacementBlock[] {
   const layout = layOut(block, isChanged, change);
   const dueOf = (k: number): number => {
-    return change.kind === "reschedule" && isChanged[k] === 1 ? change.due : block.due(k);
+    const own = isChanged[k] === 1 ? changeAt(change, block.firstOffset + k) : undefined;
+    return own?.kind === "reschedule" ? own.due : block.due(k);
   };
   const pieces: ReplacementBlock[] = [];
   const bytesMax = layout.eventBytes > BLOCK_BYTES_MAX ? PIECE_BYTES : Number.POSITIVE_INFINITY;
@@ -77,7 +85,7 @@ export function buildReplacementBlocks(
 interface BlockEdit {
   readonly block: EventBlock;
   readonly isChanged: Uint8Array;
-  readonly change: BlockChange;
+  readonly change: BlockChanges;
 }
 
 /** Applies the change to a block and stores the resulting blocks. */
@@ -123,7 +131,7 @@ interface Layout {
   length(position: number): number;
 }
 
-function layOut(block: EventBlock, isChanged: Uint8Array, change: BlockChange): Layout {
+function layOut(block: EventBlock, isChanged: Uint8Array, change: BlockChanges): Layout {
   const starts = new Int32Array(block.count);
   const lengths = new Int32Array(block.count);
   const parts: Buffer[] = [block.bytes];
@@ -133,9 +141,10 @@ function layOut(block: EventBlock, isChanged: Uint8Array, change: BlockChange): 
     starts[k] = block.start(k);
     let length = block.length(k);
     if (isChanged[k] === 1) {
-      if (change.kind === "cancel") length = 0;
+      const own = changeAt(change, block.firstOffset + k);
+      if (own.kind === "cancel") length = 0;
       else {
-        const event = withScheduleTime(block.event(k), change.at);
+        const event = withScheduleTime(block.event(k), own.at);
         parts.push(event);
         starts[k] = end;
         length = event.length;

@@ -24,6 +24,24 @@ export function findBlock(
   return undefined;
 }
 
+/**
+ * Yields the events from an offset on. Retention may have removed or merged their blocks, but keeps
+ * the id of an unfinished event.
+ */
+export function* eventsFrom(
+  view: ReadView,
+  partition: Partition,
+  from: number,
+): Generator<{ offset: number; event: Buffer }> {
+  const first = findBlock(view, partition, from)?.firstOffset ?? from;
+  const start = partition.blocksPrefix + encodeKeyU48(first);
+  for (const [key, row] of view.range(start, partition.blocksEnd)) {
+    const block = new EventBlock(row, firstOffsetFromBlockKey(key));
+    for (let k = Math.max(0, from - block.firstOffset); k < block.count; k++)
+      if (block.length(k) > 0) yield { offset: block.firstOffset + k, event: block.event(k) };
+  }
+}
+
 /** Reading this much takes a few milliseconds, if the blocks are on disk. */
 const SLICE_BLOCK_BYTES = 2 * 1024 * 1024;
 /** The events of one id are often in several blocks, such as a running event and its successor. */
