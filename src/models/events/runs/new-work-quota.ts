@@ -33,6 +33,22 @@ export class NewRunWorkQuota {
     const added = onStored && bytesOfNewWork(command);
     if (added === undefined) return;
     const outputBytes = command.operation === "writeOutput" ? added : 0;
+    this.#checkBytes(tx, namespaceId, { added, outputBytes });
+  }
+
+  /** Works like check() for many starts and signals. */
+  checkAll(tx: Transaction, namespaceId: number, commands: readonly RunCommand[]): void {
+    if (this.#hook.onStored === undefined || commands.length === 0) return;
+    const added = commands.reduce((sum, command) => sum + (bytesOfNewWork(command) ?? 0), 0);
+    this.#checkBytes(tx, namespaceId, { added, outputBytes: 0 });
+  }
+
+  #checkBytes(
+    tx: Transaction,
+    namespaceId: number,
+    { added, outputBytes }: Record<"added" | "outputBytes", number>,
+  ): void {
+    const { onStored } = this.#hook;
     const runBytes = this.#add(namespaceId, added);
     const forget = (): void => void this.#add(namespaceId, -added);
     tx.onApplied(forget);

@@ -1,5 +1,4 @@
 /** What workflow runs need from the events model. */
-import type { Clock } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
@@ -27,8 +26,12 @@ export interface RunEvents {
   check(event: EventFields): void;
   /** Publishes an event. Quotas refuse only `isNewWork`. */
   publish(tx: Transaction, topic: Topic, event: EventFields & { isNewWork?: boolean }): void;
-  /** Publishes events whose ids are unused, and that no quota refuses. */
-  publishAll(tx: Transaction, topic: Topic, events: Iterable<EventFields>): void;
+  /** Publishes events whose ids are unused. Quotas refuse them only if one `isNewWork`. */
+  publishAll(
+    tx: Transaction,
+    topic: Topic,
+    events: Iterable<EventFields & { isNewWork?: boolean }>,
+  ): void;
   /** Cancels the unfinished events with this id. */
   cancel(tx: Transaction, topic: Topic, id: string): void;
   /** Like cancel() and publish(), but the new event keeps the last progress report. */
@@ -43,7 +46,7 @@ export interface RunEvents {
 }
 
 export interface RunDependencies {
-  readonly clock: Clock;
+  readonly clock: { now(): number };
   readonly events: RunEvents;
   send(tx: Transaction, message: RunMessage): void;
   /** Reports the end of a run or job to the batch or step that waits for it. */

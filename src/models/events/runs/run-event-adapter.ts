@@ -29,6 +29,8 @@ import type {
 } from "./run-dependencies.ts";
 import { lastProgressAt, updateResultRow } from "../results/result-row.ts";
 
+type NewEvent = Parameters<RunEvents["publish"]>[2];
+
 export interface RunEventAdapterDependencies {
   readonly changes: CancelRescheduleService;
   readonly responses: DeliveryResponseHandler;
@@ -58,11 +60,12 @@ export class RunEventAdapter implements RunEvents {
       if (list.error[at] !== eventErrorNumber.none) throw list.refusal(at, event);
   }
 
-  publishAll(tx: Transaction, { namespaceId }: Topic, events: Iterable<EventFields>): void {
-    let chunk: EventFields[] = [];
+  publishAll(tx: Transaction, { namespaceId }: Topic, events: Iterable<NewEvent>): void {
+    let chunk: NewEvent[] = [];
     const publishChunk = (): void => {
       this.#encode(chunk);
-      this.#deps.publish(tx, this.#list, { namespaceId, isNewWork: false });
+      const isNewWork = chunk.some((event) => event.isNewWork === true);
+      this.#deps.publish(tx, this.#list, { namespaceId, isNewWork });
       chunk = [];
     };
     // Chunks are small, because changing one of the events later rewrites its whole block.
@@ -74,7 +77,7 @@ export class RunEventAdapter implements RunEvents {
     if (chunk.length > 0) publishChunk();
   }
 
-  publish(tx: Transaction, { namespaceId }: Topic, event: EventFields & { isNewWork?: boolean }) {
+  publish(tx: Transaction, { namespaceId }: Topic, event: NewEvent) {
     const { isNewWork = false, ...fields } = event;
     this.check(fields);
     this.#deps.publish(tx, this.#list, { namespaceId, isNewWork });

@@ -21,8 +21,10 @@ import type { EndDrafterDependencies, RunEndsToDraft } from "./end-drafter.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
+import { DraftedRunCommands } from "./drafted-commands.ts";
+import type { DraftedCommandsDependencies, StartOrSignal } from "./drafted-commands.ts";
 import { writeSteps } from "./drafted-steps.ts";
-import type { DraftRegistry } from "../../../shard/write-draft.ts";
+import type { Drafted, DraftRegistry } from "../../../shard/write-draft.ts";
 import type { DraftedSteps } from "./open-run.ts";
 import { RunOperation } from "./open-run.ts";
 import { writeOutput } from "./output-streams.ts";
@@ -142,6 +144,28 @@ export class WorkflowRuns {
     if (reply === true) this.#quota.check(tx, namespaceId, command);
     if (expected === undefined || reply === expected) return reply;
     throw new CronosError("CONFLICT", `A run in ${request.topic} changed during the transaction`);
+  }
+
+  /** Drafts valid commands in time slices. The caller must release the result's draft. */
+  draftCommands(
+    namespaceId: number,
+    commands: () => Iterable<StartOrSignal>,
+  ): Promise<Drafted<DraftedRunCommands> | undefined> {
+    const deps: DraftedCommandsDependencies = {
+      ...this.#ends,
+      namespaceId,
+      catalog: this.#catalog,
+      quota: this.#quota,
+      rehearse: applyCommand,
+      apply: (tx, command) => this.apply(tx, namespaceId, command),
+      openTopic: (tx, ref) => {
+        if (this.#capabilities?.nodeWithout("workflowRuns") !== undefined) return undefined;
+        const topic = this.#catalog.ensureWhole(tx, ref);
+        this.#allowRunRows(tx, topic);
+        return topic;
+      },
+    };
+    return this.#drafts.build((draft) => new DraftedRunCommands(deps, draft).write(commands()));
   }
 
   /** Writes the steps of a large save in time slices. The caller must release the result's draft. */
