@@ -4,8 +4,8 @@ import { AtomicEventChange } from "../events/atomic-event-change.ts";
 import type { ReplacementDraftDependencies } from "../events/drafted-replacement.ts";
 import { createTransactionEventsApi } from "../events/events-scope.ts";
 import { mayJoinGroup } from "../events/publish-group.ts";
-import { CancelGroup, singleCancelOf } from "./cancel-group.ts";
-import type { SingleCancel } from "./cancel-group.ts";
+import type { CallGroup, GroupedCall } from "./call-group.ts";
+import { CallGrouper, groupedCallOf } from "./call-grouper.ts";
 import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
 import { LocalPublishes } from "./local-publishes.ts";
@@ -14,21 +14,21 @@ export class LocalEventChanges {
   readonly #deps: ReplacementDraftDependencies;
   readonly #transaction: InteractiveTransaction;
   readonly #publishes: LocalPublishes;
-  /** The group of the last operation, which the next one may join. */
-  #cancels: CancelGroup | undefined;
+  readonly #groups: CallGrouper;
 
   constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
     this.#deps = deps;
     this.#transaction = transaction;
     this.#publishes = new LocalPublishes(deps, transaction);
+    this.#groups = new CallGrouper(deps);
   }
 
   add(namespaceId: number, change: DeferredEventOperation, heldBytes: number): void {
     const { model, clock } = this.#deps;
     const transaction = this.#transaction;
-    const cancel = singleCancelOf(namespaceId, change);
-    if (cancel !== undefined) return this.#addCancel(cancel, change, heldBytes);
-    this.#cancels = undefined;
+    const call = groupedCallOf(namespaceId, change);
+    if (call !== undefined) return this.#addToGroup(call, heldBytes);
+    this.#groups.close();
     if (change.kind === "publish" && mayJoinGroup(change.event)) {
       const { event, options } = change;
       return this.#publishes.add({ namespaceId, event, options, heldBytes });
@@ -47,24 +47,29 @@ export class LocalEventChanges {
 
   /** Keeps later publishes behind an operation that publishes events by itself. */
   beforeOtherPublish(): void {
-    this.#cancels = undefined;
+    this.#groups.close();
     this.#publishes.beforeOtherPublish();
   }
 
-  #addCancel(cancel: SingleCancel, change: DeferredEventOperation, heldBytes: number): void {
+  #addToGroup(call: GroupedCall, heldBytes: number): void {
+    const { namespaceId, operation } = call;
     const transaction = this.#transaction;
-    if (cancel.kind === "event") this.#publishes.endGroups();
-    else this.#publishes.beforeOtherPublish();
-    const open = this.#cancels;
-    const group = open?.accepts(cancel) === true ? open : new CancelGroup(this.#deps, cancel);
-    // Each call has a callback, which counts toward the transaction's size.
-    transaction.atCommit(group === open ? () => {} : (tx) => group.apply(tx), heldBytes);
-    if (group !== open) transaction.prepareCommit(group);
-    group.calls.set(cancel.id, change);
-    this.#cancels = group;
+    if (operation.kind === "run") this.#publishes.beforeOtherPublish();
+    else this.#publishes.endGroups();
+    // This comes first, because it throws if the transaction is too large.
+    transaction.atCommit((tx) => {
+      if (group.calls[0] === call) group.apply(tx);
+      if (group.isApplied) return;
+      applyDeferredEventOperation(
+        createTransactionEventsApi(this.#deps.model, tx, namespaceId),
+        operation,
+      );
+    }, heldBytes);
+    const group: CallGroup = this.#groups.add(call);
+    if (group.calls.length === 1) transaction.prepareCommit(group);
     transaction.onUndone(() => {
-      this.#cancels = undefined;
-      group.calls.delete(cancel.id);
+      this.#groups.close();
+      group.removeLast();
     });
   }
 }

@@ -122,7 +122,7 @@ export class CommittedChangeApplier {
     try {
       return this.#withoutQuota(() => {
         if (change.kind === "settle") return this.#settle(tx, change);
-        if (change.kind === "run") return this.#changeRun(tx, change);
+        if (change.kind === "run") return applyDraft?.() ?? this.#changeRun(tx, change);
         const decided = { ...change, isDecided: true };
         return applyDraft?.() ?? applyTopicChange(tx, model, decided);
       });

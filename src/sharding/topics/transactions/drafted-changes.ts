@@ -1,6 +1,6 @@
 /**
- * Drafts the large cancels, reschedules and replacements among a transaction's changes on one shard,
- * before an operation runs them. See docs/design/scheduler.md.
+ * Drafts the large cancels, reschedules, replacements and groups of calls among a transaction's
+ * changes on one shard, before an operation runs them. See docs/design/scheduler.md.
  */
 import { AtomicEventChange } from "../../../engine/events/atomic-event-change.ts";
 import { DraftedReplacement } from "../../../engine/events/drafted-replacement.ts";
@@ -8,13 +8,15 @@ import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommitPreparation } from "../../../shard/commit-preparation.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { GroupedTopicChanges } from "./grouped-calls.ts";
+import type { PreparedTopicChangeSet } from "./stored-changes.ts";
 import { eventCountOf, idsOfGroup, publishGroup } from "./grouped-publishes.ts";
 import type { GroupedPublishes } from "./grouped-publishes.ts";
 import { topicNameOfChange } from "./topic-change.ts";
 import type { TopicChange, TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 
-type Dependencies = Pick<TopicRoutingDependencies, "model" | "shard" | "clock">;
+type Dependencies = Pick<TopicRoutingDependencies, "model" | "shard" | "clock" | "links">;
 
 /** Calls DraftedTopicChanges.apply() for one change. */
 export type ApplyDraft = () => TopicChangeResult | undefined;
@@ -36,19 +38,22 @@ export class DraftedTopicChanges implements CommitPreparation {
   readonly #deps: Dependencies;
   /** The changes that may have a draft, by their position. */
   readonly #changes = new Map<number, DraftableChange>();
+  readonly #grouped: GroupedTopicChanges;
   readonly #onBusy: (isBusy: boolean) => void;
 
   /** `onBusy` is called when prepare() begins, and by release(). */
   constructor(
     deps: Dependencies,
-    changes: readonly TopicChange[],
+    { changes, replyTo }: PreparedTopicChangeSet,
     onBusy: (isBusy: boolean) => void,
   ) {
     this.#deps = deps;
     this.#onBusy = onBusy;
+    // A group does not compute the results of its calls.
+    this.#grouped = new GroupedTopicChanges(deps, replyTo === undefined ? changes : []);
     let lastByTopic: Map<string | undefined, number> | undefined;
     for (const [at, change] of changes.entries()) {
-      const draftable = this.#draftableOf(change);
+      const draftable = this.#grouped.has(at) ? undefined : this.#draftableOf(change);
       if (draftable === undefined) continue;
       lastByTopic ??= new Map(changes.map((each, index) => [topicReadBy(each), index]));
       const last = Math.max(
@@ -60,6 +65,7 @@ export class DraftedTopicChanges implements CommitPreparation {
   }
 
   get isNeeded(): boolean {
+    if (this.#grouped.groups.some((group) => group.isNeeded)) return true;
     return [...this.#changes.values()].some((change) => change.isNeeded());
   }
 
@@ -73,12 +79,13 @@ export class DraftedTopicChanges implements CommitPreparation {
       const isPublished = catalog.find(change.topic)?.backlog.length === 0;
       if (isPublished && change.isNeeded()) await change.prepare();
     }
+    for (const group of this.#grouped.groups) if (group.isNeeded) await group.prepare();
   }
 
   /** Returns undefined, and changes nothing, if the change at this position has no valid draft. */
   apply(tx: Transaction, at: number): TopicChangeResult | undefined {
     const change = this.#changes.get(at);
-    if (change === undefined) return undefined;
+    if (change === undefined) return this.#grouped.apply(tx, at) ? {} : undefined;
     this.#deps.model.catalog.findOpen(change.topic);
     // A dry run needs the drafted rows only if a later change could read them.
     return change.apply(tx, tx.atFinish !== undefined && !change.isReadLater);
@@ -86,6 +93,7 @@ export class DraftedTopicChanges implements CommitPreparation {
 
   release(): void {
     for (const change of this.#changes.values()) change.release();
+    for (const group of this.#grouped.groups) group.release();
     this.#onBusy(false);
   }
 

@@ -111,8 +111,11 @@ export class EventTransactionParticipant {
     const { links, model, prepared, audit } = (this.#deps = deps);
     const finisher = new CommittedChangeApplier(deps);
     prepared.finishers[FINISHER] = (tx, args) => {
-      for (const stored of args.map(decodePreparedTopicChanges))
-        this.#report(tx, stored, finisher.finish(tx, stored, this.#finishing.get(stored.id)));
+      for (const stored of args.map(decodePreparedTopicChanges)) {
+        // Calls are grouped even if they need no draft.
+        const drafts = this.#finishing.get(stored.id) ?? this.#draftsOfFinish(stored);
+        this.#report(tx, stored, finisher.finish(tx, stored, drafts));
+      }
     };
     prepared.preparers[FINISHER] = (stored) =>
       this.#draftsOfFinish(decodePreparedTopicChanges(stored));
@@ -133,11 +136,11 @@ export class EventTransactionParticipant {
       // such locks, because it always commits directly instead of preparing.
       const isMeta = this.#deps.links.own === META_SHARD;
       if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
-      const { changes } = request;
-      const drafts = new DraftedTopicChanges(this.#deps, changes, (isBusy) => {
+      const all = { id, replyTo, changes: request.changes };
+      const drafts = new DraftedTopicChanges(this.#deps, all, (isBusy) => {
         if (isBusy) branch.prolongEverywhere();
       });
-      transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes }, drafts));
+      transaction.atCommit((tx) => this.#commit(tx, all, drafts));
       transaction.prepareCommit(drafts);
       return { id, busy: request.isLocked ? branch.tryClaim() : undefined };
     } catch (error) {
@@ -222,14 +225,14 @@ export class EventTransactionParticipant {
       const tried = change.mayFail === true ? results[at] : undefined;
       return { ...this.#toStore(change), topicId: this.#topicOf(change)?.id, singleIds, tried };
     });
-    tx.prepareFinish?.(this.#draftsOfFinish(all));
+    tx.prepareFinish?.(this.#draftsOfFinish({ ...all, changes }));
     return tx.atFinish(FINISHER, encodePreparedTopicChanges({ ...all, changes }));
   }
 
-  #draftsOfFinish({ id, changes }: PreparedTopicChangeSet): DraftedTopicChanges {
-    const drafts: DraftedTopicChanges = new DraftedTopicChanges(this.#deps, changes, (isBusy) => {
-      if (isBusy) this.#finishing.set(id, drafts);
-      else this.#finishing.delete(id);
+  #draftsOfFinish(all: PreparedTopicChangeSet): DraftedTopicChanges {
+    const drafts: DraftedTopicChanges = new DraftedTopicChanges(this.#deps, all, (isBusy) => {
+      if (isBusy) this.#finishing.set(all.id, drafts);
+      else this.#finishing.delete(all.id);
     });
     return drafts;
   }

@@ -1,0 +1,188 @@
+/** Grouped calls must have the effect of the same calls one by one, whatever happens during the draft. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { collectItems } from "../../../test/support/library-database.ts";
+import { suspendRuns } from "../../../test/support/suspended-runs.ts";
+import { seeds } from "../../../test/support/torture.ts";
+import { must } from "../../base/assert.ts";
+import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { lastOutboxKey } from "../../models/events/results/outbox-rows.ts";
+import { acceptsCancel } from "../../models/events/run-data/run-types.ts";
+import { rowsUnder } from "../../models/events/runs/run-keys.ts";
+import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
+import { SeededRandom } from "../../ports/seeded-random.ts";
+import { open } from "../open/open.ts";
+import { CallGroup } from "./call-group.ts";
+import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
+import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+
+const HOUR_MS = 3_600_000;
+/** All databases start at the same simulated time, so that their rows can be compared. */
+const startTime = Date.now() + HOUR_MS;
+const workflows = ["workflow.a", "workflow.b"];
+const topics = [...workflows, "plain", "jobs"];
+const ids = Array.from({ length: 24 }, (_, n) => `r${n}`);
+const kinds = ["startOrSignal", "cancel", "cancelRun", "reschedule"] as const;
+
+const openInMemory = () => open(":memory:");
+
+type Database = Awaited<ReturnType<typeof openInMemory>>;
+type Kind = (typeof kinds)[number];
+type Target = Record<"topic" | "id", string>;
+
+function pick<T>(random: SeededRandom, items: readonly T[]): T {
+  return must(items[random.below(items.length)]);
+}
+
+function startRequest(random: SeededRandom, target: Target) {
+  const limit = { key: `k${random.below(8)}`, runsPerKey: 2 };
+  const time = pick(random, [
+    {},
+    {},
+    { in: HOUR_MS },
+    { at: startTime + 5, timeoutMs: 9 * HOUR_MS },
+  ]);
+  return {
+    ...target,
+    input: String(random.below(99)),
+    ...time,
+    ...pick(random, [{}, limit, { priority: 1 }]),
+  };
+}
+
+async function fill(db: Database, random: SeededRandom): Promise<void> {
+  const { events } = db;
+  const eventOf = (topic: string) => (id: string) => ({
+    topic,
+    id,
+    payload: "1",
+    in: random.below(3) * HOUR_MS,
+  });
+  for (const topic of topics)
+    await events.configureTopic(topic, { partitions: 1 + random.below(2) });
+  const undoable = { name: "s", kind: "step", state: "done", hasUndo: true } as const;
+  for (const topic of workflows) {
+    await suspendRuns(events, { topic, ids: ids.slice(0, 6) });
+    await suspendRuns(events, { topic, ids: ids.slice(6, 9), steps: [undoable] });
+    for (const id of ids.slice(9, 22)) await events.startRun(startRequest(random, { topic, id }));
+    await events.publishBatch(ids.slice(22).map(eventOf(topic)));
+  }
+  await events.publishBatch(ids.map(eventOf("plain")));
+  await events.publishBatch(ids.slice(4).map(eventOf("jobs")));
+  const join = { topic: "jobs", id: "r3", payload: "x" };
+  const children = ids.slice(0, 3).map(eventOf("jobs"));
+  await db.transactAsync((tx) => tx.events.startBatch({ id: "b", children, join }));
+}
+
+function callOf(random: SeededRandom, kind: Kind, target: Target): DeferredEventOperation {
+  const selector = { topic: target.topic, ids: [target.id] };
+  if (kind === "cancel") return { kind, selector };
+  if (kind === "reschedule") {
+    const delayMs = random.below(30) === 0 ? -random.below(2) : HOUR_MS + random.below(3);
+    return { kind, selector, at: startTime + delayMs };
+  }
+  if (kind === "cancelRun") return { kind: "run", command: { operation: kind, request: target } };
+  if (random.below(2) === 0) {
+    const id = random.below(8) === 0 ? target.id : `n${random.below(60)}`;
+    const request = startRequest(random, { ...target, id });
+    return { kind: "run", command: { operation: "startRun", request } };
+  }
+  const signal = { name: pick(random, ["go", "other"]), data: String(random.below(99)) };
+  const request = { ...target, ...signal, ...pick(random, [{}, { signalId: "s" }]) };
+  return { kind: "run", command: { operation: "signalRun", request } };
+}
+
+function callsOf(random: SeededRandom, kind: Kind): DeferredEventOperation[] {
+  const names = kind === "cancel" || kind === "reschedule" ? topics : workflows;
+  const targets = names.flatMap((topic) => ids.map((id) => ({ topic, id })));
+  const mayRepeat = kind === "startOrSignal";
+  return Array.from({ length: mayRepeat ? 120 : targets.length * 0.75 }, () => {
+    const [target] = mayRepeat
+      ? [pick(random, targets)]
+      : targets.splice(random.below(targets.length), 1);
+    return callOf(random, kind, must(target));
+  });
+}
+
+async function disturb(db: Database, random: SeededRandom): Promise<void> {
+  for (let n = random.below(8); n > 0; n--) {
+    const call = pick(random, callsOf(random, pick(random, kinds)));
+    await db.transact((tx) => void applyDeferredEventOperation(tx.events, call)).catch(String);
+    const id = pick(random, [`n${random.below(60)}`, `r${random.below(6)}`]);
+    const event = { topic: pick(random, workflows), id, payload: "1", in: HOUR_MS };
+    if (random.below(3) === 0) await db.events.publish(event, { allowDuplicate: true });
+  }
+}
+
+/** After a cancel, the order of the events that undo steps or take a key's slot is not defined. */
+async function stateOf(db: Database, isOrdered: boolean) {
+  const { shard, topics: parts } = db.shardParts;
+  const { results, catalog } = parts.model;
+  while (lastOutboxKey(shard.tip) !== undefined) await results.outbox.flush();
+  const state: unknown[] = Array.from(rowsUnder(shard.tip, workflowRowPrefix), ([key, value]) => {
+    return [key, JSON.parse(String(Buffer.from(value)) || "0") as unknown];
+  });
+  state.push(await db.events.getBatch("b"), (await db.stats()).eventsPending);
+  for (const topic of topics) {
+    const stored = await collectItems(db.events.replay({ topic }));
+    const texts = stored.map((it) =>
+      JSON.stringify([it.id, it.at, it.meta, isOrdered && it.offset]),
+    );
+    state.push(
+      texts.toSorted(),
+      ids.map((id) => results.find(shard.tip, catalog.get(topic), id)?.value),
+    );
+  }
+  await db.clock.advance(3 * HOUR_MS);
+  for (const topic of isOrdered ? topics : []) {
+    const taken = await db.events.takeEncoded({ topic, group: "workers", count: 500, waitMs: 0 })
+      .taken;
+    const delivered = taken.flatMap(({ events }) => events.map((it) => decodeEvent(it)));
+    state.push(delivered.toSorted((a, b) => a.partition - b.partition).map(({ id }) => id));
+  }
+  return state;
+}
+
+async function outcomeOf(t: TestContext, seed: number, kind: Kind) {
+  const random = new SeededRandom(seed);
+  const db = await openInMemory();
+  t.after(() => db.close({ timeoutMs: 0 }));
+  await db.clock.advance(startTime - db.clock.now());
+  await fill(db, random);
+  await disturb(db, random);
+  const { shard, topics: parts } = db.shardParts;
+  if (random.below(3) > 0) t.mock.method(parts.model.changes.preparer, "isLarge", () => true);
+  const build = shard.drafts.build.bind(shard.drafts);
+  const disturbed = async (...args: Parameters<typeof build>) => {
+    const drafted = await build(...args);
+    await disturb(db, random);
+    return drafted;
+  };
+  t.mock.method(shard.drafts, "build", disturbed, { times: 2 });
+  const calls = callsOf(random, kind);
+  const committing = db.transactAsync(async ({ events }) => {
+    for (const call of calls) {
+      if (call.kind === "cancel") await events.cancel(call.selector);
+      else if (call.kind === "reschedule") await events.reschedule(call.selector, call.at);
+      else if (call.kind === "run" && call.command.operation === "cancelRun") {
+        const run = await db.events.getRun({ ...call.command.request, isBrief: true });
+        await events.changeRun({
+          ...call.command,
+          expected: run !== undefined && acceptsCancel(run),
+        });
+      } else if (call.kind === "run") await events.changeRun(call.command);
+    }
+  });
+  return [await committing.catch(String), await stateOf(db, !kind.startsWith("cancel"))];
+}
+
+for (const kind of kinds) {
+  for (const seed of seeds(2, 40)) {
+    test(`grouped ${kind} calls have the effect of single ones, seed ${seed}`, async (t) => {
+      const grouped = await outcomeOf(t, seed, kind);
+      t.mock.method(CallGroup.prototype, "apply", () => {});
+      assert.deepEqual(grouped, await outcomeOf(t, seed, kind));
+    });
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Consecutive calls of an async transaction that are of one kind and in one namespace. The commit
+ * applies them together, usually from a draft. If that is not possible or fails, it applies them one
+ * by one, which also gives the client the right error. See docs/design/scheduler.md.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { CommitPreparation } from "../../shard/commit-preparation.ts";
+import { isInternalError } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { EventsScope } from "../events/events-scope-api.ts";
+import {
+  createShardTransactionEventsApi,
+  createTransactionEventsApi,
+} from "../events/events-scope.ts";
+import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+
+export interface CallGroupDependencies {
+  readonly model: EventsModel;
+  readonly clock: Clock;
+  /**
+   * Whether a coordinator has routed the calls to this shard. They may then concern a part of a
+   * divided topic, and the commit may hold locks.
+   */
+  readonly isRouted?: boolean;
+}
+
+export interface GroupedCall {
+  readonly kind: "cancel" | "reschedule" | "cancelRun" | "cancelRunWithoutUndo" | "startOrSignal";
+  readonly namespaceId: number;
+  readonly topic: string;
+  readonly id: string;
+  readonly operation: DeferredEventOperation;
+}
+
+export abstract class CallGroup implements CommitPreparation {
+  readonly calls: GroupedCall[] = [];
+  /** Whether the running operation has applied all calls. */
+  isApplied = false;
+  protected readonly deps: CallGroupDependencies;
+  protected readonly first: GroupedCall;
+  /** The first call on each id, by topic. */
+  protected readonly topics = new Map<string, Map<string, GroupedCall>>();
+
+  constructor(deps: CallGroupDependencies, first: GroupedCall) {
+    this.deps = deps;
+    this.first = first;
+  }
+
+  abstract readonly isNeeded: boolean;
+  abstract prepare(): Promise<void>;
+  abstract release(): void;
+  /** If it returns false, its changes are undone. */
+  protected abstract applyTogether(tx: Transaction): boolean;
+
+  accepts({ kind, namespaceId, topic, id }: GroupedCall): boolean {
+    if (kind !== this.first.kind || namespaceId !== this.first.namespaceId) return false;
+    // The cancel of a run's event may publish another one, with which the run undoes its steps.
+    const isIdempotent = kind === "cancel" && !topic.startsWith(WORKFLOW_TOPIC_PREFIX);
+    return isIdempotent || kind === "startOrSignal" || this.topics.get(topic)?.has(id) !== true;
+  }
+
+  add(call: GroupedCall): void {
+    this.calls.push(call);
+    const byId = this.topics.get(call.topic) ?? new Map<string, GroupedCall>();
+    if (!byId.has(call.id)) this.topics.set(call.topic, byId.set(call.id, call));
+  }
+
+  removeLast(): void {
+    const call = this.calls.pop();
+    const byId = call && this.topics.get(call.topic);
+    if (call === undefined || byId?.get(call.id) !== call) return;
+    byId.delete(call.id);
+    if (byId.size === 0) this.topics.delete(call.topic);
+  }
+
+  /** Applies all calls and sets `isApplied`, or changes nothing. */
+  apply(tx: Transaction, bytesMax = Infinity): void {
+    if (!this.mayApply) return;
+    const before = tx.writtenBytes ?? 0;
+    try {
+      tx.savepoint(() => {
+        if (!this.applyTogether(tx) || (tx.writtenBytes ?? 0) - before > bytesMax) throw notApplied;
+      });
+    } catch (error) {
+      if (error === notApplied) return;
+      // Single changes of events would write even more, and take seconds to fail.
+      const isFinal = isCronosError(error, "TOO_LARGE") && this.first.operation.kind !== "run";
+      if (isFinal || !isCronosError(error) || isInternalError(error)) throw error;
+      return;
+    }
+    this.isApplied = true;
+    tx.onUndone(() => (this.isApplied = false));
+  }
+
+  protected get mayApply(): boolean {
+    return this.calls.length > 1;
+  }
+
+  protected eventsIn(tx: Transaction): EventsScope {
+    const { model, isRouted = false } = this.deps;
+    const create = isRouted ? createShardTransactionEventsApi : createTransactionEventsApi;
+    return create(model, tx, this.first.namespaceId);
+  }
+
+  /** Returns undefined also if the topic is invalid or elsewhere, which its first call reports. */
+  protected findTopic(name: string): Topic | undefined {
+    const { model, isRouted = false } = this.deps;
+    return tryOrUndefined(() => {
+      const ref = topicRef(this.first.namespaceId, name);
+      return isRouted ? model.catalog.findOpen(ref) : model.catalog.findWhole(ref);
+    });
+  }
+
+  /** Publishes the remaining children of large batches in slices. The commit reports a failure. */
+  protected async publishBacklog(name: string): Promise<void> {
+    const { backlog } = this.deps.model.largeBatches;
+    const ref = this.findTopic(name)?.ref;
+    if (ref === undefined) return;
+    if (this.deps.isRouted === true) await backlog.publishWithoutWaiting(ref);
+    else await backlog.whenPublished(ref)?.catch(() => {});
+  }
+}
+
+const notApplied = new Error("The calls must be applied one by one");

@@ -1,0 +1,70 @@
+/** Divides the calls of an async transaction into groups (call-group.ts). */
+import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
+import type { CallGroup, CallGroupDependencies, GroupedCall } from "./call-group.ts";
+import { CancelGroup } from "./cancel-group.ts";
+import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+import { RescheduleGroup } from "./reschedule-group.ts";
+import { StartSignalGroup } from "./start-signal-group.ts";
+
+export class CallGrouper {
+  readonly #deps: CallGroupDependencies;
+  #open: CallGroup | undefined;
+  /** The first group with a delayed start, by topic. */
+  readonly #delaying = new Map<string, CallGroup>();
+
+  constructor(deps: CallGroupDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Adds the call to the open group or to a new one, and returns that group. */
+  add(call: GroupedCall): CallGroup {
+    const open = this.#open;
+    const joins = open?.accepts(call) === true && open.calls.length < SELECTED_IDS_MAX;
+    const group = (this.#open = joins ? open : this.#newGroup(call));
+    group.add(call);
+    if (group instanceof StartSignalGroup && isDelayedStart(call.operation)) {
+      const first = this.#delaying.get(call.topic) ?? group;
+      this.#delaying.set(call.topic, first);
+      // A drafted delay begins before the commit, so the run could overtake an earlier one.
+      if (first !== group) group.mayDraft = false;
+    }
+    return group;
+  }
+
+  /** Keeps later calls behind a call that is in no group. */
+  close(): void {
+    this.#open = undefined;
+  }
+
+  #newGroup(call: GroupedCall): CallGroup {
+    if (call.kind === "startOrSignal") return new StartSignalGroup(this.#deps, call);
+    if (call.kind === "reschedule") return new RescheduleGroup(this.#deps, call);
+    return new CancelGroup(this.#deps, call);
+  }
+}
+
+/** Returns undefined if the operation cannot join a group. */
+export function groupedCallOf(
+  namespaceId: number,
+  operation: DeferredEventOperation,
+): GroupedCall | undefined {
+  if ("selector" in operation) {
+    const { kind } = operation;
+    const { topic, ids, prefix, meta } = operation.selector;
+    const id = ids?.length === 1 && prefix === undefined && meta === undefined ? ids[0] : undefined;
+    if (typeof id !== "string" || typeof topic !== "string") return undefined;
+    return { kind, namespaceId, topic, id, operation };
+  }
+  if (operation.kind !== "run") return undefined;
+  const { operation: name, request } = operation.command;
+  if (name === "startRun" || name === "signalRun")
+    return { kind: "startOrSignal", namespaceId, topic: request.topic, id: request.id, operation };
+  if (name !== "cancelRun") return undefined;
+  const kind = request.undo === false ? "cancelRunWithoutUndo" : "cancelRun";
+  return { kind, namespaceId, topic: request.topic, id: request.id, operation };
+}
+
+function isDelayedStart(call: DeferredEventOperation): boolean {
+  if (call.kind !== "run" || call.command.operation !== "startRun") return false;
+  return (call.command.request.in ?? 0) > 0;
+}

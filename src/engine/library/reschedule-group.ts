@@ -1,0 +1,55 @@
+/** Calls that each reschedule one event. Each has its own time, but a block is rewritten only once. */
+import type { LocatedIds } from "../../models/events/changes/located-ids.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { createRescheduleChange } from "../events/event-lookup-and-change.ts";
+import { CallGroup } from "./call-group.ts";
+
+/** Fewer ids are looked up within about 10 ms. */
+const LOCATED_IDS_MIN = 300;
+
+export class RescheduleGroup extends CallGroup {
+  readonly #located = new Map<string, LocatedIds | undefined>();
+
+  get isNeeded(): boolean {
+    return [...this.topics].some(([name, calls]) => this.#isLarge(name, [...calls.keys()]));
+  }
+
+  async prepare(): Promise<void> {
+    for (const [name, calls] of this.topics) {
+      const ids = [...calls.keys()];
+      if (!this.#isLarge(name, ids)) continue;
+      await this.publishBacklog(name);
+      const topic = this.findTopic(name);
+      if (topic) this.#located.set(name, await this.deps.model.changes.locate(topic, ids));
+    }
+  }
+
+  release(): void {
+    for (const located of this.#located.values()) located?.draft.release();
+    this.#located.clear();
+  }
+
+  protected applyTogether(tx: Transaction): boolean {
+    for (const [name, calls] of this.topics) {
+      const times = new Map<string, number>();
+      for (const { id, operation } of calls.values()) {
+        const { at } = operation as { readonly at: number };
+        // It throws if the time is invalid.
+        createRescheduleChange(at, tx.now);
+        times.set(id, at);
+      }
+      const topic = this.findTopic(name);
+      const request = { byId: times, located: this.#located.get(name) };
+      if (!topic || !this.deps.model.changes.rescheduleEach(tx, topic, request)) return false;
+    }
+    return true;
+  }
+
+  #isLarge(name: string, ids: readonly string[]): boolean {
+    const topic = this.findTopic(name)?.ref;
+    if (topic === undefined) return false;
+    return (
+      ids.length >= LOCATED_IDS_MIN || this.deps.model.changes.preparer.isLarge({ topic, ids })
+    );
+  }
+}
