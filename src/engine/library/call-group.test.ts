@@ -142,3 +142,21 @@ test("the event of a parent is not cancelled together with others", async (t) =>
     [[false], 2],
   );
 });
+
+test("delayed starts do not overtake a run that an earlier publish has delayed", async (t) => {
+  const { lives, done, afterDraft } = await start(t);
+  const delayed = { topic: "workflow.a", in: 1e6 };
+  afterDraft(() => new Promise<void>((resolve) => lives.node.clock.after(10, resolve)));
+  await done(
+    lives.db.transactAsync(async ({ events }) => {
+      await events.publish({ ...delayed, id: "first", payload: "1" });
+      for (let n = 0; n < 100; n++)
+        await events.changeRun({
+          operation: "startRun",
+          request: { ...delayed, id: `n${n}`, input: "1" },
+        });
+    }),
+  );
+  const timeOf = async (id: string) => (await done(lives.db.events.get(delayed.topic, id)))?.at;
+  assert.equal(await timeOf("n0"), await timeOf("first"));
+});

@@ -1,5 +1,7 @@
 /** Divides the calls of an async transaction into groups (call-group.ts). */
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
+import type { AnyEventInput } from "../events/events-api.ts";
 import type { CallGroup, CallGroupDependencies, GroupedCall } from "./call-group.ts";
 import { CancelGroup } from "./cancel-group.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
@@ -11,6 +13,8 @@ export class CallGrouper {
   #open: CallGroup | undefined;
   /** The first group with a delayed start, by topic. */
   readonly #delaying = new Map<string, CallGroup>();
+  /** Whether a call outside of the groups may have started a run with a delay. */
+  #hasOtherDelays = false;
 
   constructor(deps: CallGroupDependencies) {
     this.#deps = deps;
@@ -26,7 +30,7 @@ export class CallGrouper {
       const first = this.#delaying.get(call.topic) ?? group;
       this.#delaying.set(call.topic, first);
       // A drafted delay begins before the commit, so the run could overtake an earlier one.
-      if (first !== group) group.mayDraft = false;
+      if (first !== group || this.#hasOtherDelays) group.mayDraft = false;
     }
     return group;
   }
@@ -34,6 +38,16 @@ export class CallGrouper {
   /** Keeps later calls behind a call that is in no group. */
   close(): void {
     this.#open = undefined;
+  }
+
+  /** Works like close() for a call that publishes this event, or unknown ones. */
+  addOtherPublish(event?: AnyEventInput): void {
+    this.close();
+    this.#hasOtherDelays ||=
+      event === undefined ||
+      ("in" in event &&
+        (event.in ?? 0) > 0 &&
+        String(event.topic).startsWith(WORKFLOW_TOPIC_PREFIX));
   }
 
   #newGroup(call: GroupedCall): CallGroup {

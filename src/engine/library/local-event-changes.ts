@@ -28,7 +28,8 @@ export class LocalEventChanges {
     const transaction = this.#transaction;
     const call = groupedCallOf(namespaceId, change);
     if (call !== undefined) return this.#addToGroup(call, heldBytes);
-    this.#groups.close();
+    if (change.kind === "publish") this.#groups.addOtherPublish(change.event);
+    else this.#groups.close();
     if (change.kind === "publish" && mayJoinGroup(change.event)) {
       const { event, options } = change;
       return this.#publishes.add({ namespaceId, event, options, heldBytes });
@@ -39,7 +40,8 @@ export class LocalEventChanges {
       transaction.atCommit((tx) => atomic.apply(tx), heldBytes);
       return transaction.prepareCommit(atomic);
     }
-    if (change.kind !== "settle") this.beforeOtherPublish();
+    if (change.kind === "batch") this.beforeOtherPublish();
+    else if (change.kind !== "settle") this.#publishes.beforeOtherPublish();
     transaction.atCommit((tx) => {
       applyDeferredEventOperation(createTransactionEventsApi(model, tx, namespaceId), change);
     }, heldBytes);
@@ -47,7 +49,7 @@ export class LocalEventChanges {
 
   /** Keeps later publishes behind an operation that publishes events by itself. */
   beforeOtherPublish(): void {
-    this.#groups.close();
+    this.#groups.addOtherPublish();
     this.#publishes.beforeOtherPublish();
   }
 

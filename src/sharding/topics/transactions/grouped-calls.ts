@@ -27,7 +27,9 @@ export class GroupedTopicChanges {
       const mayJoin = (change.kind === "run" || "selector" in change) && !needsResult(change);
       const call = mayJoin ? groupedCallOf(change.namespaceId, change) : undefined;
       const group = call && grouper.add(call);
-      if (group === undefined) grouper.close();
+      if (change.kind === "publish") grouper.addOtherPublish(change.event);
+      else if (change.kind === "children") grouper.addOtherPublish();
+      else if (group === undefined) grouper.close();
       else if (group.calls.length === 1) this.groups.push(group);
       this.#byPosition.push(group);
     }
