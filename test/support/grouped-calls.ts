@@ -1,4 +1,4 @@
-/** Transactions with many calls of one kind, which alternate between two topics. */
+/** Transactions with many calls, which alternate between two topics. */
 import type { TestContext } from "node:test";
 import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import type { RemoteTransactionEvents } from "../../src/engine/library/async-transaction-api.ts";
@@ -41,6 +41,17 @@ export const groupedCalls = {
   reschedule: [
     "100 pending, 100 moved, 0 running",
     (tx, topic, id) => tx.reschedule({ topic, ids: [id] }, FAR_TIME + ids.indexOf(id)),
+  ],
+  interleaved: [
+    "300 pending, 0 moved, 0 running",
+    async (tx, topic, id) => {
+      const fields = { id: `${topic}-${id}`, in: 1e9 };
+      await tx.changeRun({
+        operation: "startRun",
+        request: { ...fields, topic: "workflow.a", input: "1" },
+      });
+      await tx.publish({ ...fields, topic: "workflow.b", payload: "1" });
+    },
   ],
 } satisfies Record<string, [after: string, call: Call]>;
 export const unchangedRuns = "100 pending, 0 moved, 0 running";

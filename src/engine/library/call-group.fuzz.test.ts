@@ -12,10 +12,13 @@ import { acceptsCancel } from "../../models/events/run-data/run-types.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
 import { workflowRowPrefix } from "../../models/events/topics/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
+import type { PublishOptions } from "../events/events-api.ts";
 import { open } from "../open/open.ts";
 import { CallGroup } from "./call-group.ts";
+import { groupedCallOf } from "./call-grouper.ts";
 import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+import { InterleavedCalls } from "./interleaved-calls.ts";
 
 const HOUR_MS = 3_600_000;
 /** All databases start at the same simulated time, so that their rows can be compared. */
@@ -105,6 +108,44 @@ function callsOf(random: SeededRandom, kind: Kind): DeferredEventOperation[] {
   });
 }
 
+function publishOf(
+  random: SeededRandom,
+  target: Target,
+  options: PublishOptions,
+): DeferredEventOperation {
+  const id = random.below(2) === 0 ? target.id : `n${random.below(60)}`;
+  const event = { ...target, id, payload: String(random.below(99)), in: random.below(2) * HOUR_MS };
+  return { kind: "publish", event, options };
+}
+
+/** A loop with a few calls for each item, and rarely a call that none may overtake. */
+function interleavedCalls(random: SeededRandom): DeferredEventOperation[] {
+  const left: (Kind | "publish")[] = [...kinds, "publish", "publish"];
+  const body = Array.from({ length: 3 + random.below(2) }, () => {
+    const kind = must(left.splice(random.below(left.length), 1)[0]);
+    const isOnRuns = kind === "startOrSignal" || kind === "cancelRun" || random.below(6) === 0;
+    const topic = pick(random, isOnRuns ? workflows : ["plain", "jobs"]);
+    const options = pick(random, [
+      {},
+      {},
+      { allowDuplicate: true },
+      { replace: true },
+      { replace: true, keepTime: true },
+    ]);
+    // The first ids are those of the batch, and of runs without keys or steps to undo.
+    return { kind, topic, options, own: pick(random, [ids, ids.slice(4), ids.slice(3, 6)]) };
+  });
+  return Array.from({ length: 110 }, () => body)
+    .flat()
+    .map(({ kind, topic, options, own }) => {
+      if (random.below(1000) === 0) return { kind: "cancel", selector: { topic, prefix: "n1" } };
+      const target = { topic, id: pick(random, own) };
+      if (kind === "publish") return publishOf(random, target, options);
+      const isNew = kind !== "startOrSignal" && random.below(3) > 0;
+      return callOf(random, kind, isNew ? { topic, id: `n${random.below(200)}` } : target);
+    });
+}
+
 async function disturb(db: Database, random: SeededRandom): Promise<void> {
   for (let n = random.below(8); n > 0; n--) {
     const call = pick(random, callsOf(random, pick(random, kinds)));
@@ -116,7 +157,7 @@ async function disturb(db: Database, random: SeededRandom): Promise<void> {
 }
 
 /** After a cancel, the order of the events that undo steps or take a key's slot is not defined. */
-async function stateOf(db: Database, isOrdered: boolean) {
+async function stateOf(db: Database, ordered: readonly string[], hasOffsets: boolean) {
   const { shard, topics: parts } = db.shardParts;
   const { results, catalog } = parts.model;
   while (lastOutboxKey(shard.tip) !== undefined) await results.outbox.flush();
@@ -127,7 +168,13 @@ async function stateOf(db: Database, isOrdered: boolean) {
   for (const topic of topics) {
     const stored = await collectItems(db.events.replay({ topic }));
     const texts = stored.map((it) =>
-      JSON.stringify([it.id, it.at, it.meta, isOrdered && it.offset]),
+      JSON.stringify([
+        it.id,
+        it.at,
+        it.meta,
+        String(it.payload),
+        hasOffsets && ordered.includes(topic) && it.offset,
+      ]),
     );
     state.push(
       texts.toSorted(),
@@ -135,7 +182,7 @@ async function stateOf(db: Database, isOrdered: boolean) {
     );
   }
   await db.clock.advance(3 * HOUR_MS);
-  for (const topic of isOrdered ? topics : []) {
+  for (const topic of ordered) {
     const taken = await db.events.takeEncoded({ topic, group: "workers", count: 500, waitMs: 0 })
       .taken;
     const delivered = taken.flatMap(({ events }) => events.map((it) => decodeEvent(it)));
@@ -144,7 +191,7 @@ async function stateOf(db: Database, isOrdered: boolean) {
   return state;
 }
 
-async function outcomeOf(t: TestContext, seed: number, kind: Kind) {
+async function outcomeOf(t: TestContext, seed: number, kind: Kind | "interleaved") {
   const random = new SeededRandom(seed);
   const db = await openInMemory();
   t.after(() => db.close({ timeoutMs: 0 }));
@@ -160,12 +207,13 @@ async function outcomeOf(t: TestContext, seed: number, kind: Kind) {
     return drafted;
   };
   t.mock.method(shard.drafts, "build", disturbed, { times: 2 });
-  const calls = callsOf(random, kind);
+  const calls = kind === "interleaved" ? interleavedCalls(random) : callsOf(random, kind);
   const committing = db.transactAsync(async ({ events }) => {
     for (const call of calls) {
       if (call.kind === "cancel") await events.cancel(call.selector);
+      else if (call.kind === "publish") await events.publish(call.event, call.options);
       else if (call.kind === "reschedule") await events.reschedule(call.selector, call.at);
-      else if (call.kind === "run" && call.command.operation === "cancelRun") {
+      else if (kind === "cancelRun" && call.kind === "run" && call.command.operation === kind) {
         const run = await db.events.getRun({ ...call.command.request, isBrief: true });
         await events.changeRun({
           ...call.command,
@@ -174,14 +222,25 @@ async function outcomeOf(t: TestContext, seed: number, kind: Kind) {
       } else if (call.kind === "run") await events.changeRun(call.command);
     }
   });
-  return [await committing.catch(String), await stateOf(db, !kind.startsWith("cancel"))];
+  const cancelled = calls
+    .map((call) => groupedCallOf(0, call))
+    .filter((it) => it?.kind.startsWith("cancel"));
+  const ordered = topics.filter(
+    (topic) => !workflows.includes(topic) || cancelled.every((it) => it?.topic !== topic),
+  );
+  // An event that its own group replaces gets no offset.
+  const hasOffsets = !calls.some(
+    (call) => call.kind === "publish" && call.options.replace === true,
+  );
+  return [await committing.catch(String), await stateOf(db, ordered, hasOffsets)];
 }
 
-for (const kind of kinds) {
+for (const kind of [...kinds, "interleaved"] as const) {
   for (const seed of seeds(2, 40)) {
     test(`grouped ${kind} calls have the effect of single ones, seed ${seed}`, async (t) => {
       const grouped = await outcomeOf(t, seed, kind);
       t.mock.method(CallGroup.prototype, "apply", () => {});
+      t.mock.method(InterleavedCalls.prototype, "apply", () => {});
       assert.deepEqual(grouped, await outcomeOf(t, seed, kind));
     });
   }

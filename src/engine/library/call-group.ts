@@ -3,7 +3,6 @@
  * applies them together, usually from a draft. If that is not possible or fails, it applies them one
  * by one, which also gives the client the right error. See docs/design/scheduler.md.
  */
-import { isCronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -11,14 +10,15 @@ import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
-import { isInternalError } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import {
   createShardTransactionEventsApi,
   createTransactionEventsApi,
 } from "../events/events-scope.ts";
+import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+import { tryToApply } from "./try-to-apply.ts";
 
 export interface CallGroupDependencies {
   readonly model: EventsModel;
@@ -82,20 +82,19 @@ export abstract class CallGroup implements CommitPreparation {
   /** Applies all calls and sets `isApplied`, or changes nothing. */
   apply(tx: Transaction, bytesMax = Infinity): void {
     if (!this.mayApply) return;
-    const before = tx.writtenBytes ?? 0;
-    try {
-      tx.savepoint(() => {
-        if (!this.applyTogether(tx) || (tx.writtenBytes ?? 0) - before > bytesMax) throw notApplied;
-      });
-    } catch (error) {
-      if (error === notApplied) return;
-      // Single changes of events would write even more, and take seconds to fail.
-      const isFinal = isCronosError(error, "TOO_LARGE") && this.first.operation.kind !== "run";
-      if (isFinal || !isCronosError(error) || isInternalError(error)) throw error;
-      return;
-    }
+    // Single changes of events would write even more, and take seconds to fail.
+    const throwsTooLarge = this.first.operation.kind !== "run";
+    if (!tryToApply(tx, { bytesMax, throwsTooLarge }, () => this.applyTogether(tx))) return;
     this.isApplied = true;
     tx.onUndone(() => (this.isApplied = false));
+  }
+
+  /** Applies all calls, one by one if necessary. */
+  applyAll(tx: Transaction): void {
+    this.apply(tx);
+    if (this.isApplied) return;
+    const events = this.eventsIn(tx);
+    for (const { operation } of this.calls) applyDeferredEventOperation(events, operation);
   }
 
   protected get mayApply(): boolean {
@@ -126,5 +125,3 @@ export abstract class CallGroup implements CommitPreparation {
     else await backlog.whenPublished(ref)?.catch(() => {});
   }
 }
-
-const notApplied = new Error("The calls must be applied one by one");

@@ -20,6 +20,11 @@ export class CallGrouper {
     this.#deps = deps;
   }
 
+  /** Whether a call so far may have started a run with a delay. */
+  get hasDelays(): boolean {
+    return this.#hasOtherDelays || this.#delaying.size > 0;
+  }
+
   /** Adds the call to the open group or to a new one, and returns that group. */
   add(call: GroupedCall): CallGroup {
     const open = this.#open;

@@ -1,13 +1,16 @@
 /** Queues the event operations of one interactive transaction for its commit on this shard. */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import { AtomicEventChange } from "../events/atomic-event-change.ts";
 import type { ReplacementDraftDependencies } from "../events/drafted-replacement.ts";
 import { createTransactionEventsApi } from "../events/events-scope.ts";
-import { mayJoinGroup } from "../events/publish-group.ts";
 import type { CallGroup, GroupedCall } from "./call-group.ts";
-import { CallGrouper, groupedCallOf } from "./call-grouper.ts";
+import { CallGrouper } from "./call-grouper.ts";
+import { sortableCallOf } from "./call-order.ts";
+import type { SortableCall } from "./call-order.ts";
 import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+import { InterleavedCalls } from "./interleaved-calls.ts";
 import { LocalPublishes } from "./local-publishes.ts";
 
 export class LocalEventChanges {
@@ -15,6 +18,7 @@ export class LocalEventChanges {
   readonly #transaction: InteractiveTransaction;
   readonly #publishes: LocalPublishes;
   readonly #groups: CallGrouper;
+  #interleaved: InterleavedCalls | undefined;
 
   constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
     this.#deps = deps;
@@ -26,15 +30,10 @@ export class LocalEventChanges {
   add(namespaceId: number, change: DeferredEventOperation, heldBytes: number): void {
     const { model, clock } = this.#deps;
     const transaction = this.#transaction;
-    const call = groupedCallOf(namespaceId, change);
-    if (call !== undefined) return this.#addToGroup(call, heldBytes);
+    const call = sortableCallOf(namespaceId, change);
+    if (call !== undefined) return this.#addSortable(call, heldBytes);
+    this.#endGroups();
     if (change.kind === "publish") this.#groups.addOtherPublish(change.event);
-    else this.#groups.close();
-    if (change.kind === "publish" && mayJoinGroup(change.event)) {
-      const { event, options } = change;
-      return this.#publishes.add({ namespaceId, event, options, heldBytes });
-    }
-    this.#publishes.endGroups();
     if ("selector" in change) {
       const atomic = new AtomicEventChange(model, { ...change, namespaceId }, () => clock.now());
       transaction.atCommit((tx) => atomic.apply(tx), heldBytes);
@@ -49,17 +48,53 @@ export class LocalEventChanges {
 
   /** Keeps later publishes behind an operation that publishes events by itself. */
   beforeOtherPublish(): void {
+    this.#endGroups();
     this.#groups.addOtherPublish();
     this.#publishes.beforeOtherPublish();
   }
 
-  #addToGroup(call: GroupedCall, heldBytes: number): void {
+  /** No group may reach beyond its InterleavedCalls, which applies either all of its calls or none. */
+  #endGroups(): void {
+    this.#groups.close();
+    if (this.#interleaved?.isNeeded === true) this.#publishes.beforeOtherPublish();
+    else this.#publishes.endGroups();
+    this.#interleaved = undefined;
+  }
+
+  #addSortable(call: SortableCall, heldBytes: number): void {
+    const interleaved = (this.#interleaved ??= new InterleavedCalls(this.#deps, this.#groups));
+    const applySorted = (tx: Transaction): boolean => {
+      if (interleaved.calls[0] === call) interleaved.apply(tx);
+      return interleaved.isApplied;
+    };
+    if (call.kind === "publish") {
+      const { event, options } = call.operation;
+      this.#groups.addOtherPublish(event);
+      this.#publishes.add(
+        { namespaceId: call.namespaceId, event, options, heldBytes },
+        applySorted,
+      );
+    } else this.#addToGroup(call, heldBytes, applySorted);
+    interleaved.add(call);
+    if (interleaved.calls.length === 1) this.#transaction.prepareCommit(interleaved);
+    this.#transaction.onUndone(() => {
+      this.#endGroups();
+      interleaved.calls.pop();
+    });
+  }
+
+  #addToGroup(
+    call: GroupedCall,
+    heldBytes: number,
+    applySorted: (tx: Transaction) => boolean,
+  ): void {
     const { namespaceId, operation } = call;
     const transaction = this.#transaction;
     if (operation.kind === "run") this.#publishes.beforeOtherPublish();
     else this.#publishes.endGroups();
     // This comes first, because it throws if the transaction is too large.
     transaction.atCommit((tx) => {
+      if (applySorted(tx)) return;
       if (group.calls[0] === call) group.apply(tx);
       if (group.isApplied) return;
       applyDeferredEventOperation(
@@ -69,9 +104,6 @@ export class LocalEventChanges {
     }, heldBytes);
     const group: CallGroup = this.#groups.add(call);
     if (group.calls.length === 1) transaction.prepareCommit(group);
-    transaction.onUndone(() => {
-      this.#groups.close();
-      group.removeLast();
-    });
+    transaction.onUndone(() => group.removeLast());
   }
 }

@@ -48,11 +48,14 @@ export class LocalPublishes implements CommitPreparation {
     this.#transaction = transaction;
   }
 
-  add(publish: QueuedPublish): void {
+  /** The commit skips a group if `applySorted` of its first publish returns true. */
+  add(publish: QueuedPublish, applySorted?: (tx: Transaction) => boolean): void {
     const transaction = this.#transaction;
     let first: QueuedGroup | undefined;
     // Each event has a callback, which counts toward the transaction's size.
-    const run = (tx: Transaction): void => first && this.#apply(tx, first);
+    const run = (tx: Transaction): void => {
+      if (first !== undefined && applySorted?.(tx) !== true) this.#apply(tx, first);
+    };
     transaction.atCommit(run, publish.heldBytes);
     this.#lastCallback = run;
     const group = this.#open.add(publish);

@@ -13,6 +13,8 @@ const DRAFTED_CALLS_MIN = 100;
 
 export class StartSignalGroup extends CallGroup {
   mayDraft = true;
+  /** The draft needs this to foresee the id of a new workflow's topic. */
+  earlierNewTopics = 0;
   #drafted: Drafted<DraftedRunCommands> | undefined;
 
   get isNeeded(): boolean {
@@ -22,7 +24,11 @@ export class StartSignalGroup extends CallGroup {
   async prepare(): Promise<void> {
     for (const name of this.topics.keys()) await this.publishBacklog(name);
     const { runs } = this.deps.model;
-    this.#drafted = await runs.draftCommands(this.first.namespaceId, () => this.#commands());
+    this.#drafted = await runs.draftCommands(
+      this.first.namespaceId,
+      () => this.#commands(),
+      this.earlierNewTopics,
+    );
   }
 
   release(): void {

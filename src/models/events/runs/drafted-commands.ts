@@ -30,6 +30,8 @@ export type StartOrSignal = Extract<RunCommand, { operation: "startRun" | "signa
 
 export interface DraftedCommandsDependencies extends DraftedRunEventsDependencies {
   readonly namespaceId: number;
+  /** How many topics the operation will create before it applies the commands. */
+  readonly earlierNewTopics: number;
   readonly catalog: TopicCatalog;
   readonly quota: NewRunWorkQuota;
   /** Prepares the topic as a start does. Returns undefined if runs cannot be stored yet. */
@@ -64,11 +66,12 @@ export class DraftedRunCommands {
   /** All runs start at one time, as in an operation, so that their delays keep their order. */
   #startedAt = 0;
   #now = 0;
-  #newTopics = 0;
+  #newTopics: number;
 
   constructor(deps: DraftedCommandsDependencies, draft: WriteDraft) {
     this.#deps = deps;
     this.#draft = draft;
+    this.#newTopics = deps.earlierNewTopics;
   }
 
   *write(commands: Iterable<StartOrSignal>): Steps<this> {

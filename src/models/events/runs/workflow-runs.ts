@@ -150,9 +150,11 @@ export class WorkflowRuns {
   draftCommands(
     namespaceId: number,
     commands: () => Iterable<StartOrSignal>,
+    earlierNewTopics: number,
   ): Promise<Drafted<DraftedRunCommands> | undefined> {
     const deps: DraftedCommandsDependencies = {
       ...this.#ends,
+      earlierNewTopics,
       namespaceId,
       catalog: this.#catalog,
       quota: this.#quota,

@@ -4,29 +4,40 @@
  */
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { CallGroup } from "../../../engine/library/call-group.ts";
-import { CallGrouper, groupedCallOf } from "../../../engine/library/call-grouper.ts";
+import { CallGrouper } from "../../../engine/library/call-grouper.ts";
+import { sortableCallOf } from "../../../engine/library/call-order.ts";
+import { InterleavedCalls } from "../../../engine/library/interleaved-calls.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import type { PreparedTopicChange } from "./stored-changes.ts";
 
 type Dependencies = Pick<TopicRoutingDependencies, "model" | "shard" | "clock" | "links">;
+type Group = CallGroup | InterleavedCalls;
 
 export class GroupedTopicChanges {
-  readonly groups: CallGroup[] = [];
+  readonly groups: Group[] = [];
   readonly #deps: Dependencies;
   readonly #changes: readonly PreparedTopicChange[];
   readonly #byPosition: (CallGroup | undefined)[] = [];
+  readonly #interleaved: (InterleavedCalls | undefined)[] = [];
 
   constructor(deps: Dependencies, changes: readonly PreparedTopicChange[]) {
     this.#deps = deps;
     this.#changes = changes;
     if (changes.length < 2) return;
-    const grouper = new CallGrouper({ model: deps.model, clock: deps.clock, isRouted: true });
+    const groupDeps = { model: deps.model, clock: deps.clock, isRouted: true };
+    const grouper = new CallGrouper(groupDeps);
     for (const change of changes) {
-      const mayJoin = (change.kind === "run" || "selector" in change) && !needsResult(change);
-      const call = mayJoin ? groupedCallOf(change.namespaceId, change) : undefined;
-      const group = call && grouper.add(call);
+      const isCall = change.kind === "run" || change.kind === "publish" || "selector" in change;
+      const call =
+        isCall && !needsResult(change) ? sortableCallOf(change.namespaceId, change) : undefined;
+      const interleaved =
+        call && (this.#interleaved.at(-1) ?? new InterleavedCalls(groupDeps, grouper));
+      if (call !== undefined) interleaved?.add(call);
+      if (interleaved?.calls.length === 1) this.groups.push(interleaved);
+      this.#interleaved.push(interleaved);
+      const group = call === undefined || call.kind === "publish" ? undefined : grouper.add(call);
       if (change.kind === "publish") grouper.addOtherPublish(change.event);
       else if (change.kind === "children") grouper.addOtherPublish();
       else if (group === undefined) grouper.close();
@@ -41,6 +52,7 @@ export class GroupedTopicChanges {
 
   /** Returns whether the change at this position was applied with its group. */
   apply(tx: Transaction, at: number): boolean {
+    if (this.#applySorted(tx, at)) return true;
     const group = this.#byPosition[at];
     if (group === undefined) return false;
     if (this.#byPosition[at - 1] !== group && this.#hasTopics(group, at)) {
@@ -51,8 +63,16 @@ export class GroupedTopicChanges {
     return group.isApplied;
   }
 
+  #applySorted(tx: Transaction, at: number): boolean {
+    const calls = this.#interleaved[at];
+    if (calls?.isNeeded !== true) return false;
+    if (this.#interleaved[at - 1] !== calls && this.#hasTopics(calls, at))
+      calls.apply(tx, tx.atFinish === undefined ? Infinity : this.#deps.shard.operationBytesMax);
+    return calls.isApplied;
+  }
+
   /** A topic may have been deleted since it was routed or prepared. Only the meta shard creates one. */
-  #hasTopics({ calls }: CallGroup, from: number): boolean {
+  #hasTopics({ calls }: Group, from: number): boolean {
     const { model, links } = this.#deps;
     return calls.every(({ namespaceId, topic }, index) => {
       const id = model.catalog.find(topicRef(namespaceId, topic))?.id;
@@ -62,6 +82,8 @@ export class GroupedTopicChanges {
   }
 }
 
-function needsResult({ mayFail, foreseen, actor }: PreparedTopicChange): boolean {
-  return mayFail === true || foreseen !== undefined || actor !== undefined;
+function needsResult({ mayFail, foreseen, expected, actor }: PreparedTopicChange): boolean {
+  return (
+    mayFail === true || foreseen !== undefined || expected !== undefined || actor !== undefined
+  );
 }

@@ -1,0 +1,98 @@
+/**
+ * Sorts the calls of a transaction so that those of one kind become consecutive.
+ *
+ * A call overtakes another only if they commute: they are on different topics, or they have different
+ * ids and one only removes an event. That holds unless a call has effects elsewhere, which depends on
+ * the state at the commit: see isSelfContained().
+ */
+import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
+import { isWorkflowTopic, readTextRow, runRowKey } from "../../models/events/runs/run-keys.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { mayJoinGroup } from "../events/publish-group.ts";
+import { hasReplaceOption } from "../events/publish-options.ts";
+import type { GroupedCall } from "./call-group.ts";
+import { groupedCallOf } from "./call-grouper.ts";
+import type { DeferredEventOperation } from "./deferred-event-operation.ts";
+
+/**
+ * Matches the row of a run whose cancel publishes events. A group would publish them in another order.
+ * Searching the text is much faster than parsing it, and a false match does no harm.
+ */
+const linkedRunText = /"(?:hasChildren|parent|slot)":|"hasUndo":true/;
+
+interface PublishCall extends Omit<GroupedCall, "kind"> {
+  readonly kind: "publish";
+  readonly operation: DeferredEventOperation & { readonly kind: "publish" };
+}
+
+export type SortableCall = GroupedCall | PublishCall;
+
+/** The positions of the last lists that a call on one topic may have to follow. */
+interface TopicPositions {
+  publishing: number;
+  readonly byId: Map<string, number>;
+}
+
+/** Returns undefined if no call may overtake the operation. */
+export function sortableCallOf(
+  namespaceId: number,
+  operation: DeferredEventOperation,
+): SortableCall | undefined {
+  if (operation.kind !== "publish") return groupedCallOf(namespaceId, operation);
+  if (!mayJoinGroup(operation.event)) return undefined;
+  const { topic, id } = operation.event;
+  return { kind: "publish", namespaceId, topic, id: String(id), operation };
+}
+
+/** Returns lists of calls of one kind, in the order in which they must be applied. */
+export function* sortCalls(calls: readonly SortableCall[]): Steps<SortableCall[][]> {
+  const lists: SortableCall[][] = [];
+  const lastOfKind = new Map<string, number>();
+  const topics = new Map<string, TopicPositions>();
+  yield* forEachInSteps(calls, (call) => {
+    const kind = `${call.namespaceId} ${call.kind}`;
+    const name = `${call.namespaceId} ${call.topic}`;
+    const topic = topics.get(name) ?? { publishing: 0, byId: new Map<string, number>() };
+    // A cancelled run may publish an event to undo its steps, or to pass on its key's slot.
+    const mayPublish = call.kind !== "cancel" || call.topic.startsWith(WORKFLOW_TOPIC_PREFIX);
+    const earliest = Math.max(topic.byId.get(call.id) ?? 0, mayPublish ? topic.publishing : 0);
+    const last = lastOfKind.get(kind) ?? -1;
+    const position = last >= earliest ? last : lists.length;
+    (lists[position] ??= []).push(call);
+    lastOfKind.set(kind, position);
+    topics.set(name, topic);
+    topic.byId.set(call.id, position);
+    if (mayPublish) topic.publishing = position;
+    return 0;
+  });
+  return lists;
+}
+
+/**
+ * Returns false if the call may affect others through a quota, a batch, a key, a parent or a child.
+ * No sortable call links two topics, so it is enough to check before the first one.
+ */
+export function isSelfContained(model: EventsModel, view: ReadView, call: SortableCall): boolean {
+  const topic = model.catalog.find(topicRef(call.namespaceId, call.topic));
+  if (topic !== undefined && topic.backlog.length > 0) return false;
+  if (onlyAdds(call.operation)) return true;
+  // The call may free some of a quota.
+  if (model.onStored !== undefined) return false;
+  // Only the end of an event or a run follows links.
+  if (topic === undefined || call.kind === "startOrSignal" || call.kind === "reschedule")
+    return true;
+  const link = topic.jobs.hasBatches && view.get(batchRowKeys.link(topic.id, call.id));
+  if (link !== undefined) return false;
+  const run = isWorkflowTopic(topic) ? readTextRow(view, runRowKey(topic.id, call.id)) : undefined;
+  return run === undefined || !linkedRunText.test(run);
+}
+
+function onlyAdds(operation: DeferredEventOperation): boolean {
+  if (operation.kind === "publish") return !hasReplaceOption(operation.options.replace);
+  return operation.kind === "run" && operation.command.operation === "startRun";
+}

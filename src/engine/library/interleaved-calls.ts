@@ -1,0 +1,102 @@
+/**
+ * Consecutive calls of an async transaction whose kinds alternate, as in a loop that does several
+ * things for each item. The commit applies them sorted into groups (call-order.ts). If that is not
+ * possible or fails, it applies them in the given order, which also gives the client the right error.
+ */
+import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
+import type { CommitPreparation } from "../../shard/commit-preparation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { OpenPublishGroups } from "../events/publish-group.ts";
+import type { CallGroupDependencies } from "./call-group.ts";
+import { CallGrouper } from "./call-grouper.ts";
+import { isSelfContained, sortCalls } from "./call-order.ts";
+import type { SortableCall } from "./call-order.ts";
+import { SortedPublishes } from "./sorted-publishes.ts";
+import { StartSignalGroup } from "./start-signal-group.ts";
+import { tryToApply } from "./try-to-apply.ts";
+
+/** With fewer changes of the kind, the given order takes at most about 50 ms longer. */
+const ALTERNATIONS_MIN = 100;
+
+interface SortedGroup extends CommitPreparation {
+  applyAll(tx: Transaction): void;
+}
+
+export class InterleavedCalls implements CommitPreparation {
+  readonly calls: SortableCall[] = [];
+  /** Whether the running operation has applied all calls. */
+  isApplied = false;
+  readonly #deps: CallGroupDependencies;
+  readonly #followsDelays: boolean;
+  #alternations = 0;
+  #groups: readonly SortedGroup[] = [];
+
+  /** `earlier` has seen the transaction's calls before these. */
+  constructor(deps: CallGroupDependencies, earlier: CallGrouper) {
+    this.#deps = deps;
+    this.#followsDelays = earlier.hasDelays;
+  }
+
+  add(call: SortableCall): void {
+    const last = this.calls.at(-1) ?? call;
+    const isOtherNamespace = call.kind !== "publish" && last.namespaceId !== call.namespaceId;
+    if (last.kind !== call.kind || isOtherNamespace) this.#alternations++;
+    this.calls.push(call);
+  }
+
+  get isNeeded(): boolean {
+    return this.#alternations >= ALTERNATIONS_MIN;
+  }
+
+  async prepare(): Promise<void> {
+    this.#groups = await runInSlices(this.#sortIntoGroups(), this.#deps.clock);
+    for (const group of this.#groups) if (group.isNeeded) await group.prepare();
+  }
+
+  release(): void {
+    for (const group of this.#groups) group.release();
+    this.#groups = [];
+  }
+
+  /** Applies all calls and sets `isApplied`, or changes nothing. */
+  apply(tx: Transaction, bytesMax = Infinity): void {
+    if (this.#groups.length === 0) return;
+    this.isApplied = tryToApply(tx, { bytesMax }, () => {
+      if (!this.calls.every((call) => isSelfContained(this.#deps.model, tx, call))) return false;
+      for (const group of this.#groups) group.applyAll(tx);
+      return true;
+    });
+    tx.onUndone(() => (this.isApplied = false));
+  }
+
+  *#sortIntoGroups(): Steps<SortedGroup[]> {
+    const lists = yield* sortCalls(this.calls);
+    if (lists.length > this.#alternations) return [];
+    const groups: SortedGroup[] = [];
+    const publishes = new OpenPublishGroups();
+    const grouper = new CallGrouper(this.#deps);
+    const newTopics = new Set<string>();
+    if (this.#followsDelays) grouper.addOtherPublish();
+    yield* forEachInSteps(lists.flat(), (call) => {
+      if (call.kind === "publish") {
+        const { event, options } = call.operation;
+        const ref = topicRef(call.namespaceId, call.topic);
+        if (this.#deps.model.catalog.find(ref) === undefined)
+          newTopics.add(`${call.namespaceId} ${call.topic}`);
+        grouper.addOtherPublish(event);
+        const group = publishes.add({ namespaceId: call.namespaceId, event, options });
+        if (group.publishes.length === 1) groups.push(new SortedPublishes(this.#deps, group));
+      } else {
+        publishes.close();
+        const group = grouper.add(call);
+        if (group instanceof StartSignalGroup) group.earlierNewTopics = newTopics.size;
+        if (group.calls.length === 1) groups.push(group);
+      }
+      return 0;
+    });
+    return groups;
+  }
+}
