@@ -5,7 +5,10 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { runAfterMicrotasks } from "../../ports/machine-time.ts";
 import { RealClock } from "../../ports/real-clock.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
+import type { ConnectedClient } from "./client.ts";
 import { CommandTurns } from "./command-turns.ts";
 import { commandTable } from "./commands.ts";
 import { listenResp } from "./listen.ts";
@@ -45,3 +48,28 @@ for (const commands of [
     assert.equal(await repliesTo(t, commands, true), expected);
   });
 }
+
+test("a long pipeline of NACKs pauses for a turn, and does not queue behind requests", async () => {
+  let now = 0;
+  const clock = {
+    monotonic: () => now,
+    soon: (run: () => void) => void setImmediate(run),
+    afterPromises: runAfterMicrotasks,
+  };
+  const turns = new CommandTurns({ server: { clock } } as unknown as ConnectedClient);
+  schedulerOf(clock).holdRequests(true);
+  const pauses: number[] = [];
+  for (let at = 0; at <= 321; at++) {
+    now = at / 16;
+    const turn = turns.admit(commandTable.find(Buffer.from("EVENT.NACK")) ?? assert.fail(), now);
+    if (turn === undefined) continue;
+    pauses.push(at);
+    await turn;
+    turns.resume();
+  }
+  assert.deepEqual(pauses, [160, 321]);
+  assert.ok(
+    turns.admit(commandTable.find(Buffer.from("GET")), -1),
+    "The pause must not admit other commands",
+  );
+});

@@ -315,7 +315,8 @@ export class RespServerConnection implements ClientConnection {
     } catch (error) {
       this.#failProtocol(error);
     }
-    this.#executing = this.#turns.isAdmitted = false;
+    this.#executing = false;
+    this.#turns.end();
     this.#flush();
     this.#allowance.setUnread(this.#output.bytes);
   }
@@ -371,7 +372,7 @@ export class RespServerConnection implements ClientConnection {
     const turn = this.#turns.admit(spec, this.#timer.lastReading);
     if (turn === undefined) return this.#runWhenAllowed(request);
     return this.#wait(turn, () => {
-      this.#turns.isAdmitted = true;
+      this.#turns.resume();
       this.#runWhenAllowed(request);
     });
   }
@@ -490,7 +491,7 @@ export class RespServerConnection implements ClientConnection {
   /** Suspends execution until `promise` settles, then runs `next` and the pending commands. */
   #wait(promise: Promise<void>, next?: () => void | Promise<void>): void {
     this.#waiting = true;
-    this.#turns.isAdmitted = false;
+    this.#turns.end();
     const resume = (): void => {
       this.#waiting = false;
       this.#timer.resume(this.#blocked);

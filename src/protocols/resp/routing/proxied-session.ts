@@ -284,14 +284,15 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
       if (this.#unreadBytes + this.#reply.length > WINDOW_BYTES) break;
       if (this.#hasTurn) {
         this.#hasTurn = false;
-        this.#turns.isAdmitted = true;
+        this.#turns.resume();
         this.#runNext();
       } else if (this.#parser.next(this.#mayQueue ? ARGUMENTS_AT_ONCE_MAX : undefined))
         this.#runInTurn();
       else if (this.#parser.wantsPause) this.#pauseParser();
       else if (!this.#nextBatch()) break;
     }
-    this.#isWorking = this.#turns.isAdmitted = false;
+    this.#isWorking = false;
+    this.#turns.end();
     this.#timedAt = -1;
     this.#flush();
   }
