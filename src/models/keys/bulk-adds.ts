@@ -131,11 +131,14 @@ function isWorthCopying(
 }
 
 /** Passes the elements to `keep`, which returns their sizes. Returns false if they are too large. */
-export function* readAll<T>(elements: Iterable<T>, keep: (element: T) => number): Steps<boolean> {
+export function* readAll<T>(
+  elements: Iterable<T | undefined>,
+  keep: (element: T) => number,
+): Steps<boolean> {
   const meter = new StepMeter();
   let total = 0;
   for (const element of elements) {
-    const bytes = keep(element);
+    const bytes = element === undefined ? 0 : keep(element);
     if ((total += bytes) > COPIED_BYTES_MAX) return false;
     if (meter.add(bytes)) yield;
   }

@@ -61,7 +61,7 @@ export function* removeManyFromSortedSet(
 
 interface Elements<T> {
   readonly old: CollectionKeyHandle;
-  readonly elements: Iterable<T>;
+  readonly elements: Iterable<T | undefined>;
   readonly nameOf: (element: T) => Key;
 }
 

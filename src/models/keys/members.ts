@@ -52,7 +52,7 @@ export class DeletionBudget {
 export interface RandomSampleSource<T> {
   /** The number of items, which must be at least 1. */
   readonly size: number;
-  readonly all: () => Iterable<T>;
+  readonly all: () => Iterable<T | undefined>;
   readonly draw: () => T;
   readonly memberOf: (item: T) => Key;
 }

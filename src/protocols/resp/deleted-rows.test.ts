@@ -56,3 +56,12 @@ for (const count of [1, 300]) {
     assert.ok(kept.includes(String(await call("RANDOMKEY"))));
   });
 }
+
+test("commands that read a whole set continue after many deleted rows", async (t) => {
+  const { call } = await start(t);
+  const reads = ["SMEMBERS a", "SUNION a a", "SDIFF a b", "SRANDMEMBER a 50", "ZUNION 1 a"];
+  for (const read of reads) {
+    const kept = await thinOut(call, kinds["SSCAN a"], 20);
+    assert.deepEqual(((await call(read)) as string[]).sort(), kept, read);
+  }
+});

@@ -60,8 +60,8 @@ export function* dumpKey(
     }
   } else if (name === "set") {
     for (const member of must(readSet(view, keys, key)).members()) {
-      out.text(member);
-      if (meter.add(member.length)) yield;
+      if (member !== undefined) out.text(member);
+      if (meter.add(member?.length ?? 0)) yield;
     }
   } else if (name === "zset") {
     for (const { member, score } of must(readSortedSet(view, keys, key)).all()) {

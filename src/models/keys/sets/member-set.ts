@@ -10,7 +10,11 @@ import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { readRowPage } from "../../../store/tombstone-limited-scan.ts";
+import {
+  readRowPage,
+  SCAN_TOMBSTONES_MAX,
+  TombstoneLimitedScan,
+} from "../../../store/tombstone-limited-scan.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import { rowExistsEvenIfCorrupt } from "../damaged-key.ts";
 import { decodeMember, memberKeySuffix, encodeMemberRowValue, randomSample } from "../members.ts";
@@ -94,11 +98,22 @@ export class MemberSet {
     return true;
   }
 
-  /** Yields members in row order, starting after `after`, which need not be in the set. */
-  *members(after?: Key, limit = this.size): Generator<Key> {
-    const { length } = this.collection.prefix;
-    const from = after === undefined ? "" : `${this.#rowOf(after).slice(length)}\0`;
-    for (const row of this.#rows(from, limit)) yield this.#memberOf(row);
+  /**
+   * Yields members in row order, starting after `after`, which need not be in the set. Among many
+   * deleted rows, it yields undefined for each of those, so that the caller can pause.
+   */
+  *members(after?: Key, limit = this.size): Generator<Key | undefined> {
+    const { prefix } = this.collection;
+    const start = after === undefined ? prefix : `${this.#rowOf(after)}\0`;
+    const scan = new TombstoneLimitedScan(start, keyAfterPrefix(prefix));
+    for (let left = limit; ;) {
+      for (const row of scan.rows(this.#view, left)) {
+        left--;
+        yield this.#memberOf(row);
+      }
+      if (scan.next === undefined) return;
+      for (let at = 0; at < SCAN_TOMBSTONES_MAX; at++) yield undefined;
+    }
   }
 
   page(from: Key, limit: number): MemberPage<Key> {

@@ -102,6 +102,7 @@ function* popByCopying(
   const popped: Key[] = [];
   let unseen = set.size;
   yield* forEachInSteps(set.members(), (member) => {
+    if (member === undefined) return 0;
     if (random.below(unseen--) < count - popped.length) {
       limit.add(member.length);
       popped.push(member);
@@ -143,7 +144,7 @@ export function* combineSets(
     const seen = new Set<Key>();
     for (const set of present) {
       for (const member of set.members())
-        yield seen.size < seen.add(member).size ? member : undefined;
+        yield member !== undefined && seen.size < seen.add(member).size ? member : undefined;
     }
     return;
   }
@@ -151,7 +152,9 @@ export function* combineSets(
   if (isInter ? present.length < sets.length : sets[0] === undefined) return;
   const [first, ...others] = isInter ? present.toSorted((a, b) => a.size - b.size) : present;
   for (const member of first?.members() ?? []) {
-    yield others.every((set) => set.has(member) === isInter) ? member : undefined;
+    yield member !== undefined && others.every((set) => set.has(member) === isInter)
+      ? member
+      : undefined;
   }
 }
 

@@ -45,7 +45,7 @@ export function readSortedSetOperand(
     size: set.size,
     scoreOf: (member) => (set.has(member) ? 1 : undefined),
     *all() {
-      for (const member of set.members()) yield { member, score: 1 };
+      for (const member of set.members()) if (member !== undefined) yield { member, score: 1 };
     },
   };
 }

@@ -162,9 +162,13 @@ export function scanKeyElementsPage<T>(
  * Returns all elements, or undefined if any is long. Redis honours COUNT in that case, and programs
  * rely on it for paging.
  */
-export function collectElementsIfAllSmall<T>(elements: Iterable<T>, bytesOf: (item: T) => number) {
+export function collectElementsIfAllSmall<T>(
+  elements: Iterable<T | undefined>,
+  bytesOf: (item: T) => number,
+) {
   const items: T[] = [];
   for (const item of elements) {
+    if (item === undefined) continue;
     if (bytesOf(item) > SHORT_BYTES_MAX) return undefined;
     items.push(item);
   }
