@@ -84,6 +84,11 @@ export function deadLetterIndexEntryKey(
   return prefix + encodeKeyU48(deadAt) + encodeKeyU16(partition) + encodeKeyU48(offset);
 }
 
+/** Returns an entry that has only the position of a deleted index row. */
+export function deletedDeadLetterIndexEntry(key: Key): DeadLetterIndexEntry {
+  return decodeDeadLetterIndexEntry([key, new Uint8Array(ERROR_AT)]);
+}
+
 export function decodeDeadLetterIndexEntry([key, value]: Row): DeadLetterIndexEntry {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return {

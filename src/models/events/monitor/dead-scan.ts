@@ -4,10 +4,16 @@
 import { globMatches } from "../../../base/glob.ts";
 import { Heap } from "../../../base/heap.ts";
 import { encodeKeyU48, KEY_U48_MAX } from "../../../base/key.ts";
-import type { ReadView, Row } from "../../../store/base-tree.ts";
+import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { SCAN_TOMBSTONES_MAX } from "../../../store/tombstone-limited-scan.ts";
 import type { EventMatcher } from "../changes/select.ts";
 import type { DeadLetterIndexEntry } from "../groups/dead-counts.ts";
-import { deadLetterIndexEntryKey, decodeDeadLetterIndexEntry } from "../groups/dead-index.ts";
+import {
+  deadLetterIndexEntryKey,
+  decodeDeadLetterIndexEntry,
+  deletedDeadLetterIndexEntry,
+} from "../groups/dead-index.ts";
 import type { LocatedDeadLetter } from "../groups/dead-index.ts";
 import { normalizeErrorMessage } from "../groups/normalize-error-message.ts";
 import type { Group } from "../groups/group.ts";
@@ -53,10 +59,16 @@ export interface DeadLetterScanProgress {
   readonly next: DeadLetterCursor | undefined;
 }
 
-interface Head {
+interface IndexRow {
   readonly group: Group;
-  readonly rows: Iterator<Row>;
-  entry: DeadLetterIndexEntry;
+  readonly entry: DeadLetterIndexEntry;
+  /** The group's scan has stopped at this deleted row, so its further rows are not known. */
+  readonly isStop: boolean;
+}
+
+interface Head {
+  readonly rows: Iterator<IndexRow>;
+  readonly row: IndexRow;
 }
 
 /**
@@ -74,9 +86,10 @@ export function scanDeadLetterSlice(
   let next = cursor;
   let scanned = 0;
   let work = 0;
-  for (const { group, entry } of entries(tip, scan, cursor)) {
+  for (const { group, entry, isStop } of entries(tip, scan, cursor)) {
     if (work++ >= SLICE_WORK) return { scanned, isOver: false, next };
     const { deadAt, partition, offset } = entry;
+    if (isStop) return { scanned, isOver: false, next: [deadAt, group.id, partition, offset] };
     const value = hasPattern(group, entry, scan)
       ? tip.get(deadLetterKey(group.topic.id, group.id, entry))
       : undefined;
@@ -110,40 +123,45 @@ function* entries(
   tip: ReadView,
   scan: DeadLetterScanQuery,
   cursor: DeadLetterCursor | undefined,
-): Generator<Head> {
-  const heads = new Heap<Head>((a, b) => {
+): Generator<IndexRow> {
+  const heads = new Heap<Head>(({ row: a }, { row: b }) => {
     const difference = a.entry.deadAt - b.entry.deadAt || a.group.id - b.group.id;
     return scan.reverse ? difference > 0 : difference < 0;
   });
-  const opened: Iterator<Row>[] = [];
+  const opened: Iterator<IndexRow>[] = [];
+  const budget = { tombstones: SCAN_TOMBSTONES_MAX };
   try {
     for (const group of scan.groups) {
       if (group.deadLetters === 0) continue;
-      const rows = rowsOf(tip, group, { scan, cursor })[Symbol.iterator]();
+      const rows = rowsOf(tip, group, { scan, cursor, budget });
       opened.push(rows);
       const first = rows.next();
-      if (first.done !== true)
-        heads.push({ group, rows, entry: decodeDeadLetterIndexEntry(first.value) });
+      if (first.done !== true) heads.push({ rows, row: first.value });
     }
     for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
-      yield head;
+      yield head.row;
       const row = head.rows.next();
       if (row.done === true) heads.pop();
-      else heads.replace(Object.assign(head, { entry: decodeDeadLetterIndexEntry(row.value) }));
+      else heads.replace({ rows: head.rows, row: row.value });
     }
   } finally {
     for (const rows of opened) rows.return?.();
   }
 }
 
-function rowsOf(
+function* rowsOf(
   tip: ReadView,
   group: Group,
   {
     scan: { from, to, reverse },
     cursor,
-  }: { scan: DeadLetterScanQuery; cursor: DeadLetterCursor | undefined },
-): Iterable<Row> {
+    budget,
+  }: {
+    scan: DeadLetterScanQuery;
+    cursor: DeadLetterCursor | undefined;
+    budget: { tombstones: number };
+  },
+): Generator<IndexRow> {
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   const keyAt = (time: number) =>
     time > KEY_U48_MAX ? prefixUpperBound(prefix) : prefix + encodeKeyU48(time);
@@ -157,5 +175,13 @@ function rowsOf(
     if (reverse) end = edge < end ? edge : end;
     else start = edge > start ? edge : start;
   }
-  return start < end ? tip.range(start, end, { reverse }) : [];
+  if (start >= end) return;
+  let stop: Key | undefined;
+  const stopsAtTombstone = (key: Key): boolean => {
+    if (--budget.tombstones <= 0) stop = key;
+    return stop !== undefined;
+  };
+  for (const row of tip.range(start, end, { reverse, stopsAtTombstone }))
+    yield { group, entry: decodeDeadLetterIndexEntry(row), isStop: false };
+  if (stop !== undefined) yield { group, entry: deletedDeadLetterIndexEntry(stop), isStop: true };
 }
