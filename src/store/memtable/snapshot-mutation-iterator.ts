@@ -6,6 +6,7 @@ import type { Mutation } from "../base-tree.ts";
 import type { MemtableSnapshot } from "../memtable.ts";
 import { TreeCursor } from "../ordered-tree.ts";
 import { PREFETCH_ROWS } from "../prefetch.ts";
+import { firstUndeletedRange } from "../range-tombstones.ts";
 import type { DeletedRanges, RowKeyRange } from "../range-tombstones.ts";
 import { KeyIdRangeCursor } from "./memtable-entry-cursor.ts";
 import { DELETED_ROW_MARKER } from "./versioned-rows.ts";
@@ -56,6 +57,7 @@ export class SnapshotMutationIterator implements Iterable<Mutation> {
     for (const span of this.#spans) {
       for (cursor.seek(span); cursor.id !== 0;) {
         const mutations = nextEntries(image, cursor);
+        if (mutations.length === 0) skipSweptKeys(image, cursor, span);
         for (let at = 0; at < mutations.length; at++) {
           onMutation?.();
           yield mutations[at] as Mutation;
@@ -79,6 +81,20 @@ function nextEntries(image: MemtableSnapshot, cursor: KeyIdRangeCursor): Mutatio
     else mutations.push({ kind: "put", key, value: rows.valueFound(length) });
   }
   return mutations;
+}
+
+/**
+ * Seeks past keys that have no values and are in a deleted range. They yield no mutations, so a flush
+ * could not pause among them.
+ */
+function skipSweptKeys(image: MemtableSnapshot, cursor: KeyIdRangeCursor, span: RowKeyRange): void {
+  const { gaps, hidden, rows } = image;
+  if (cursor.id === 0 || gaps === undefined || hidden === undefined) return;
+  const rest = { start: rows.keys.keyOf(cursor.id), end: span.end };
+  const starts = [gaps.current, hidden].map((ranges) => firstUndeletedRange([ranges], rest)?.start);
+  const [start] = starts.filter((key) => key !== undefined).sort();
+  if (start === undefined) cursor.id = 0;
+  else cursor.seek({ start, end: span.end });
 }
 
 /** Yields the deleted ranges, clipped to the key range `span`. */
