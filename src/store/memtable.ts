@@ -15,9 +15,7 @@ import { SKIP_RANGE_TOMBSTONES_MIN, TombstoneSkipRanges } from "./tombstone-skip
 import type { LayerSnapshot } from "./layer-snapshot.ts";
 import { MemtableEntryCursor, KeyIdRangeCursor } from "./memtable/memtable-entry-cursor.ts";
 import {
-  DELETED_ROW_MARKER,
   rowOverheadBytes,
-  RANGE_DELETED_ROW_MARKER,
   UNWRITTEN_ROW_MARKER,
   VersionedRows,
 } from "./memtable/versioned-rows.ts";
@@ -43,6 +41,8 @@ const WRITES_PER_TOMBSTONE = 128;
  * should not add one. A later scan can still add it.
  */
 const SWEPT_ROWS_MIN = 32;
+/** A range deletion gives this many rows a new version, and only marks the others (sweep-marks.ts). */
+export const VERSIONED_ROWS_MAX = 8192;
 
 const gapStart = new PackedKey();
 const gapEnd = new PackedKey();
@@ -112,7 +112,9 @@ export class Memtable {
 
   /** Creates an empty memtable, or a copy of the state in `image`. */
   constructor(image?: MemtableSnapshot) {
-    this.rows = image?.rows.copyFor(image) ?? new VersionedRows();
+    this.rows =
+      image?.rows.copyFor(image, image.rowBytes - image.hiddenCount * rowOverheadBytes) ??
+      new VersionedRows();
     this.#hidden = new OrderedTree(image?.hidden, image?.hiddenCount);
     this.#gaps = image?.gaps?.copy();
   }
@@ -141,7 +143,7 @@ export class Memtable {
   set(key: Key, entry: ValueOrTombstone): void {
     this.#snapshot = undefined;
     const id = this.rows.idFor(packKey(key));
-    if (entry === null) return this.rows.mark(id, DELETED_ROW_MARKER);
+    if (entry === null) return this.rows.delete(id);
     this.rows.put(id, entry);
     this.#gaps?.exclude(key);
   }
@@ -199,9 +201,12 @@ export class Memtable {
     while (part !== undefined) {
       for (cursor.seek(part); cursor.id !== 0; cursor.advance()) {
         last = cursor.id;
-        count++;
-        if (rows.lengthOf(last) >= DELETED_ROW_MARKER) rows.mark(last, RANGE_DELETED_ROW_MARKER);
-        else again++;
+        if (++count > VERSIONED_ROWS_MAX) {
+          // One sweep takes all remaining parts, because a memtable can mark only a few.
+          part = { start: rows.keys.keyOf(last), end };
+          cursor.seek(part);
+          last = rows.sweepMany(cursor);
+        } else if (!rows.sweep(last)) again++;
       }
       part =
         part.end === end ? undefined : firstUndeletedRange(gaps, { start: part.end as Key, end });

@@ -161,6 +161,7 @@ export const slowUnitTests: readonly string[] = [
   "src/store/lmdb/map-size.test.ts",
   "src/store/lmdb/store-on-lmdb.fuzz.test.ts",
   "src/store/memtable.fuzz.test.ts",
+  "src/store/memtable/sweep-marks.fuzz.test.ts",
   "src/store/ordered-tree.fuzz.test.ts",
   "src/store/runs/run-tree.fuzz.test.ts",
   "tools/bundle.test.ts",

@@ -39,6 +39,14 @@ export class KeyIdRangeCursor {
     this.id = this.#cursor.id === this.#stop ? 0 : this.#cursor.id;
   }
 
+  /** Moves past many keys at once. See SortedKeyCursor.take(). */
+  take(ids: Int32Array): number {
+    if (this.id === 0) return 0;
+    const count = this.#cursor.take(ids, this.#stop);
+    this.id = this.#cursor.id === this.#stop ? 0 : this.#cursor.id;
+    return count;
+  }
+
   #seek(bound: Key | undefined): number {
     this.#cursor.seek(bound === undefined ? undefined : packKey(bound));
     return this.#cursor.id;

@@ -248,6 +248,24 @@ export class SortedKeyCursor {
     this.#step();
   }
 
+  /**
+   * Copies ids from the current key on, until `ids` is full or the key `stop` is reached, and returns
+   * their number. The cursor must be a forward one, and no key may have been added since it moved.
+   */
+  take(ids: Int32Array, stop: number): number {
+    const { words } = this.#order.nodes;
+    let count = 0;
+    while (this.id !== stop && count < ids.length) {
+      const end = Math.min(this.#leafEnd(), this.#slot + (ids.length - count) * LEAF_SLOT);
+      let slot = this.#slot;
+      for (; slot < end && words[slot + ID] !== stop; slot += LEAF_SLOT)
+        ids[count++] = words[slot + ID] as number;
+      this.#slot = slot - LEAF_SLOT;
+      this.#step();
+    }
+    return count;
+  }
+
   #locate(key: PackedKey | undefined): void {
     this.#leaf = this.#order.leafOf(key);
     this.#slot = this.#order.slotFrom(this.#leaf, key);

@@ -7,11 +7,13 @@
  *
  * The version of a write is the position of its last word in the history. So a snapshot is one
  * number, and a reader follows a key's versions back until it finds one that is old enough.
+ * A large range deletion has one history entry, with the id 0, and marks its keys (sweep-marks.ts).
  */
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
 import { SortedKeyIndex } from "./sorted-key-index.ts";
 import { KeyHashTable } from "./key-hash-table.ts";
+import { SweepMarks } from "./sweep-marks.ts";
 import { ValueArena } from "./value-arena.ts";
 import { GrowableInt32Array } from "./growable-int32-array.ts";
 
@@ -30,7 +32,7 @@ export const DELETED_ROW_MARKER = -1;
  * Stored in place of the value's length when a range deletion has removed the key. It reads like
  * DELETED_ROW_MARKER, but a flush skips the key, because it writes the range deletion itself.
  */
-export const RANGE_DELETED_ROW_MARKER = -2;
+const RANGE_DELETED_ROW_MARKER = -2;
 /** The marker for a key that had not been written yet at the version being read. */
 export const UNWRITTEN_ROW_MARKER = -3;
 
@@ -39,6 +41,7 @@ export const UNWRITTEN_ROW_MARKER = -3;
  * it sees, it caches the result.
  */
 const FOLLOWED_MAX = 32;
+const SWEEP_BATCH_KEYS = 256;
 
 /** The estimated overhead of a row in the base tree, in addition to its key and value. */
 export const rowOverheadBytes = 64;
@@ -57,9 +60,10 @@ export class VersionedRows {
   readonly keys: KeyHashTable;
   readonly order: SortedKeyIndex;
   /** The estimated size of the rows that a flush would write. */
-  rowBytes: number;
+  rowBytes = 0;
   readonly #history: GrowableInt32Array;
   readonly #values: ValueArena;
+  #sweeps: SweepMarks | undefined;
   /**
    * The newest version that a snapshot may read. No snapshot sees values written after it, so those
    * can be overwritten without a history entry.
@@ -68,11 +72,10 @@ export class VersionedRows {
   /** The value address that the last call of lengthOf() found. */
   #address = 0;
 
-  /** Creates an empty set of rows, or a copy of `original`. */
+  /** Creates an empty set of rows, or the start of a copy that copyFor() completes. */
   constructor(original?: VersionedRows) {
     this.keys = new KeyHashTable(original?.keys);
     this.order = new SortedKeyIndex(this.keys.list, original?.order);
-    this.rowBytes = original?.rowBytes ?? 0;
     this.#history = new GrowableInt32Array(original && original.#history);
     this.#values = new ValueArena(original && original.#values);
     this.#pinned = this.version;
@@ -81,7 +84,8 @@ export class VersionedRows {
   /** Memory in use. */
   get bytes(): number {
     if (this.keys.count === 0) return 0;
-    return this.keys.bytes + this.order.nodes.bytes + this.#history.bytes + this.#values.bytes;
+    const versionBytes = this.#history.bytes + (this.#sweeps?.bytes ?? 0);
+    return this.keys.bytes + this.order.nodes.bytes + versionBytes + this.#values.bytes;
   }
 
   get version(): number {
@@ -107,8 +111,36 @@ export class VersionedRows {
     this.#write(id, value.length, this.#values.add(value));
   }
 
-  mark(id: number, marker: typeof DELETED_ROW_MARKER | typeof RANGE_DELETED_ROW_MARKER): void {
-    this.#write(id, marker, 0);
+  delete(id: number): void {
+    this.#write(id, DELETED_ROW_MARKER, 0);
+  }
+
+  /** Removes a key's entry for a range deletion. Returns false if it has none. */
+  sweep(id: number): boolean {
+    if (this.lengthOf(id) < DELETED_ROW_MARKER) return false;
+    this.#write(id, RANGE_DELETED_ROW_MARKER, 0);
+    return true;
+  }
+
+  /** Works like sweep() for all remaining keys of a cursor, and returns the id of the last. */
+  sweepMany(cursor: { take(ids: Int32Array): number }): number {
+    this.#history.append(STATE_WORDS + 1);
+    const marks = (this.#sweeps ??= new SweepMarks());
+    // The pin gives each later write a version after that of the sweep.
+    const canMark = marks.begin({ version: this.pin(), idsEnd: this.keys.list.length });
+    const ids = new Int32Array(SWEEP_BATCH_KEYS);
+    let id = 0;
+    for (let count = cursor.take(ids); count > 0; count = cursor.take(ids)) {
+      for (let at = 0; at < count; at++) {
+        id = ids[at] as number;
+        if (!canMark || !marks.add(id)) this.sweep(id);
+      }
+    }
+    if (!canMark) return id;
+    // The rows are measured in a second pass, because in key order each would be a cache miss.
+    const { words } = this.keys.list;
+    this.rowBytes -= marks.sum((at) => rowSize(words[at] as number, words[at + LENGTH] as number));
+    return id;
   }
 
   /**
@@ -121,6 +153,11 @@ export class VersionedRows {
     if (reader !== undefined && (words[id + VERSION] as number) > reader.version) {
       at = this.#replacedAt(id, reader);
       words = this.#history.words;
+    }
+    if (this.#sweeps !== undefined) {
+      const sweptAt = this.#sweeps.versionOf(id);
+      const isSeen = reader === undefined || sweptAt <= reader.version;
+      if (isSeen && sweptAt > (words[at + VERSION] as number)) return RANGE_DELETED_ROW_MARKER;
     }
     this.#address = words[at + ADDRESS] as number;
     return words[at + LENGTH] as number;
@@ -153,13 +190,16 @@ export class VersionedRows {
   /** Calls `visit` with the key id of each write after a version. */
   eachWriteSince(version: number, visit: (id: number) => void): void {
     for (let at = this.version; at > version; at -= STATE_WORDS + 1) {
-      visit(this.#history.words[at] as number);
+      const id = this.#history.words[at] as number;
+      if (id !== 0) visit(id);
     }
   }
 
-  /** Returns a copy that is rolled back to the reader's version. */
-  copyFor(reader: VersionedReadState): VersionedRows {
+  /** Returns a copy that is rolled back to the reader's version, which had these `rowBytes`. */
+  copyFor(reader: VersionedReadState, rowBytes: number): VersionedRows {
     const copy = new VersionedRows(this);
+    copy.rowBytes = rowBytes;
+    copy.#sweeps = this.#sweeps?.copyAt(reader.version);
     this.eachWriteSince(reader.version, (id) => {
       const length = this.lengthOf(id, reader);
       copy.#setState(id, length, this.#address);
@@ -178,8 +218,17 @@ export class VersionedRows {
     return at;
   }
 
+  /** Whether a mark hides the key's newest state. */
+  #isSwept(id: number): boolean {
+    if (this.#sweeps === undefined) return false;
+    return this.#sweeps.versionOf(id) > (this.keys.list.words[id + VERSION] as number);
+  }
+
   #write(id: number, length: number, address: number): void {
     const { words } = this.keys.list;
+    const keyBytes = words[id] as number;
+    const before = this.#isSwept(id) ? 0 : rowSize(keyBytes, words[id + LENGTH] as number);
+    this.rowBytes += rowSize(keyBytes, length) - before;
     if ((words[id + VERSION] as number) <= this.#pinned) {
       const version = this.#history.append(STATE_WORDS + 1) + STATE_WORDS;
       const history = this.#history.words;
@@ -194,8 +243,6 @@ export class VersionedRows {
 
   #setState(id: number, length: number, address: number): void {
     const { words } = this.keys.list;
-    const keyBytes = words[id] as number;
-    this.rowBytes += rowSize(keyBytes, length) - rowSize(keyBytes, words[id + LENGTH] as number);
     words[id + ADDRESS] = address;
     words[id + LENGTH] = length;
   }
