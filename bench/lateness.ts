@@ -11,7 +11,7 @@
  * `clock` columns count all time. `work` is the server's processor time for one call of the work.
  *
  * `--beside PATH [--runs 3]` compares only `work` with another checkout, alternately and without
- * jobs, since a server that delays jobs also spends less time on them.
+ * jobs, since a server that delays jobs also spends less time on them. The first call is not counted.
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
@@ -76,6 +76,8 @@ async function measureAll(work: HeavyWork, target: Target, options: LatenessOpti
   });
   try {
     await work.prepare?.(must(clients[0]));
+    // Otherwise the flush of the prepared rows counts as work, if it happens to come later.
+    if (options.withoutJobs) await work.run(must(clients[0]), "first");
     const all: Measurements[] = [];
     for (const count of options.clientCounts) {
       const load = { clients: clients.slice(0, count), durationMs: options.durationMs };
