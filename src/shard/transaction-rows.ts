@@ -174,9 +174,18 @@ export class TransactionRowView {
     let read: ScannedKeyRange | undefined;
     let left = limit;
     const view = this.#overlay.over(this.#reads.snapshot.view);
+    // A scan that stops among deleted rows has not read the rest of its range.
+    const reached = { start, end };
+    const stopsAtTombstone = (key: Key): boolean => {
+      if (options.stopsAtTombstone?.(key) !== true) return false;
+      if (reverse) reached.start = key;
+      else reached.end = `${key}\0`;
+      return true;
+    };
     this.#reads.scans++;
     try {
-      for (const row of view.range(start, end, options)) {
+      const tracked = options.stopsAtTombstone ? { ...options, stopsAtTombstone } : options;
+      for (const row of view.range(start, end, tracked)) {
         const [key] = row;
         read ??= this.#recordRange(reverse ? { start: key, end } : { start, end: key }, rows);
         if (reverse) read.start = key;
@@ -189,9 +198,9 @@ export class TransactionRowView {
       this.#reads.scans--;
     }
     if (left <= 0) return;
-    read ??= this.#recordRange({ start, end }, rows);
-    read.start = start;
-    read.end = end;
+    read ??= this.#recordRange(reached, rows);
+    read.start = reached.start;
+    read.end = reached.end;
   }
 
   reserve(key: Key, length: number): Buffer {

@@ -5,7 +5,7 @@
 import { keyAfterPrefix } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
 import type { Steps } from "../base/steps.ts";
-import type { ReadView, Row } from "./base-tree.ts";
+import type { RangeScanOptions, ReadView, Row } from "./base-tree.ts";
 
 export const SCAN_TOMBSTONES_MAX = 2048;
 
@@ -22,7 +22,11 @@ export class TombstoneLimitedScan {
   }
 
   /** Returns the rows up to the next stop. */
-  rows(view: ReadView, limit = Number.POSITIVE_INFINITY): Iterable<Row> {
+  rows(
+    view: ReadView,
+    limit = Number.POSITIVE_INFINITY,
+    where?: RangeScanOptions["where"],
+  ): Iterable<Row> {
     const start = this.next;
     if (start === undefined) return [];
     this.next = undefined;
@@ -35,7 +39,7 @@ export class TombstoneLimitedScan {
       if (reverse) this.#end = key;
       return true;
     };
-    return view.range(start, this.#end, { limit, reverse, stopsAtTombstone });
+    return view.range(start, this.#end, { limit, reverse, where, stopsAtTombstone });
   }
 
   *firstRow(view: ReadView): Steps<Row | undefined> {
@@ -60,4 +64,43 @@ export function readRowPage(
   const rows = [...scan.rows(view, limit + 1)];
   const next = rows[limit]?.[0] ?? scan.next;
   return { rows: rows.slice(0, limit), next: next?.slice(prefix.length) };
+}
+
+/** A stop counts as this many rows, after which the consumers of a scan consider a pause. */
+const ITEMS_PER_STOP = 128;
+
+/** Yields all rows of a scan, and undefined at its stops. A generator would slow down each row. */
+export class RowsWithStops implements IterableIterator<Row | undefined> {
+  readonly #scan: TombstoneLimitedScan;
+  readonly #view: ReadView;
+  readonly #where: RangeScanOptions["where"];
+  #rows: Iterator<Row> | undefined;
+  #stopItems = 0;
+
+  constructor(scan: TombstoneLimitedScan, view: ReadView, where?: RangeScanOptions["where"]) {
+    this.#scan = scan;
+    this.#view = view;
+    this.#where = where;
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
+
+  next(): IteratorResult<Row | undefined> {
+    if (this.#stopItems === 0) {
+      this.#rows ??= this.#scan.rows(this.#view, undefined, this.#where)[Symbol.iterator]();
+      const step = this.#rows.next();
+      if (step.done !== true || this.#scan.next === undefined) return step;
+      this.#rows = undefined;
+      this.#stopItems = ITEMS_PER_STOP;
+    }
+    this.#stopItems--;
+    return { done: false, value: undefined };
+  }
+
+  return(): IteratorResult<Row | undefined> {
+    this.#rows?.return?.();
+    return { done: true, value: undefined };
+  }
 }

@@ -32,6 +32,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/documents/change-feeds.test.ts",
   "src/engine/documents/change-history.fuzz.test.ts",
   "src/engine/documents/conflicts.fuzz.test.ts",
+  "src/engine/documents/deleted-documents.test.ts",
   "src/engine/documents/document-maintenance.test.ts",
   "src/engine/documents/index-entries.fuzz.test.ts",
   "src/engine/documents/index-rebuild-scheduler.test.ts",

@@ -4,6 +4,7 @@ import { partitionPoint } from "../../../base/partition-point.ts";
 import { toDescendingKey } from "../../../bson/ordered-key.ts";
 import { endOfOrderedKey } from "../../../bson/split-key.ts";
 import type { RangeScanOptions, ReadView, Row } from "../../../store/base-tree.ts";
+import { RowsWithStops, TombstoneLimitedScan } from "../../../store/tombstone-limited-scan.ts";
 import {
   documentRowPrefix,
   indexEntryPrefix,
@@ -62,7 +63,7 @@ export function* scanAccessPath(
     let isEmpty = true;
     for (const row of rows) {
       isEmpty = false;
-      if (checks.length === 0) reading.counts.keys++;
+      if (checks.length === 0 && row !== undefined) reading.counts.keys++;
       if (row === undefined) {
         yield undefined;
         continue;
@@ -77,15 +78,22 @@ export function* scanAccessPath(
   }
 }
 
-/** Returns the rows in one range of an access path, without applying its entry checks. */
+/**
+ * Returns the rows in one range of an access path, without applying its entry checks. Among many
+ * deleted rows, it also returns undefined, so that the query can pause.
+ */
 export function rowsInRange(
   path: AccessPath,
   span: RowRange & Pick<RangeScanOptions, "where">,
   { view }: BucketReadContext,
-): Iterable<Row> {
+): Iterable<Row | undefined> {
   if (path.rules !== undefined || path.pointFields === 0) {
     const { start, end, where } = span;
-    return view.range(start, end, { reverse: path.order === "reverse", where });
+    return new RowsWithStops(
+      new TombstoneLimitedScan(start, end, path.order === "reverse"),
+      view,
+      where,
+    );
   }
   const value = view.get(span.start);
   return value === undefined ? [] : [[span.start, value]];
@@ -105,6 +113,10 @@ export function* rowsPassingEntryChecks(
   seeking: while (start < end) {
     let skipped = 0;
     for (const row of rowsInRange(path, { start, end }, reading)) {
+      if (row === undefined) {
+        yield undefined;
+        continue;
+      }
       reading.counts.keys++;
       if (row[0] < start || row[0] >= end) {
         if (++skipped === SEEK_ROWS) continue seeking;

@@ -133,7 +133,12 @@ function* throughDocuments(path: AccessPath, scan: ScanContext): PausableIterabl
   for (const { start, end } of path.order === "reverse" ? path.ranges.toReversed() : path.ranges) {
     if (++steps % ROWS_PER_YIELD === 0) yield undefined;
     const span = { start: head + start, end: head + end, where: filter && where };
-    for (const [, value] of rowsInRange(path, span, scan)) {
+    for (const row of rowsInRange(path, span, scan)) {
+      if (row === undefined) {
+        if (++steps % ROWS_PER_YIELD === 0) yield undefined;
+        continue;
+      }
+      const [, value] = row;
       if (outcome === undefined) where(value);
       const document = asBuffer(value);
       if (outcome === workBudgetExceeded)
