@@ -39,7 +39,7 @@ function pick<T>(random: SeededRandom, items: readonly T[]): T {
 }
 
 function startRequest(random: SeededRandom, target: Target) {
-  const limit = { key: `k${random.below(8)}`, runsPerKey: 2 };
+  const limit = { key: `k${random.below(3)}`, runsPerKey: 1 + random.below(2) };
   const time = pick(random, [
     {},
     {},

@@ -183,6 +183,28 @@ test("rescheduling a delayed run also moves its timeout", async (t) => {
   assert.equal((await workflows.get(timed, "1"))?.state, "completed");
 });
 
+for (const [moved, expected] of [
+  [["a"], { b: 0, c: 0, a: 5000 }],
+  [["b"], { a: 0, c: 0, b: 5000 }],
+  [["a", "b"], { c: 0, a: 5000, b: 5000 }],
+] as const) {
+  test(`postponing ${moved.join(" and ")} starts no run of the key early`, async (t) => {
+    const { workflows, events, clock } = await openLibrary(t);
+    const since = clock.now();
+    const begun: [string, number][] = [];
+    const limited = defineWorkflow(
+      "w",
+      (flow, id: string) => flow.step("s", () => void begun.push([id, clock.now() - since])),
+      { key: () => "k", perKey: { runs: 1 } },
+    );
+    for (const id of ["a", "b", "c"]) await workflows.start(limited, id, id);
+    await events.reschedule({ topic: "workflow.w", ids: moved }, since + 5000);
+    workflows.work(limited);
+    await clock.advance(10_000);
+    assert.deepEqual(begun, Object.entries(expected));
+  });
+}
+
 test("the last progress report outlasts the waits of its run", async (t) => {
   const { workflows, events, clock } = await openLibrary(t);
   const pay = defineWorkflow("w", async (flow) => {

@@ -175,9 +175,11 @@ function admitQueuedRuns(
     if (left === 0) return "unfinished";
     const next = must(op.find(decodeJsonRowValue<string>(first[1])));
     tx.delete(first[0]);
-    slots.held++;
-    next.row.slot = "held";
-    scheduleRun(next, op.now);
+    // A run that was rescheduled while it was queued queues again when it is due.
+    const isPostponed = next.row.hasBegun !== true && next.row.startAt > op.now;
+    if (!isPostponed) slots.held++;
+    next.row.slot = isPostponed ? undefined : "held";
+    scheduleRun(next, isPostponed ? next.row.startAt : op.now);
   }
   return "full";
 }
