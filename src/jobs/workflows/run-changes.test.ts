@@ -205,6 +205,19 @@ for (const [moved, expected] of [
   });
 }
 
+test("a cancel by prefix reaches the runs to which it passes a key's slot", async (t) => {
+  const { workflows, events } = await openLibrary(t);
+  const limited = defineWorkflow("w", async (_flow, _key: number) => {}, {
+    key: (key) => String(key),
+    perKey: { runs: 1 },
+  });
+  const starts = Array.from({ length: 1200 }, (_, n) => workflows.start(limited, `${n}`, n % 600));
+  await Promise.all(starts);
+  assert.equal(await events.cancel({ topic: "workflow.w", prefix: "" }), 1200);
+  for (const state of ["running", "waiting"] as const)
+    assert.deepEqual((await workflows.list("w", { state })).items, []);
+});
+
 test("the last progress report outlasts the waits of its run", async (t) => {
   const { workflows, events, clock } = await openLibrary(t);
   const pay = defineWorkflow("w", async (flow) => {

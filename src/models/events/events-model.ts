@@ -279,6 +279,7 @@ export class EventsModel implements DerivedState {
       reads: this.reads,
       results: () => this.results,
       draftEnds: (target) => this.runs.draftEnds(target),
+      affectsRun: (topic, id, change) => this.runs.isAffectedBy(topic, id, change),
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,
       dedup: this.dedup.index,

@@ -18,7 +18,8 @@ import { REPLACED_ENTRIES_PER_ID_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { primaryDedupHash, secondaryDedupHash } from "../dedup/dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
-import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
+import { CHANGED_EVENTS, ChangeStep } from "./change-step.ts";
+import type { StepHooks } from "./change-step.ts";
 import { searchEvents, searchRepeatedIds } from "./event-search.ts";
 import type { EventSearchGenerator, EventSearchRequest } from "./event-search.ts";
 import { EventCountsByState, isUnfinished } from "./event-state.ts";
@@ -33,12 +34,9 @@ import {
 import { wasEventStoredBefore, isIdInDedupWindow } from "../dedup/known-id.ts";
 import type { EventCreationOrder } from "../dedup/known-id.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { FiredEventEditor } from "./fired-event-editor.ts";
-import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
 import type { LongReadRunner, EventLoopYield } from "../topics/long-reads.ts";
 import { findStoredEvent, RecentBlocks } from "../topics/lookup.ts";
-import { PendingEventEditor } from "./pending-event-editor.ts";
-import type { DueEvents, EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
+import type { EventChange } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { ChangePreparer } from "./prepared-change.ts";
 import type { ChangePreparerDependencies } from "./prepared-change.ts";
@@ -52,35 +50,15 @@ import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 
-/** One operation of a bulk change accepts no more events once it reaches either limit. */
-const CHANGED_EVENTS = 1024;
-const CHANGED_BYTES = 256 * 1024;
-/**
- * Reading a block or the state of a fired event counts as this many events toward an operation's
- * limit, CHANGED_EVENTS.
- */
-const LOOKUP_EVENTS = 3;
 const SLICE_EVENTS = 256;
 
 interface ChangeRun {
   readonly change: EventChange;
+  /** The snapshot that the search reads. */
+  readonly view: ReadView;
   readonly pause: EventLoopYield;
   /** The numbers of events, by former state, that the operations completed so far have handled. */
   readonly counts: EventCountsByState;
-}
-
-export interface ChangedEvent extends EventLocation {
-  readonly hasFired: boolean;
-  /** Whether a draft has dealt with the event's run, and its link to a batch or step. */
-  readonly isEndDrafted?: boolean | undefined;
-}
-
-interface StepHooks extends PendingEventEditorHooks, FiredEventEditorHooks {
-  /**
-   * Called before events are cancelled or rescheduled, while they can still be read. The function
-   * that it returns is called after the change, and may change other events.
-   */
-  onChanging(tx: Transaction, events: readonly ChangedEvent[], change: EventChange): () => void;
 }
 
 type Hooks = Omit<StepHooks, "onCancelled">;
@@ -103,6 +81,8 @@ export interface CancelRescheduleOptions
   readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
   readonly backlog: ChildBacklog;
+  /** Returns whether the change still applies to a run whose event was replaced after the search. */
+  affectsRun(topic: Topic, id: string, change: EventChange): boolean;
 }
 
 export class CancelRescheduleService {
@@ -112,9 +92,11 @@ export class CancelRescheduleService {
   readonly #catalog: TopicCatalog;
   readonly #dedup: DedupIndex;
   readonly #backlog: ChildBacklog;
+  readonly #affectsRun: CancelRescheduleOptions["affectsRun"];
   readonly #hooks: StepHooks;
 
   constructor(options: CancelRescheduleOptions) {
+    this.#affectsRun = options.affectsRun;
     this.#shard = options.shard;
     this.#reads = options.reads;
     this.#catalog = options.catalog;
@@ -197,7 +179,7 @@ export class CancelRescheduleService {
       this.#reads.run((view, pause) => {
         const views = { tip: this.#shard.tip, view };
         const search = searchEvents(views, this.#dedup, wanted);
-        return this.#changeFound(wanted.topic, search, { change, pause, counts });
+        return this.#changeFound(wanted.topic, search, { change, view, pause, counts });
       }),
     );
     await changing.catch((error: unknown) => {
@@ -436,7 +418,9 @@ export class CancelRescheduleService {
         if (how.change.kind === "cancel") tx.useReserve();
         const step = new ChangeStep(tx, how.change, this.#hooks);
         let next = at;
-        while (next < batch.length && !step.isFull) step.add(batch[next++] as MatchingOffsets);
+        const successorOf = (event: EventLocation) => this.#successorOf(topic, event, how);
+        while (next < batch.length && !step.isFull)
+          step.add(batch[next++] as MatchingOffsets, successorOf);
         const result = step.store();
         at = next;
         return result;
@@ -444,6 +428,26 @@ export class CancelRescheduleService {
       how.counts.addAll(changed);
       await how.pause();
     }
+  }
+
+  /**
+   * A run replaces its event whenever it waits, wakes up or gets its key's slot, also from the change
+   * itself. So a change in several operations follows a selected run to its current event. The tip is
+   * current, because a step writes only after it has collected its events.
+   */
+  #successorOf(
+    topic: Topic,
+    { partition, offset }: EventLocation,
+    how: ChangeRun,
+  ): EventLocation | undefined {
+    if (topic.jobs.hasRunRows !== true) return undefined;
+    // A replaced pending event is only in the snapshot.
+    const event =
+      findStoredEvent(this.#shard.tip, partition, offset) ??
+      findStoredEvent(how.view, partition, offset);
+    const id = event?.bytes.toString("utf8", event.idStart, event.idEnd);
+    if (id === undefined || !this.#affectsRun(topic, id, how.change)) return undefined;
+    return this.locationsOf(topic, id).find((location) => this.isUnfinishedAt(location));
   }
 
   /** Removes the id's entry from the dedup index: its event no longer exists. */
@@ -470,66 +474,5 @@ export class CancelRescheduleService {
 function* inSlices({ partition, offsets }: MatchingOffsets): Generator<MatchingOffsets> {
   for (let at = 0; at < offsets.length; at += SLICE_EVENTS) {
     yield { partition, offsets: offsets.slice(at, at + SLICE_EVENTS) };
-  }
-}
-
-/** Collects and stores the changes that one operation makes to pending and fired events. */
-class ChangeStep {
-  readonly #pending: PendingEventEditor;
-  readonly #fired: FiredEventEditor;
-  readonly #change: EventChange;
-  readonly #counts = new EventCountsByState();
-  readonly #tx: Transaction;
-  readonly #hooks: StepHooks;
-  #changed: ChangedEvent[] = [];
-  #events = 0;
-
-  constructor(tx: Transaction, change: EventChange, hooks: StepHooks) {
-    this.#tx = tx;
-    this.#hooks = hooks;
-    this.#pending = new PendingEventEditor(tx, change, hooks);
-    this.#fired = new FiredEventEditor(tx, hooks);
-    this.#change = change;
-  }
-
-  /** Whether an operation of a bulk change should take no more events. */
-  get isFull(): boolean {
-    const bytes = this.#pending.bytes + this.#fired.bytes;
-    return this.#events >= CHANGED_EVENTS || bytes >= CHANGED_BYTES;
-  }
-
-  add({ partition, offsets }: MatchingOffsets): void {
-    this.#events += offsets.length + LOOKUP_EVENTS;
-    for (const offset of offsets) {
-      const location = { partition, offset };
-      if (this.#fired.has(location)) continue;
-      const isPending = !this.#fired.isKnownAsFired(location) && this.#pending.add(location);
-      if (isPending) this.#changed.push({ partition, offset, hasFired: false });
-      if (isPending) continue;
-      this.#events += LOOKUP_EVENTS;
-      const state = this.#fired.add(location);
-      this.#counts.add(state);
-      if (isUnfinished(state)) this.#changed.push({ partition, offset, hasFired: true });
-    }
-  }
-
-  addEach(locations: Iterable<EventLocation>): void {
-    for (const { partition, offset } of locations) this.add({ partition, offsets: [offset] });
-  }
-
-  /** Adds unfinished events, which all count as ready. It must come before add(). */
-  addKnown(known: CheckedFiredEvents["known"]): void {
-    this.#fired.setKnown(known);
-    this.#changed = this.#changed.concat(...known.values());
-    this.#counts.ready = this.#changed.length;
-  }
-
-  store(drafted?: DueEvents): EventCountsByState {
-    const change = this.#change;
-    const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, change);
-    this.#counts.pending += this.#pending.store(drafted);
-    this.#fired.store(change.kind === "cancel" ? undefined : change.at);
-    onChanged();
-    return this.#counts;
   }
 }

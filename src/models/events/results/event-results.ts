@@ -9,7 +9,7 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { ChangedEvent } from "../changes/event-changes.ts";
+import type { ChangedEvent } from "../changes/change-step.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { combineGroupStates, isUnfinished } from "../changes/event-state.ts";
 import { FiredEventStateReader, isPending } from "../changes/fired-states.ts";

@@ -16,6 +16,7 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import type { Topic } from "../topics/topic.ts";
 import { claimRun, eventOfRunEnded } from "./claim-run.ts";
 import type { DraftedEnds } from "../changes/drafted-ends.ts";
+import type { EventChange } from "../changes/pending-event-editor.ts";
 import { EndDrafter } from "./end-drafter.ts";
 import type { EndDrafterDependencies, RunEndsToDraft } from "./end-drafter.ts";
 import { cancelRun, retryRun } from "./end-run.ts";
@@ -48,10 +49,22 @@ import type {
 } from "../run-data/run-requests.ts";
 import { RunTimers } from "./run-timers.ts";
 import type { RunTimerDependencies } from "./run-timers.ts";
-import { acceptsCancel, acceptsSignals, WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
+import {
+  acceptsCancel,
+  acceptsSignals,
+  isRunUnfinished,
+  WORKFLOW_TOPIC_PREFIX,
+} from "../run-data/run-types.ts";
 import type { RunRow } from "../run-data/run-types.ts";
 import { saveRun } from "./save-run.ts";
-import { createSkippedRun, findOrCreateRun, importRun, moveStart, startRun } from "./start-run.ts";
+import {
+  canMoveStart,
+  createSkippedRun,
+  findOrCreateRun,
+  importRun,
+  moveStart,
+  startRun,
+} from "./start-run.ts";
 import { storeCommittedWork } from "./committed-work.ts";
 import { linkAddedBy } from "../results/run-message.ts";
 import { TOPICS_MAX } from "../topics/topic.ts";
@@ -261,6 +274,14 @@ export class WorkflowRuns {
   eventRescheduled(tx: Transaction, { topic, id }: EndedEvent): void {
     if (!isWorkflowTopic(topic)) return;
     this.#operate(tx, topic, (op) => moveStart(op, id));
+  }
+
+  /** Whether a change that has selected an earlier event of the run applies to its current one. */
+  isAffectedBy(topic: Topic, id: string, { kind }: EventChange): boolean {
+    const row = readJsonRow<RunRow>(this.#ends.tip, runRowKey(topic.id, id));
+    if (row === undefined || !isRunUnfinished(row)) return false;
+    // The event of a stopped run undoes its steps, and that of a begun run ends another wait.
+    return kind === "cancel" ? row.stop === undefined : canMoveStart(row);
   }
 
   /** Adds the run to the cancellation if that can stand for its command. */

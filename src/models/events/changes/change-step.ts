@@ -1,0 +1,99 @@
+/** Collects and stores the changes that one operation makes to pending and fired events. */
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
+import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
+import { EventCountsByState, isUnfinished } from "./event-state.ts";
+import { FiredEventEditor } from "./fired-event-editor.ts";
+import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
+import { PendingEventEditor } from "./pending-event-editor.ts";
+import type { DueEvents, EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
+import type { MatchingOffsets } from "./pending-scan.ts";
+
+/** One operation of a bulk change accepts no more events once it reaches either limit. */
+export const CHANGED_EVENTS = 1024;
+const CHANGED_BYTES = 256 * 1024;
+/**
+ * Reading a block or the state of a fired event counts as this many events toward an operation's
+ * limit, CHANGED_EVENTS.
+ */
+const LOOKUP_EVENTS = 3;
+
+export interface ChangedEvent extends EventLocation {
+  readonly hasFired: boolean;
+  /** Whether a draft has dealt with the event's run, and its link to a batch or step. */
+  readonly isEndDrafted?: boolean | undefined;
+}
+
+export interface StepHooks extends PendingEventEditorHooks, FiredEventEditorHooks {
+  /**
+   * Called before events are cancelled or rescheduled, while they can still be read. The function
+   * that it returns is called after the change, and may change other events.
+   */
+  onChanging(tx: Transaction, events: readonly ChangedEvent[], change: EventChange): () => void;
+}
+
+export class ChangeStep {
+  readonly #pending: PendingEventEditor;
+  readonly #fired: FiredEventEditor;
+  readonly #change: EventChange;
+  readonly #counts = new EventCountsByState();
+  readonly #tx: Transaction;
+  readonly #hooks: StepHooks;
+  #changed: ChangedEvent[] = [];
+  #events = 0;
+
+  constructor(tx: Transaction, change: EventChange, hooks: StepHooks) {
+    this.#tx = tx;
+    this.#hooks = hooks;
+    this.#pending = new PendingEventEditor(tx, change, hooks);
+    this.#fired = new FiredEventEditor(tx, hooks);
+    this.#change = change;
+  }
+
+  /** Whether an operation of a bulk change should take no more events. */
+  get isFull(): boolean {
+    const bytes = this.#pending.bytes + this.#fired.bytes;
+    return this.#events >= CHANGED_EVENTS || bytes >= CHANGED_BYTES;
+  }
+
+  /** `successorOf` may return an event that is changed in place of a finished one. */
+  add(
+    { partition, offsets }: MatchingOffsets,
+    successorOf?: (finished: EventLocation) => EventLocation | undefined,
+  ): void {
+    this.#events += offsets.length + LOOKUP_EVENTS;
+    for (const offset of offsets) {
+      const location = { partition, offset };
+      if (this.#fired.has(location)) continue;
+      const isPending = !this.#fired.isKnownAsFired(location) && this.#pending.add(location);
+      if (isPending) this.#changed.push({ partition, offset, hasFired: false });
+      if (isPending) continue;
+      this.#events += LOOKUP_EVENTS;
+      const state = this.#fired.add(location);
+      const successor = isUnfinished(state) ? undefined : successorOf?.(location);
+      if (successor === undefined) this.#counts.add(state);
+      else this.addEach([successor]);
+      if (isUnfinished(state)) this.#changed.push({ partition, offset, hasFired: true });
+    }
+  }
+
+  addEach(locations: Iterable<EventLocation>): void {
+    for (const { partition, offset } of locations) this.add({ partition, offsets: [offset] });
+  }
+
+  /** Adds unfinished events, which all count as ready. It must come before add(). */
+  addKnown(known: CheckedFiredEvents["known"]): void {
+    this.#fired.setKnown(known);
+    this.#changed = this.#changed.concat(...known.values());
+    this.#counts.ready = this.#changed.length;
+  }
+
+  store(drafted?: DueEvents): EventCountsByState {
+    const change = this.#change;
+    const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, change);
+    this.#counts.pending += this.#pending.store(drafted);
+    this.#fired.store(change.kind === "cancel" ? undefined : change.at);
+    onChanged();
+    return this.#counts;
+  }
+}
