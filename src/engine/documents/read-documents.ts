@@ -6,7 +6,7 @@ import { compileProjection } from "../../mql/compile-projection.ts";
 import { pathValuesWithDedupKeys } from "../../mql/distinct-entries.ts";
 import type { ValueWithDedupKey } from "../../mql/distinct-entries.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
-import { LargeMap } from "../../mql/large-map.ts";
+import { LargeMap } from "../../base/large-map.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { mapDocuments } from "../../mql/pipeline/each-document.ts";
 import type { Projection } from "../../mql/projection.ts";

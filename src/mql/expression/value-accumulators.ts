@@ -9,7 +9,7 @@ import { toBsonDouble, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../collation.ts";
 import { compareInSteps } from "../compare-large.ts";
-import { LargeMap } from "../large-map.ts";
+import { LargeMap } from "../../base/large-map.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import { encodeGroupKey, encodeGroupKeyInSteps, isSlowToCompare } from "../pipeline/group-key.ts";
 import type { Pausable } from "../steps.ts";

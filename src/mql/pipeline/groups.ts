@@ -11,7 +11,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { Expression } from "../expression/expression.ts";
 import type { ValueOrMissing } from "../expression/scope.ts";
 import type { ValueAccumulator } from "../expression/value-accumulators.ts";
-import { LargeMap } from "../large-map.ts";
+import { LargeMap } from "../../base/large-map.ts";
 import { decodeDocumentInSteps } from "../large-values.ts";
 import type { MqlDocument } from "../mql-document.ts";
 import {

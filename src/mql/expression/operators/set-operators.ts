@@ -2,7 +2,7 @@
 import { countCpuWork } from "../../../base/work-meter.ts";
 import { isArray, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../../bson/types.ts";
-import { LargeMap } from "../../large-map.ts";
+import { LargeMap } from "../../../base/large-map.ts";
 import { mqlError } from "../../mql-error.ts";
 import {
   interruptibleLoop,

@@ -11,7 +11,7 @@ import type { Expression } from "../../expression/expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import type { Filter } from "../../filter/filter.ts";
 import type { FilterNode } from "../../filter/filter-node.ts";
-import { LargeMap } from "../../large-map.ts";
+import { LargeMap } from "../../../base/large-map.ts";
 import { topLevelValue } from "../../mql-document.ts";
 import type { MqlDocument } from "../../mql-document.ts";
 import { mqlError } from "../../mql-error.ts";

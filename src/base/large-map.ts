@@ -12,21 +12,23 @@ const SUB_MAP_BITS = 8;
 /** The number of trailing characters of a key that are hashed to select its Map. */
 const HASHED_MAX = 64;
 
-export class LargeMap<T> {
-  readonly #first = new Map<string, T>();
-  #later: { readonly parts: readonly Map<string, T>[]; readonly values: T[] } | undefined;
+type Primitive = string | number | bigint | boolean;
+
+export class LargeMap<T, K extends Primitive = string> {
+  readonly #first = new Map<K, T>();
+  #later: { readonly parts: readonly Map<K, T>[]; readonly values: T[] } | undefined;
 
   get size(): number {
     return this.#first.size + (this.#later?.values.length ?? 0);
   }
 
-  get(key: string): T | undefined {
+  get(key: K): T | undefined {
     const first = this.#first.get(key);
     return first === undefined ? this.#later?.parts[subMapIndexOf(key)]?.get(key) : first;
   }
 
   /** Adds an entry. The key must be new, and the value must not be undefined. */
-  add(key: string, value: T): void {
+  add(key: K, value: T): void {
     if (this.#first.size < FIRST_KEYS) {
       this.#first.set(key, value);
       return;
@@ -46,11 +48,22 @@ export class LargeMap<T> {
   }
 }
 
+const float = new Float64Array(1);
+const floatWords = new Uint32Array(float.buffer);
+
 /** Selects the Map for a key with the FNV-1a hash. */
-function subMapIndexOf(key: string): number {
+function subMapIndexOf(key: Primitive): number {
   let hash = 0x811c9dc5;
-  for (let at = Math.max(0, key.length - HASHED_MAX); at < key.length; at++) {
-    hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
+  if (typeof key === "number") {
+    // A Map treats 0 and -0 as one key, and also all NaNs, although their bits differ.
+    float[0] = key || 0;
+    hash = Math.imul(hash ^ (floatWords[0] as number), 0x01000193);
+    hash = Math.imul(hash ^ (floatWords[1] as number), 0x01000193);
+  } else {
+    const text = String(key);
+    for (let at = Math.max(0, text.length - HASHED_MAX); at < text.length; at++) {
+      hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+    }
   }
   return hash >>> (32 - SUB_MAP_BITS);
 }
