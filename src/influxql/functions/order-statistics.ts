@@ -3,8 +3,10 @@
  * The values are in time order and never null. There may be very many, so the functions are
  * generators that yield regularly.
  */
+import { LargeMap } from "../../base/large-map.ts";
+import { endsStep } from "../select/plan/pacer.ts";
 import type { PausableWork } from "../select/plan/pacer.ts";
-import { stableSortIndexes } from "./stable-sort.ts";
+import { sequentialIndexes, stableSortIndexes } from "./stable-sort.ts";
 import type { FieldValue } from "./point-stream-transform.ts";
 import { unstableSortIndexes } from "./unstable-sort.ts";
 
@@ -12,12 +14,9 @@ export function compareValues(a: FieldValue, b: FieldValue): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** The number of values processed between two chances to yield to the event loop. */
-const STEP = 16_384;
-
 /** Returns the middle value, the mean of the two middle values, or undefined if there are none. */
 export function* median(values: readonly FieldValue[]): PausableWork<number | undefined> {
-  const numbers = numbersOf(values);
+  const numbers = yield* numbersOf(values);
   const compare =
     numbers === undefined
       ? (a: number, b: number) => compareValues(values[a] ?? 0, values[b] ?? 0)
@@ -41,16 +40,21 @@ export function* mostFrequentValue(
   isLater: (a: number, b: number) => boolean,
 ): PausableWork<FieldValue | undefined> {
   if (typeof values[0] === "boolean") {
-    const trues = values.filter((value) => value === true).length;
+    let trues = 0;
+    for (let at = 0; at < values.length; at++) {
+      if (values[at] === true) trues++;
+      if (endsStep(at)) yield;
+    }
     return trues * 2 >= values.length;
   }
   const indexes = yield* inValueOrder(values);
-  yield;
   let best = indexes[0];
   let most = 0;
   let first = indexes[0] ?? 0;
   let count = 0;
-  for (const index of indexes) {
+  for (let at = 0; at < indexes.length; at++) {
+    if (endsStep(at)) yield;
+    const index = indexes[at] as number;
     if (values[index] !== values[first]) {
       first = index;
       count = 1;
@@ -67,10 +71,15 @@ export function* mostFrequentValue(
 /** Returns the sample standard deviation, or NaN for fewer than two values. */
 export function* standardDeviation(values: readonly FieldValue[]): PausableWork<number> {
   let mean = 0;
-  for (const [i, value] of values.entries()) mean += (Number(value) - mean) / (i + 1);
-  yield;
+  for (let at = 0; at < values.length; at++) {
+    mean += (Number(values[at]) - mean) / (at + 1);
+    if (endsStep(at)) yield;
+  }
   let sum = 0;
-  for (const value of values) sum += (Number(value) - mean) ** 2;
+  for (let at = 0; at < values.length; at++) {
+    sum += (Number(values[at]) - mean) ** 2;
+    if (endsStep(at)) yield;
+  }
   return values.length < 2 ? NaN : Math.sqrt(sum / (values.length - 1));
 }
 
@@ -82,7 +91,7 @@ export function percentileRank(count: number, percent: number): number {
 
 /** Returns the indexes of the values in ascending order, with ties ordered as in InfluxDB 1.x. */
 function* inValueOrder(values: readonly FieldValue[]): PausableWork<Uint32Array> {
-  const numbers = numbersOf(values);
+  const numbers = yield* numbersOf(values);
   return yield* unstableSortIndexes(
     values.length,
     numbers === undefined
@@ -102,32 +111,29 @@ export function* percentileIndex(
   return indexes[rank] ?? -1;
 }
 
-/** Returns the index of the first occurrence of each distinct value, in input order. */
-export function* firstOccurrenceIndexes(values: readonly FieldValue[]): PausableWork<number[]> {
-  const seen = new Set<FieldValue>();
-  const indexes: number[] = [];
-  for (const [place, value] of values.entries()) {
-    if (place % STEP === 0) yield;
-    if (seen.has(value)) continue;
-    seen.add(value);
-    indexes.push(place);
+/** Returns the index of the first occurrence of each distinct value, in the order of the search. */
+export function* firstOccurrenceIndexes(
+  values: readonly FieldValue[],
+  isFromEnd = false,
+): PausableWork<number[]> {
+  const indexes = new LargeMap<number, FieldValue>();
+  for (let at = 0; at < values.length; at++) {
+    const index = isFromEnd ? values.length - 1 - at : at;
+    const value = values[index] as FieldValue;
+    if (indexes.get(value) === undefined) indexes.add(value, index);
+    if (endsStep(at)) yield;
   }
-  return indexes;
+  return indexes.values();
 }
 
 /** Copies the values into a Float64Array. Returns undefined if any of them is not a number. */
-function numbersOf(values: readonly FieldValue[]): Float64Array | undefined {
+function* numbersOf(values: readonly FieldValue[]): PausableWork<Float64Array | undefined> {
   const numbers = new Float64Array(values.length);
   for (let index = 0; index < values.length; index++) {
     const value = values[index];
     if (typeof value !== "number") return undefined;
     numbers[index] = value;
+    if (endsStep(index)) yield;
   }
   return numbers;
-}
-
-export function sequentialIndexes({ length }: { readonly length: number }): Uint32Array {
-  const indexes = new Uint32Array(length);
-  for (let index = 0; index < length; index++) indexes[index] = index;
-  return indexes;
 }

@@ -51,3 +51,9 @@ function* merge(
     if (at % MERGED_PER_STEP === 0) yield;
   }
 }
+
+export function sequentialIndexes({ length }: { readonly length: number }): Uint32Array {
+  const indexes = new Uint32Array(length);
+  for (let index = 0; index < length; index++) indexes[index] = index;
+  return indexes;
+}

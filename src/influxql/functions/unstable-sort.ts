@@ -3,9 +3,11 @@
  * The sort is unstable, and the resulting order of equal elements is visible in results (the time
  * of percentile() and the value of mode()). Every step therefore follows Go: insertion sort for
  * short ranges, a median of samples as the pivot, and heapsort after too many bad pivots. The sort
- * yields between large steps.
+ * yields between large steps, and within each pass over a large range.
  */
+import { endsStep, STEP_VALUES } from "../select/plan/pacer.ts";
 import type { PausableWork } from "../select/plan/pacer.ts";
+import { sequentialIndexes } from "./stable-sort.ts";
 
 /** Returns whether the element at index `a` sorts before the element at index `b`. */
 type IsLess = (a: number, b: number) => boolean;
@@ -23,9 +25,19 @@ const REPAIRS_MAX = 5;
 /** The sort yields before each step on a range of at least this many elements. */
 const PAUSE_MIN = 4096;
 
+/** The state of a partition around the element at `pivot`. The range from `i` to `j` is left. */
+interface Partition {
+  readonly pivot: number;
+  /** Whether elements that equal the pivot belong to the front. */
+  readonly isEqualInFront: boolean;
+  i: number;
+  j: number;
+  hasSwapped: boolean;
+}
+
 /** Returns the indexes of `count` elements in sorted order. `isLess` takes the original indexes. */
 export function* unstableSortIndexes(count: number, isLess: IsLess): PausableWork<Uint32Array> {
-  const indexes = Uint32Array.from({ length: count }, (_, index) => index);
+  const indexes = sequentialIndexes({ length: count });
   const sorter = new Sorter(indexes, isLess);
   yield* sorter.sort(0, count, 32 - Math.clz32(count));
   return indexes;
@@ -57,17 +69,23 @@ class Sorter {
       let pivot = this.#choosePivot(a, b);
       const isReversed = this.#swaps === SWAPS_MAX;
       if (isReversed) {
-        this.#reverse(a, b);
+        this.#indexes.subarray(a, b).reverse();
         pivot = b - 1 - (pivot - a);
       }
       const mayBeSorted = isReversed || this.#swaps === 0;
-      if (isBalanced && isPartitioned && mayBeSorted && this.#repair(a, b)) return;
-      if (a > 0 && !this.#isLess(a - 1, pivot)) {
-        a = this.#partitionEqual(a, b, pivot);
+      if (isBalanced && isPartitioned && mayBeSorted && (yield* this.#repair(a, b))) return;
+      // If the pivot is the minimum, the elements that equal it are moved to the front and are done.
+      const isEqualInFront = a > 0 && !this.#isLess(a - 1, pivot);
+      this.#swap(a, pivot);
+      const partition = { pivot: a, isEqualInFront, i: a + 1, j: b - 1, hasSwapped: false };
+      while (!this.#continuePartition(partition)) yield;
+      if (isEqualInFront) {
+        a = partition.i;
         continue;
       }
-      const { middle, wasPartitioned } = this.#partition(a, b, pivot);
-      isPartitioned = wasPartitioned;
+      const middle = partition.j;
+      this.#swap(middle, a);
+      isPartitioned = !partition.hasSwapped;
       const left = middle - a;
       const right = b - middle;
       isBalanced = Math.min(left, right) >= length >> 3;
@@ -93,21 +111,17 @@ class Sorter {
   }
 
   #insert(a: number, b: number): void {
-    for (let i = a + 1; i < b; i++) this.#sink(i, a);
-  }
-
-  /** Moves the element at `from` left to its sorted position, but not past `least`. */
-  #sink(from: number, least: number): void {
-    for (let i = from; i > least && this.#isLess(i, i - 1); i--) this.#swap(i, i - 1);
-  }
-
-  #reverse(a: number, b: number): void {
-    for (let i = a, j = b - 1; i < j; i++, j--) this.#swap(i, j);
+    for (let from = a + 1; from < b; from++) {
+      for (let i = from; i > a && this.#isLess(i, i - 1); i--) this.#swap(i, i - 1);
+    }
   }
 
   *#heapSort(a: number, b: number): PausableWork<void> {
     const count = b - a;
-    for (let i = (count - 1) >> 1; i >= 0; i--) this.#siftDown(i, count, a);
+    for (let i = (count - 1) >> 1; i >= 0; i--) {
+      this.#siftDown(i, count, a);
+      if (i % PAUSE_MIN === 0) yield;
+    }
     for (let i = count - 1; i >= 0; i--) {
       this.#swap(a, a + i);
       this.#siftDown(0, i, a);
@@ -167,50 +181,48 @@ class Sorter {
   }
 
   /** Fixes a few misplaced elements, and returns whether the range is now sorted. */
-  #repair(a: number, b: number): boolean {
+  *#repair(a: number, b: number): PausableWork<boolean> {
     let i = a + 1;
     for (let repairs = 0; repairs < REPAIRS_MAX; repairs++) {
-      while (i < b && !this.#isLess(i, i - 1)) i++;
+      while (i < b && !this.#isLess(i, i - 1)) if (endsStep(i++)) yield;
       if (i === b) return true;
       if (b - a < NINTHER_MIN) return false;
       this.#swap(i, i - 1);
-      if (i - a >= 2) this.#sink(i - 1, 0);
-      if (b - i >= 2) {
-        for (let j = i + 1; j < b && this.#isLess(j, j - 1); j++) this.#swap(j, j - 1);
+      if (i - a >= 2) {
+        for (let j = i - 1; j > 0 && this.#isLess(j, j - 1); j--) {
+          this.#swap(j, j - 1);
+          if (endsStep(j)) yield;
+        }
+      }
+      for (let j = i + 1; j < b && this.#isLess(j, j - 1); j++) {
+        this.#swap(j, j - 1);
+        if (endsStep(j)) yield;
       }
     }
     return false;
   }
 
   /**
-   * Moves the elements equal to the pivot (the minimum) to the front, and returns their end index.
+   * Does one step of a partition, and returns whether it is complete. A generator would slow down
+   * the many short partitions.
    */
-  #partitionEqual(a: number, b: number, pivot: number): number {
-    this.#swap(a, pivot);
-    let i = a + 1;
-    let j = b - 1;
-    for (;;) {
-      while (i <= j && !this.#isLess(a, i)) i++;
-      while (i <= j && this.#isLess(a, j)) j--;
-      if (i > j) return i;
+  #continuePartition(partition: Partition): boolean {
+    const { pivot, isEqualInFront } = partition;
+    let { i, j } = partition;
+    const pauseAt = j - i - STEP_VALUES;
+    while (i <= j && j - i > pauseAt) {
+      if (isEqualInFront ? !this.#isLess(pivot, i) : this.#isLess(i, pivot)) {
+        i++;
+        continue;
+      }
+      const least = Math.max(i, i + pauseAt);
+      while (j >= least && (isEqualInFront ? this.#isLess(pivot, j) : !this.#isLess(j, pivot))) j--;
+      if (j < least) break;
       this.#swap(i++, j--);
+      partition.hasSwapped = true;
     }
-  }
-
-  /** Partitions the range around the pivot. `middle` is the pivot's final index. */
-  #partition(a: number, b: number, pivot: number): { middle: number; wasPartitioned: boolean } {
-    this.#swap(a, pivot);
-    let i = a + 1;
-    let j = b - 1;
-    let wasPartitioned = true;
-    for (;;) {
-      while (i <= j && this.#isLess(i, a)) i++;
-      while (i <= j && !this.#isLess(j, a)) j--;
-      if (i > j) break;
-      this.#swap(i++, j--);
-      wasPartitioned = false;
-    }
-    this.#swap(j, a);
-    return { middle: j, wasPartitioned };
+    partition.i = i;
+    partition.j = j;
+    return i > j;
   }
 }

@@ -9,6 +9,14 @@ import { nextUpkeepSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
  */
 export type PausableWork<T> = Generator<undefined, T, undefined>;
 
+/** The number of values that a simple loop handles between two chances to pause. */
+export const STEP_VALUES = 4096;
+
+/** Returns whether a loop over values must yield at this index. */
+export function endsStep(index: number): boolean {
+  return index % STEP_VALUES === STEP_VALUES - 1;
+}
+
 /** Runs the work to completion without yielding to the event loop. */
 export function runWithoutPausing<T>(work: PausableWork<T>): T {
   for (;;) {

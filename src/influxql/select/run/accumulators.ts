@@ -7,13 +7,13 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import type { ColumnSummary } from "../../../models/series/columns/series-scan.ts";
 import type { Int64Value } from "../../functions/int64.ts";
 import { addInt, subtractInt } from "../../functions/int64.ts";
-import { sequentialIndexes } from "../../functions/order-statistics.ts";
-import { stableSortIndexes } from "../../functions/stable-sort.ts";
+import { sequentialIndexes, stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { FieldValue } from "../../functions/point-stream-transform.ts";
 import { fieldValueAsInt } from "../../functions/point-stream-transform.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import { unlimitedMemoryAccount } from "../../memory-account.ts";
 import type { AccumulatorState } from "../../shard-point-reader.ts";
+import { endsStep } from "../plan/pacer.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import { hasValueAt, columnValueAt } from "../plan/points.ts";
@@ -477,14 +477,14 @@ export class BufferingAccumulator implements Accumulator {
   }
 }
 
-/** The number of values processed between two chances to yield to the event loop. */
-const STEP = 16_384;
-
 function* inOrder(collected: BufferedPoints): PausableWork<BufferedPoints> {
   const { values, points, rows } = collected;
   const compare = yield* makeTimeComparator(collected);
   let isInOrder = true;
-  for (let at = 1; at < values.length && isInOrder; at++) isInOrder = compare(at - 1, at) <= 0;
+  for (let at = 1; at < values.length && isInOrder; at++) {
+    isInOrder = compare(at - 1, at) <= 0;
+    if (endsStep(at)) yield;
+  }
   if (isInOrder) return collected;
   const order = yield* stableSortIndexes(sequentialIndexes(values), compare);
   const sorted = {
@@ -496,7 +496,7 @@ function* inOrder(collected: BufferedPoints): PausableWork<BufferedPoints> {
     sorted.values[at] = values[place] as FieldValue;
     sorted.points[at] = points[place] as QueryPointBatch;
     sorted.rows[at] = rows[place] as number;
-    if (at % STEP === 0) yield;
+    if (endsStep(at)) yield;
   }
   return sorted;
 }
@@ -513,7 +513,7 @@ export function* makeTimeComparator({
   for (const [place, of] of points.entries()) {
     hours[place] = of.startHour;
     offsets[place] = of.offsets[rows[place] ?? 0] ?? 0;
-    if (place % STEP === 0) yield;
+    if (endsStep(place)) yield;
   }
   return (a, b) => {
     const apart = (hours[a] as number) - (hours[b] as number);

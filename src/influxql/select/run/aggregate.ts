@@ -302,6 +302,8 @@ export class GroupAggregator {
       const start = scan.buckets.startOf(slot);
       const results = accumulator.results(slot);
       const cells = "next" in results ? await pacer.run(results) : results;
+      // The work on a window of a few thousand values has no pause of its own.
+      if (cells !== results && pacer.isDue()) await pacer.pause();
       if (cells.length === 1) singles++;
       for (const cell of cells) {
         const row = cell.row ?? 0;
@@ -320,7 +322,8 @@ export class GroupAggregator {
     const hasAllWindows = scan.buckets.isDense && !ownTimes && singles === slots.length;
     if (hasAllWindows || leaf.grid.isFull(series)) return series;
     const filled = await pacer.run(leaf.grid.padEmptyWindows(series));
-    fillEmptyWindowsInPlace(filled.values, { fill, isCount: call.name === "count", type });
+    const isCount = call.name === "count";
+    await pacer.run(fillEmptyWindowsInPlace(filled.values, { fill, isCount, type }));
     return filled;
   }
 }

@@ -8,6 +8,7 @@ import { toIntegerInRange, wrapToInt64, truncateToInt } from "../../functions/in
 import type { FieldValue, PointStreamTransform } from "../../functions/point-stream-transform.ts";
 import type { CellValue } from "../../result.ts";
 import { isNumber } from "../plan/evaluate.ts";
+import { endsStep } from "../plan/pacer.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import { isIntegerType } from "../../column-type.ts";
@@ -27,9 +28,6 @@ export const emptyFunctionResultSeries: FunctionResultSeries = {
   rows: [],
 };
 
-/** The number of values processed between two chances to yield to the event loop. */
-const STEP = 8192;
-
 /** Applies a point function to a series, skipping empty windows. */
 export function* transformSeries(
   series: FunctionResultSeries,
@@ -42,7 +40,7 @@ export function* transformSeries(
     values.push(value);
   };
   for (const [i, time] of series.times.entries()) {
-    if (i % STEP === 0) yield;
+    if (endsStep(i)) yield;
     const value = series.values[i] ?? null;
     if (value !== null) made.push(time, value, emit);
   }
@@ -82,17 +80,18 @@ export interface FillOptions {
 }
 
 /** Applies fill() in place to an array that has one value per window, in result order. */
-export function fillEmptyWindowsInPlace(values: CellValue[], options: FillOptions): void {
+export function* fillEmptyWindowsInPlace(
+  values: CellValue[],
+  options: FillOptions,
+): PausableWork<void> {
   const { fill, isCount, type } = options;
   const mode = fill?.mode ?? "null";
   if (mode === "null" && !isCount) return;
-  if (mode === "linear") {
-    fillLinear(values, type);
-    return;
-  }
+  if (mode === "linear") return yield* fillLinear(values, type);
   const constant = constantFillValue(options);
   let before: CellValue = null;
   for (const [i, value] of values.entries()) {
+    if (endsStep(i)) yield;
     if (value !== null) before = value;
     else values[i] = mode === "previous" ? before : constant;
   }
@@ -117,13 +116,15 @@ export function interpolateValue(
   return isIntegerType(type) ? fillNumber(filled, type) : filled;
 }
 
-function fillLinear(values: CellValue[], type: ColumnType): void {
+function* fillLinear(values: CellValue[], type: ColumnType): PausableWork<void> {
   let before = -1;
   for (const [i, value] of values.entries()) {
+    if (endsStep(i)) yield;
     if (value === null) continue;
     const from = before === -1 ? null : (values[before] ?? null);
     for (let at = before + 1; at < i; at++) {
       values[at] = interpolateValue(from, value, { at: at - before, steps: i - before, type });
+      if (endsStep(at)) yield;
     }
     before = i;
   }

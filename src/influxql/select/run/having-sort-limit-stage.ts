@@ -1,10 +1,12 @@
 /** Applies HAVING, ORDER BY a column, OFFSET and LIMIT to the rows of one series. */
+import { sortInSteps } from "../../../base/steps.ts";
 import type { Call, Reference } from "../../ast.ts";
 import { ScopedMemoryAccount } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { CellValue } from "../../result.ts";
 import type { CompiledExpression } from "../plan/evaluate.ts";
 import { compileExpression } from "../plan/evaluate.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import { functionCallKey } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
@@ -56,10 +58,14 @@ export class HavingSortLimitStage {
     return this.#cut(fitting);
   }
 
+  /** Whether rows are waiting for finish(). */
+  get hasBufferedRows(): boolean {
+    return this.#kept.length > 0;
+  }
+
   /** Sorts and returns the buffered rows once the input has ended. */
-  finish(): readonly Row[] {
-    if (this.#sort.length === 0) return [];
-    const sorted = this.#kept.sort((a, b) => compareRows(a, b, this.#sort));
+  *finish(): PausableWork<readonly Row[]> {
+    const sorted = yield* sortInSteps(this.#kept, (a, b) => compareRows(a, b, this.#sort));
     this.#kept = [];
     return this.#cut(sorted);
   }

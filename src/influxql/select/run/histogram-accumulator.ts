@@ -3,10 +3,13 @@
  * planner adds the start column as a separate call. Both calls use this accumulator class, so their
  * rows are in the same order.
  */
+import { LargeMap } from "../../../base/large-map.ts";
+import { mapInSteps, sortInSteps } from "../../../base/steps.ts";
 import type { HistogramBinOptions } from "../../functions/histogram.ts";
 import { histogramBinStart } from "../../functions/histogram.ts";
 import type { AccumulatorState } from "../../shard-point-reader.ts";
 import type { Accumulator, AggregateResult, ColumnRowRange } from "./accumulators.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import { hasValueAt, columnValueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
 
@@ -17,10 +20,17 @@ export interface HistogramOptions extends HistogramBinOptions {
   readonly binsMax: number;
 }
 
+interface Bin {
+  readonly start: number;
+  count: number;
+}
+
+/** The bins of a window, keyed by their start. */
+type Bins = LargeMap<Bin, number>;
+
 export class HistogramAccumulator implements Accumulator {
   readonly #options: HistogramOptions;
-  /** For each window, the counts keyed by the start of their bin. */
-  readonly #windows: Map<number, number>[] = [];
+  readonly #windows: Bins[] = [];
   #held = 0;
 
   constructor(options: HistogramOptions) {
@@ -33,31 +43,30 @@ export class HistogramAccumulator implements Accumulator {
   }
 
   fold({ column, from, to, slot }: ColumnRowRange): void {
-    const counts = (this.#windows[slot] ??= new Map<number, number>());
-    const before = counts.size;
+    const bins = (this.#windows[slot] ??= new LargeMap());
+    const before = bins.size;
     for (let i = from; i < to; i++) {
       if (!hasValueAt(column, i)) continue;
       const start = histogramBinStart(Number(columnValueAt(column, i)), this.#options);
-      if (start !== undefined) counts.set(start, (counts.get(start) ?? 0) + 1);
+      if (start !== undefined) addToBin(bins, start, 1);
     }
-    this.#hold(counts.size - before);
+    this.#hold(bins.size - before);
   }
 
   save(slot: number, state: AccumulatorState): void {
-    const counts = this.#windows[slot] ?? new Map<number, number>();
-    state.push(counts.size);
-    for (const bin of counts) state.push(...bin);
+    const bins = this.#windows[slot]?.values() ?? [];
+    state.push(bins.length);
+    for (const { start, count } of bins) state.push(start, count);
   }
 
   merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
-    const counts = (this.#windows[slot] ??= new Map<number, number>());
-    const before = counts.size;
+    const bins = (this.#windows[slot] ??= new LargeMap());
+    const before = bins.size;
     const end = at + 1 + 2 * Number(state[at]);
     for (let i = at + 1; i < end; i += 2) {
-      const start = Number(state[i]);
-      counts.set(start, (counts.get(start) ?? 0) + Number(state[i + 1]));
+      addToBin(bins, Number(state[i]), Number(state[i + 1]));
     }
-    this.#hold(counts.size - before);
+    this.#hold(bins.size - before);
     return end;
   }
 
@@ -72,9 +81,17 @@ export class HistogramAccumulator implements Accumulator {
     return false;
   }
 
-  results(slot: number): readonly AggregateResult[] {
-    const bins = [...(this.#windows[slot] ?? [])].toSorted(([a], [b]) => a - b);
+  *results(slot: number): PausableWork<readonly AggregateResult[]> {
+    const unsorted = this.#windows[slot]?.values() ?? [];
+    const bins = yield* sortInSteps(unsorted, (a, b) => a.start - b.start);
     const { givesStarts } = this.#options;
-    return bins.map(([start, count]) => ({ value: givesStarts ? start : count }));
+    return yield* mapInSteps(bins, ({ start, count }) => ({ value: givesStarts ? start : count }));
   }
+}
+
+function addToBin(bins: Bins, start: number, count: number): void {
+  const bin = bins.get(start);
+  // Adding 0 turns a start of -0 into 0.
+  if (bin === undefined) bins.add(start, { start: start + 0, count });
+  else bin.count += count;
 }

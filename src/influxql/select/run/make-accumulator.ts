@@ -1,4 +1,7 @@
 /** Creates the accumulator for each aggregate and selector function. */
+import { must } from "../../../base/assert.ts";
+import { LargeMap } from "../../../base/large-map.ts";
+import { mapInSteps } from "../../../base/steps.ts";
 import type { Call } from "../../ast.ts";
 import { histogramBinColumn } from "../../functions/histogram.ts";
 import {
@@ -7,10 +10,9 @@ import {
   median,
   mostFrequentValue,
   percentileIndex,
-  sequentialIndexes,
   standardDeviation,
 } from "../../functions/order-statistics.ts";
-import { stableSortIndexes } from "../../functions/stable-sort.ts";
+import { sequentialIndexes, stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { FieldValue } from "../../functions/point-stream-transform.ts";
 import type {
   Accumulator,
@@ -30,6 +32,7 @@ import {
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { PushedDownAggregateCall } from "../../shard-point-reader.ts";
 import { HistogramAccumulator } from "./histogram-accumulator.ts";
+import { endsStep } from "../plan/pacer.ts";
 import type { PausableWork } from "../plan/pacer.ts";
 import { StddevAccumulator } from "./stddev-accumulator.ts";
 
@@ -188,6 +191,10 @@ function cellAt(
   return { value, points: at, row: rows[index] ?? 0 };
 }
 
+function cellsAt(all: BufferedPoints, indexes: Uint32Array): PausableWork<AggregateResult[]> {
+  return mapInSteps(indexes, (index) => must(cellAt(all, index)));
+}
+
 /**
  * Returns each value once, with the first point that the scan finds for it (its latest, in a
  * descending query). The results are always sorted by ascending time and then by value.
@@ -196,18 +203,14 @@ function* distinct(
   all: BufferedPoints,
   isAscending: boolean,
 ): PausableWork<readonly AggregateResult[]> {
-  const last = all.values.length - 1;
-  const indexes = isAscending
-    ? yield* firstOccurrenceIndexes(all.values)
-    : (yield* firstOccurrenceIndexes(all.values.toReversed())).map((index) => last - index);
-  const inOrder = yield* inTimeOrder(all, indexes);
-  return Array.from(inOrder).flatMap((index) => cellAt(all, index) ?? []);
+  const indexes = yield* firstOccurrenceIndexes(all.values, !isAscending);
+  return yield* cellsAt(all, yield* inTimeOrder(all, indexes));
 }
 
 /** Sorts point indexes by time and then by value. */
 function* inTimeOrder(all: BufferedPoints, indexes: readonly number[]): PausableWork<Uint32Array> {
   const byTime = yield* makeTimeComparator(all);
-  return yield* stableSortIndexes(Uint32Array.from(indexes), (a, b) => {
+  return yield* stableSortIndexes(new Uint32Array(indexes), (a, b) => {
     return byTime(a, b) || compareValues(all.values[a] ?? 0, all.values[b] ?? 0);
   });
 }
@@ -231,13 +234,14 @@ function* sample(
 ): PausableWork<readonly AggregateResult[]> {
   const indexes: number[] = [];
   for (let index = 0; index < all.values.length; index++) {
+    if (endsStep(index)) yield;
     if (index < size) indexes.push(index);
     else {
       const at = Math.floor(random() * (index + 1));
       if (at < size) indexes[at] = index;
     }
   }
-  return Array.from(yield* inTimeOrder(all, indexes)).flatMap((index) => cellAt(all, index) ?? []);
+  return yield* cellsAt(all, yield* inTimeOrder(all, indexes));
 }
 
 /**
@@ -258,9 +262,7 @@ function collectTop(call: Call, tagSlots: readonly number[] | undefined): Accumu
         ? sequentialIndexes(values)
         : yield* bestPerTags(all, tagSlots, compare);
     const best = (yield* stableSortIndexes(indexes, compare)).slice(0, count);
-    return Array.from(yield* stableSortIndexes(best, byTime)).flatMap(
-      (index) => cellAt(all, index) ?? [],
-    );
+    return yield* cellsAt(all, yield* stableSortIndexes(best, byTime));
   });
 }
 
@@ -270,13 +272,15 @@ function* bestPerTags(
   tagSlots: readonly number[],
   compare: (a: number, b: number) => number,
 ): PausableWork<Uint32Array> {
-  const best = new Map<string, number>();
+  const best: number[] = [];
+  const positions = new LargeMap<number>();
   for (let index = 0; index < values.length; index++) {
     if (index % TAGGED_PER_STEP === 0) yield;
     const row = rows[index] ?? 0;
     const key = tagSlots.map((slot) => String(points[index]?.value(slot, row))).join("\0");
-    const before = best.get(key);
-    if (before === undefined || compare(index, before) < 0) best.set(key, index);
+    const at = positions.get(key);
+    if (at === undefined) positions.add(key, best.push(index) - 1);
+    else if (compare(index, best[at] as number) < 0) best[at] = index;
   }
-  return Uint32Array.from(best.values());
+  return new Uint32Array(best);
 }

@@ -3,6 +3,7 @@
  * (shard-point-reader.ts).
  */
 import { must } from "../../../base/assert.ts";
+import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
 import type { SeriesReadView } from "../../../models/series/columns/series-scan.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type {
@@ -19,6 +20,7 @@ import type {
 import { SeriesStreamFactory } from "../plan/groups.ts";
 import type { PacingContext, EventLoopPacer } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
+import type { AggregateResult } from "./accumulators.ts";
 import { TimeBuckets } from "./buckets.ts";
 import { accumulatePoints } from "./fold-points.ts";
 import type { ColumnAccumulator } from "./fold-points.ts";
@@ -136,22 +138,27 @@ async function collectSelectedPoints(
   pacer: EventLoopPacer<PacingContext>,
 ): Promise<PartialAggregate["chosen"]> {
   const chosen = new Map<QueryPointBatch, Origin>();
+  const choose = ({ points, row = 0 }: AggregateResult): number => {
+    const origin = must(origins.get(must(points)));
+    origin.rows.add(row);
+    chosen.set(must(points), origin);
+    return 0;
+  };
   for (const { accumulator } of leaves) {
     for (const slot of slots) {
       const results = accumulator.results(slot);
-      for (const { points, row = 0 } of "next" in results ? await pacer.run(results) : results) {
-        const origin = must(origins.get(must(points)));
-        origin.rows.add(row);
-        chosen.set(must(points), origin);
-      }
+      const cells = "next" in results ? await pacer.run(results) : results;
+      await pacer.run(forEachInSteps(cells, choose));
+      if (pacer.isDue()) await pacer.pause();
     }
   }
-  return [...chosen]
-    .sort(([, a], [, b]) => a.order - b.order)
-    .map(([points, { place, rows }]) => [
-      place,
-      serializePoints(points, Uint32Array.from(rows).sort()),
-    ]);
+  const batches = await pacer.run(sortInSteps([...chosen], ([, a], [, b]) => a.order - b.order));
+  const serialized: PartialAggregate["chosen"][number][] = [];
+  for (const [points, { place, rows }] of batches) {
+    serialized.push([place, serializePoints(points, Uint32Array.from(rows).sort())]);
+    if (pacer.isDue()) await pacer.pause();
+  }
+  return serialized;
 }
 
 class CountingReader {

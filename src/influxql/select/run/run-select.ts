@@ -183,8 +183,13 @@ export class SelectExecution {
         if (kept.length > 0) yield kept;
         if (filter.isDone) return;
       }
-      const rest = filter.finish();
-      if (rest.length > 0) yield rest;
+      if (!filter.hasBufferedRows) return;
+      const { pacer } = this.#settings;
+      const sorted = await pacer.run(filter.finish());
+      for (let at = 0; at < sorted.length; at += ROWS_PER_STEP) {
+        yield sorted.slice(at, at + ROWS_PER_STEP);
+        if (pacer.isDue()) await pacer.pause();
+      }
     } finally {
       filter.end();
     }
