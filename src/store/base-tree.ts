@@ -35,7 +35,7 @@ export interface RangeScanOptions {
    * A view may call this for each deleted row that it steps over, which `limit` does not count. If
    * it returns true, the scan ends, and has returned all rows up to that key.
    */
-  readonly stopsAtTombstone?: (key: Key) => boolean;
+  readonly stopsAtTombstone?: ((key: Key) => boolean) | undefined;
   /** Allows a base tree to return rows in a buffer that it reuses (see borrowed-row.ts). */
   readonly borrows?: boolean;
 }

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { seeds } from "../../test/support/torture.ts";
 import type { Key } from "../base/key.ts";
+import { SeededRandom } from "../ports/seeded-random.ts";
 import type { RangeScanOptions, ReadView, Row } from "./base-tree.ts";
 import { MemtableLayer, LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
+import { SCAN_TOMBSTONES_MAX, TombstoneLimitedScan } from "./tombstone-limited-scan.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
@@ -110,3 +113,27 @@ test("LayeredView: a scan closes its cursors when `where` throws", () => {
   assert.throws(() => keysOf(layered(base).range("", undefined, { where })), /refused/);
   assert.equal(base.rangesClosed, 1);
 });
+
+for (const seed of seeds(1, 1)) {
+  test(`a scan stops at the deleted rows of a nested view, and continues, seed ${seed}`, () => {
+    const random = new SeededRandom(seed);
+    const [upper, lower] = [new Memtable(), new Memtable()];
+    const keys = Array.from({ length: 6 * SCAN_TOMBSTONES_MAX }, (_, at) => `k${1e5 + at}`);
+    // The second half has puts above deleted rows, also where the nested scan is continued.
+    for (const [at, key] of keys.entries()) {
+      lower.set(key, random.below(3000) === 0 ? bytes("lower") : null);
+      if (random.below(at < keys.length / 2 ? 500 : 2) === 0)
+        upper.set(key, random.below(2) === 0 ? bytes("upper") : null);
+    }
+    const view = layered(layered(new CountingBase(), lower), upper);
+    const expected = keys.filter((key) => view.get(key) !== undefined);
+    // The first scan records the deleted ranges, which the others skip.
+    for (const [at, reverse] of [seed % 2 === 0, true, false].entries()) {
+      const scan = new TombstoneLimitedScan("k", "l", reverse);
+      const pages: string[][] = [];
+      while (scan.next !== undefined) pages.push(Array.from(scan.rows(view), ([key]) => key));
+      assert.deepEqual(pages.flat(), reverse ? expected.toReversed() : expected);
+      assert.ok(at > 0 || pages.length >= 5, `${pages.length} pages`);
+    }
+  });
+}

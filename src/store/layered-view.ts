@@ -79,38 +79,64 @@ export class LayeredView<Top extends LayerSnapshot = LayerSnapshot> implements R
   }
 }
 
+/** The number of deleted rows that a BaseSource reads ahead. */
+const TOMBSTONES_AHEAD_MAX = 1024;
+
+/**
+ * Reads the base. Below the writes of a transaction, the base is a layered view itself. If the scan
+ * may stop at deleted rows, this cursor presents those of the base as its own tombstones.
+ */
 class BaseSource implements LayerEntryCursor {
   key: Key | undefined = undefined;
   #row: Row | undefined = undefined;
   readonly #base: ReadView;
   readonly #options: RangeScanOptions;
+  #span: RowKeyRange | undefined = undefined;
   #rows: Iterator<Row> | undefined = undefined;
+  /** The keys of the deleted rows that precede `#row`. The cursor is at the one at `#passed`. */
+  #tombstones: Key[] | undefined = undefined;
+  #passed = 0;
 
-  constructor(base: ReadView, { reverse = false, where }: RangeScanOptions) {
+  constructor(base: ReadView, { reverse = false, where, stopsAtTombstone }: RangeScanOptions) {
     this.#base = base;
-    this.#options = { reverse, borrows: where !== undefined };
+    this.#options = {
+      reverse,
+      borrows: where !== undefined,
+      stopsAtTombstone:
+        stopsAtTombstone && ((key) => (this.#tombstones ??= []).push(key) >= TOMBSTONES_AHEAD_MAX),
+    };
   }
 
   /** The current row's value. Throws if the row is damaged. */
   get value(): ValueOrTombstone | undefined {
-    return this.#row?.[1];
+    return this.#tombstones === undefined ? this.#row?.[1] : null;
   }
 
   seek(span: RowKeyRange): void {
     this.close();
+    this.#span = span;
     this.#rows = this.#base.range(span.start, span.end, this.#options)[Symbol.iterator]();
     this.advance();
   }
 
   advance(): void {
+    if (this.#tombstones !== undefined) return this.#passTombstone(this.#tombstones);
     const step = this.#rows?.next();
-    if (step === undefined || step.done === true) {
-      this.#rows = undefined;
-      this.key = undefined;
-    } else {
-      this.key = step.value[0];
-      this.#row = step.value;
-    }
+    if (step === undefined || step.done === true) this.#rows = this.#row = undefined;
+    else this.#row = step.value;
+    this.#passed = 0;
+    this.key = this.#tombstones?.[0] ?? this.#row?.[0];
+  }
+
+  #passTombstone(tombstones: readonly Key[]): void {
+    const last = tombstones[this.#passed] as Key;
+    this.key = tombstones[++this.#passed];
+    if (this.key !== undefined) return;
+    this.#tombstones = undefined;
+    this.key = this.#row?.[0];
+    if (tombstones.length < TOMBSTONES_AHEAD_MAX) return;
+    const { start, end } = this.#span as RowKeyRange;
+    this.seek(this.#options.reverse === true ? { start, end: last } : { start: `${last}\0`, end });
   }
 
   keep(): void {
@@ -120,6 +146,7 @@ class BaseSource implements LayerEntryCursor {
   close(): void {
     this.#rows?.return?.();
     this.#rows = undefined;
+    this.#tombstones = undefined;
     this.key = undefined;
   }
 }
@@ -171,7 +198,7 @@ class LayeredScan implements TombstoneObserver {
   pass(key: Key, source: LayerEntryCursor): void {
     this.#lastTombstone = key;
     this.#tombstones++;
-    const layer = this.#sources.indexOf(source);
+    const layer = Math.min(this.#sources.indexOf(source), this.#snapshots.length - 1);
     for (let upper = 0; upper <= layer; upper++) {
       const { gaps } = this.#snapshots[upper] as LayerSnapshot;
       if (gaps?.has(key) !== true) continue;

@@ -4,8 +4,10 @@
  */
 import { keyAfterPrefix } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
+import { StepMeter } from "../base/steps.ts";
 import type { Steps } from "../base/steps.ts";
 import type { RangeScanOptions, ReadView, Row } from "./base-tree.ts";
+import type { RowKeyRange } from "./range-tombstones.ts";
 
 export const SCAN_TOMBSTONES_MAX = 2048;
 
@@ -67,20 +69,51 @@ export function readRowPage(
 }
 
 /** A stop counts as this many rows, after which the consumers of a scan consider a pause. */
-const ITEMS_PER_STOP = 128;
+const ITEMS_PER_STOP = 256;
 
-/** Yields all rows of a scan, and undefined at its stops. A generator would slow down each row. */
-export class RowsWithStops implements IterableIterator<Row | undefined> {
+/** Works like view.range(). Among many deleted rows it yields undefined, so that a loop can pause. */
+export function rangeWithStops(
+  view: ReadView,
+  { start, end }: RowKeyRange,
+  options: Pick<RangeScanOptions, "reverse" | "limit" | "where"> = {},
+): Iterable<Row | undefined> {
+  return new RowsWithStops(new TombstoneLimitedScan(start, end, options.reverse), view, options);
+}
+
+/** Collects the few items of a scan with stops, and ends a step at each stop. */
+export function* withoutStops<T>(items: Iterable<T | undefined>): Steps<T[]> {
+  const meter = new StepMeter();
+  const found: T[] = [];
+  for (const item of items) {
+    if (item !== undefined) found.push(item);
+    else if (meter.add(0)) yield;
+  }
+  return found;
+}
+
+/** Runs steps inside of a scan with stops, whose consumer then sees each step as a stop. */
+export function* stepsAsStops<T>(steps: Steps<T>): Generator<undefined, T> {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    for (let item = 0; item < ITEMS_PER_STOP; item++) yield undefined;
+  }
+}
+
+/** This is a class, because a generator would slow down each row. */
+class RowsWithStops implements IterableIterator<Row | undefined> {
   readonly #scan: TombstoneLimitedScan;
   readonly #view: ReadView;
   readonly #where: RangeScanOptions["where"];
+  #left: number;
   #rows: Iterator<Row> | undefined;
   #stopItems = 0;
 
-  constructor(scan: TombstoneLimitedScan, view: ReadView, where?: RangeScanOptions["where"]) {
+  constructor(scan: TombstoneLimitedScan, view: ReadView, { limit, where }: RangeScanOptions) {
     this.#scan = scan;
     this.#view = view;
     this.#where = where;
+    this.#left = limit ?? Number.POSITIVE_INFINITY;
   }
 
   [Symbol.iterator](): this {
@@ -89,8 +122,9 @@ export class RowsWithStops implements IterableIterator<Row | undefined> {
 
   next(): IteratorResult<Row | undefined> {
     if (this.#stopItems === 0) {
-      this.#rows ??= this.#scan.rows(this.#view, undefined, this.#where)[Symbol.iterator]();
+      this.#rows ??= this.#scan.rows(this.#view, this.#left, this.#where)[Symbol.iterator]();
       const step = this.#rows.next();
+      if (step.done !== true) this.#left--;
       if (step.done !== true || this.#scan.next === undefined) return step;
       this.#rows = undefined;
       this.#stopItems = ITEMS_PER_STOP;

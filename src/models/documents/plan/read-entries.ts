@@ -4,7 +4,7 @@ import { partitionPoint } from "../../../base/partition-point.ts";
 import { toDescendingKey } from "../../../bson/ordered-key.ts";
 import { endOfOrderedKey } from "../../../bson/split-key.ts";
 import type { RangeScanOptions, ReadView, Row } from "../../../store/base-tree.ts";
-import { RowsWithStops, TombstoneLimitedScan } from "../../../store/tombstone-limited-scan.ts";
+import { rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import {
   documentRowPrefix,
   indexEntryPrefix,
@@ -88,12 +88,7 @@ export function rowsInRange(
   { view }: BucketReadContext,
 ): Iterable<Row | undefined> {
   if (path.rules !== undefined || path.pointFields === 0) {
-    const { start, end, where } = span;
-    return new RowsWithStops(
-      new TombstoneLimitedScan(start, end, path.order === "reverse"),
-      view,
-      where,
-    );
+    return rangeWithStops(view, span, { reverse: path.order === "reverse", where: span.where });
   }
   const value = view.get(span.start);
   return value === undefined ? [] : [[span.start, value]];
