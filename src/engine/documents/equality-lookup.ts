@@ -9,6 +9,7 @@ import { plansForIndexedEqualities } from "../../models/documents/plan/single-ra
 import type { SingleRangePlan } from "../../models/documents/plan/single-range-plan.ts";
 import { documentRowPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { rangeWithStops } from "../../store/tombstone-limited-scan.ts";
 import type { DocumentQueryExecutor } from "./document-query-executor.ts";
 import type { SpoolableCursor } from "./spooled-cursor.ts";
 
@@ -40,7 +41,10 @@ function candidatesOf(view: ReadView, bucket: Bucket, plan: SingleRangePlan): Bu
   const rows = plan.index === undefined ? [plan.start] : [];
   if (plan.index !== undefined) {
     const limit = plan.isOne === true ? 1 : FEW_DOCUMENTS + 1;
-    for (const [row, value] of view.range(plan.start, plan.end, { limit })) {
+    for (const entry of rangeWithStops(view, plan, { limit })) {
+      // Only the general path can pause among many deleted entries.
+      if (entry === undefined) return undefined;
+      const [row, value] = entry;
       rows.push(documentRowPrefix(bucket.id) + row.slice(idKeyOffsetInIndexEntry(row, value)));
     }
   }

@@ -12,6 +12,7 @@ import { documentRowPrefix, idKeyOffsetInIndexEntry } from "../../models/documen
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
+import { SCAN_TOMBSTONES_MAX } from "../../store/tombstone-limited-scan.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { QueryResourceTracker, IdleCursor } from "./query-resource-tracker.ts";
 import type { MaybePromise } from "./documents-api.ts";
@@ -59,7 +60,7 @@ export class SingleRangeCursor implements SpoolableCursor, IdleCursor {
   #left: number;
   /** The fallback cursor, which handles all reads once it is set. */
   #fallback: SpoolableCursor | undefined;
-  /** The row that was read last. */
+  /** The row that was read last, or the deleted row at which a read stopped. */
   #last: Key | undefined;
   #snapshot: Snapshot | undefined;
   #isDone = false;
@@ -178,7 +179,14 @@ export class SingleRangeCursor implements SpoolableCursor, IdleCursor {
     const to = last === undefined || !isReversed ? end : last;
     const limit = Math.min(count - batch.length, SLICE_ROWS);
     let rows = 0;
-    for (const [row, value] of view.range(from, to, { reverse: isReversed, limit })) {
+    let tombstones = 0;
+    const stopsAtTombstone = (row: Key): boolean => {
+      if (++tombstones < SCAN_TOMBSTONES_MAX) return false;
+      this.#last = row;
+      return true;
+    };
+    const options = { reverse: isReversed, limit, stopsAtTombstone };
+    for (const [row, value] of view.range(from, to, options)) {
       const found =
         index === undefined
           ? value
@@ -191,7 +199,7 @@ export class SingleRangeCursor implements SpoolableCursor, IdleCursor {
       this.#last = row;
       rows++;
     }
-    if (rows < limit) this.close();
+    if (rows < limit && tombstones < SCAN_TOMBSTONES_MAX) this.close();
     return this.#isDone || batch.length >= count;
   }
 

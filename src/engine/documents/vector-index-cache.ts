@@ -21,6 +21,7 @@ import {
 import { decodeFloat32s } from "../../mql/vector-value.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { rangeWithStops } from "../../store/tombstone-limited-scan.ts";
 import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 import { sizeInBudget } from "../common/memory-budget.ts";
 import type { MemoryBudgetSetting } from "../common/memory-budget.ts";
@@ -122,12 +123,13 @@ export class VectorIndexCache {
     const { shard, clock } = this.#deps;
     const snapshot = shard.snapshot();
     try {
-      const { start, end } = rowRangeOfPrefix(vectorRowPrefix(indexId));
       let began = clock.monotonic();
       let count = 0;
-      for (const [row, value] of snapshot.range(start, end)) {
-        const idKey: Key = row.slice(ROW_PREFIX_BYTES);
-        this.#apply(entry, { idKey, vector: decodeFloat32s(value) });
+      for (const row of rangeWithStops(snapshot, rowRangeOfPrefix(vectorRowPrefix(indexId)))) {
+        if (row !== undefined) {
+          const idKey: Key = row[0].slice(ROW_PREFIX_BYTES);
+          this.#apply(entry, { idKey, vector: decodeFloat32s(row[1]) });
+        }
         if (++count % STEP_ROWS !== 0 || clock.monotonic() - began < TIME_SLICE_MS) continue;
         if (entry.image === undefined || this.#entries.get(indexId) !== entry) break;
         await nextSlice(clock);

@@ -16,6 +16,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { rangeWithStops } from "../../store/tombstone-limited-scan.ts";
 import { indexDirectionOf } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
 import type { BucketTotals } from "./bucket-totals.ts";
@@ -84,11 +85,10 @@ export function* idsInInsertionOrder(
   const head = cappedOrderPrefix(bucketId);
   if (!reverse) yield* oldIds(view, bucketId, { ...state, reverse });
   let steps = 0;
-  for (const [, idKey] of view.range(head + encodeKeyU48(state.first), rowRangeOfPrefix(head).end, {
-    reverse,
-  })) {
+  const span = { ...rowRangeOfPrefix(head), start: head + encodeKeyU48(state.first) };
+  for (const row of rangeWithStops(view, span, { reverse })) {
     if (++steps % STEP_ROWS === 0) yield undefined;
-    yield keyFromBytes(asBuffer(idKey));
+    if (row !== undefined) yield keyFromBytes(asBuffer(row[1]));
   }
   if (reverse) yield* oldIds(view, bucketId, { ...state, reverse });
 }
@@ -102,9 +102,11 @@ function* oldIds(
   const head = documentRowPrefix(bucketId);
   const positions = cappedPositionPrefix(bucketId);
   let steps = 0;
-  for (const [row] of view.range(head + oldFrom, rowRangeOfPrefix(head).end, { reverse })) {
+  const span = { ...rowRangeOfPrefix(head), start: head + oldFrom };
+  for (const row of rangeWithStops(view, span, { reverse })) {
     if (++steps % STEP_ROWS === 0) yield undefined;
-    const idKey = row.slice(ROW_PREFIX_BYTES);
+    if (row === undefined) continue;
+    const idKey = row[0].slice(ROW_PREFIX_BYTES);
     if (view.get(positions + idKey) === undefined) yield idKey;
   }
 }

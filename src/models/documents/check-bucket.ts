@@ -7,6 +7,7 @@ import type { Key } from "../../base/key.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { rangeWithStops } from "../../store/tombstone-limited-scan.ts";
 import { compiledRulesOfBucket } from "./bucket-rules.ts";
 import type { CompiledIndexRules } from "./bucket-rules.ts";
 import { documentIdKey } from "./bucket-writer.ts";
@@ -58,9 +59,12 @@ export function* checkBucketIntegrity(
   let bytes = 0;
   let misplaced = 0;
   let invalid = 0;
-  const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
-  for (const [row, value] of view.range(start, end)) {
-    if (++documents % STEP_ROWS === 0) yield undefined;
+  let steps = 0;
+  for (const stored of rangeWithStops(view, rowRangeOfPrefix(documentRowPrefix(bucket.id)))) {
+    if (++steps % STEP_ROWS === 0) yield undefined;
+    if (stored === undefined) continue;
+    const [row, value] = stored;
+    documents++;
     const document = asBuffer(value);
     bytes += document.length;
     const idKey = row.slice(ROW_PREFIX_BYTES);
@@ -77,8 +81,9 @@ export function* checkBucketIntegrity(
   } of expected) {
     const entries = rowRangeOfPrefix(indexEntryPrefix(index.id));
     let keys = 0;
-    for (const _ of view.range(entries.start, entries.end)) {
-      if (++keys % STEP_ROWS === 0) yield undefined;
+    for (const entry of rangeWithStops(view, entries)) {
+      if (++steps % STEP_ROWS === 0) yield undefined;
+      if (entry !== undefined) keys++;
     }
     indexes.push({ name: index.name, keys, missing, extra: keys - (wanted - missing) });
   }

@@ -13,6 +13,7 @@ import { partitionPoint } from "../../../base/partition-point.ts";
 import type { Pausable } from "../../../mql/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import { readBucketTotals } from "../bucket-totals.ts";
 import { documentRowPrefix, ROW_PREFIX_BYTES, rowRangeOfPrefix } from "../rows.ts";
 import { ROWS_PER_YIELD } from "./competing-sources.ts";
@@ -61,15 +62,17 @@ export class SampleTable {
   static *build(view: ReadView, bucketId: number): Pausable<SampleTable> {
     const table = new SampleTable();
     const rangeSize = rangeSizeFor(readBucketTotals(view, bucketId).documents);
-    const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucketId));
-    for (const [row] of view.range(start, end)) {
+    let steps = 0;
+    for (const found of rangeWithStops(view, rowRangeOfPrefix(documentRowPrefix(bucketId)))) {
+      if (++steps % ROWS_PER_YIELD === 0) yield undefined;
+      if (found === undefined) continue;
+      const [row] = found;
       if (table.#slots.at(-1) === rangeSize) {
         table.#starts.push(row.slice(ROW_PREFIX_BYTES));
         table.#slots.push(0);
         table.bytes += RANGE_BYTES + row.length;
       }
       table.#addSlot(table.#slots.length - 1);
-      if (table.#total % ROWS_PER_YIELD === 0) yield undefined;
     }
     return table;
   }
@@ -112,10 +115,12 @@ export class SampleTable {
       const from = head + must(this.#starts[range]);
       const limit = slot - (slotEnds[range - 1] ?? 0) + 1;
       let position = 0;
-      for (const [row] of view.range(from, next === undefined ? end : head + next, { limit })) {
-        counts.keys++;
-        if (++position === limit) idKeys.add(row.slice(ROW_PREFIX_BYTES));
+      const span = { start: from, end: next === undefined ? end : head + next };
+      for (const row of rangeWithStops(view, span, { limit })) {
         if (++steps % ROWS_PER_YIELD === 0) yield undefined;
+        if (row === undefined) continue;
+        counts.keys++;
+        if (++position === limit) idKeys.add(row[0].slice(ROW_PREFIX_BYTES));
       }
     }
     return idKeys;

@@ -15,6 +15,7 @@ import { loadS2GeometryLibrary } from "../../../mql/filter/search-packages.ts";
 import { computeYieldingIfSlow } from "../../../mql/pauses.ts";
 import type { PausableIterable } from "../../../mql/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import { readDocumentByIdKey } from "../bucket-writer.ts";
 import { idKeyOffsetInIndexEntry } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
@@ -93,17 +94,23 @@ class NearReader {
 
   *#open(head: Key, cell: CellId): PausableIterable<never> {
     const { cellid } = loadS2GeometryLibrary();
-    const read = ({ start, end }: RowRange, limit?: number): Iterable<Row> => {
-      return this.#scan.view.range(head + start, head + end, limit ? { limit } : {});
-    };
-    let rows: Iterable<Row> = Array.from(read(cellSubtreeRange(cell), CELL_ENTRIES_MAX + 1));
-    if ((rows as readonly Row[]).length > CELL_ENTRIES_MAX) {
+    const read = ({ start, end }: RowRange, limit = Number.POSITIVE_INFINITY) =>
+      rangeWithStops(this.#scan.view, { start: head + start, end: head + end }, { limit });
+    const first: Row[] = [];
+    for (const entry of read(cellSubtreeRange(cell), CELL_ENTRIES_MAX + 1)) {
+      if (entry === undefined) yield undefined;
+      else first.push(entry);
+    }
+    let rows: Iterable<Row | undefined> = first;
+    if (first.length > CELL_ENTRIES_MAX) {
       if (!isLeafCell(cell)) for (const child of cellid.children(cell)) this.#addCell(head, child);
       rows = read(cellKeyRange(cell));
     }
-    for (const [row, value] of rows) {
-      this.#scan.counts.keys++;
-      yield* this.#addDocument(row, idKeyOffsetInIndexEntry(row, value));
+    for (const entry of rows) {
+      if (entry !== undefined) {
+        this.#scan.counts.keys++;
+        yield* this.#addDocument(entry[0], idKeyOffsetInIndexEntry(...entry));
+      }
       yield undefined;
     }
     yield undefined;

@@ -19,6 +19,7 @@ import type { Filter } from "../../../mql/filter/filter.ts";
 import type { PausableIterable, Pausable } from "../../../mql/steps.ts";
 import { decodeFloat32s } from "../../../mql/vector-value.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import { readDocumentByIdKey, documentIdKey } from "../bucket-writer.ts";
 import { readBucketTotals } from "../bucket-totals.ts";
 import { executeReadPlan, fetchIfMatching, candidateIdKeys } from "../plan/scan.ts";
@@ -240,18 +241,19 @@ function* compareRows(
   { indexId, definition: { distance }, vector, scoreMin, counts }: VectorSearchParameters,
   take: Take,
 ): PausableIterable<never> {
-  const { start, end } = rowRangeOfPrefix(vectorRowPrefix(indexId));
   const scoreOf = scoreFunctions[distance];
   // Each row is copied here, because a Float32Array needs aligned memory.
   const other = new Float32Array(vector.length);
   const bytes = new Uint8Array(other.buffer);
-  let compared = 0;
-  for (const [row, value] of view.range(start, end)) {
+  let steps = 0;
+  for (const found of rangeWithStops(view, rowRangeOfPrefix(vectorRowPrefix(indexId)))) {
+    if (++steps % STEP_VECTORS === 0) yield undefined;
+    if (found === undefined) continue;
+    const [row, value] = found;
     bytes.set(value);
     counts.keys++;
     const score = scoreOf(vector, other, 0);
     if (score >= scoreMin) take(score, row.slice(ROW_PREFIX_BYTES));
-    if (++compared % STEP_VECTORS === 0) yield undefined;
   }
 }
 
