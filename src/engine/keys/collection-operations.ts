@@ -2,6 +2,7 @@
  * Implements lists, sets and sorted sets inside a transaction. Outside a transaction, key-waits.ts
  * adds blocking to take() and wait().
  */
+import { finishSteps } from "../../base/steps.ts";
 import { addListForm } from "../../base/argument-lists.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import {
@@ -13,7 +14,7 @@ import {
   trimList,
 } from "../../models/keys/lists/lists.ts";
 import { addToSet, readSet, removeFromSet } from "../../models/keys/sets/sets.ts";
-import { sortKeyRangeOf } from "../../models/keys/sorted/ranges.ts";
+import { countSortedRange } from "../../models/keys/sorted/ranges.ts";
 import {
   addToSortedSet,
   popFromSortedSet,
@@ -213,7 +214,7 @@ export class TransactionSortedSetOperations
     const member = memberOf(given);
     const score = set?.scoreOf(member);
     if (set === undefined || score === undefined) return undefined;
-    const rank = set.rankOf(set.boundAt({ member, score }, "before"));
+    const rank = finishSteps(set.rankOf(set.boundAt({ member, score }, "before")));
     return options?.reverse === true ? set.size - 1 - rank : rank;
   }
 
@@ -223,7 +224,7 @@ export class TransactionSortedSetOperations
 
   count(key: Bytes, bounds: ScoreBounds): number {
     const set = this.read(key, readSortedSet, toBinaryKey(key));
-    return set?.countIn(sortKeyRangeOf(set, scoreRange(bounds))) ?? 0;
+    return finishSteps(countSortedRange(set, scoreRange(bounds)));
   }
 
   range(key: Bytes, options?: SortedRangeOptions): SortedEntry[] {

@@ -56,8 +56,8 @@ export function* sortElements(
   let skipped = 0;
   let taken = 0;
   for (const element of ordered) {
-    if (meter.add(element.length)) yield;
-    if (skipped++ < offset) continue;
+    if (meter.add(element?.length ?? 0)) yield;
+    if (element === undefined || skipped++ < offset) continue;
     if (taken++ === count) break;
     for (const getter of getters) {
       const value = getter(element);
@@ -93,12 +93,15 @@ export function* sortAndStore(
   return values.length;
 }
 
-/** Returns the key's elements in the order that SORT returns them when BY disables sorting. */
+/**
+ * Returns the key's elements in the order that SORT returns them when BY disables sorting, and
+ * undefined among many deleted rows.
+ */
 function* elementsOf(
   view: ReadView,
   keys: KeyOperationContext,
   request: SortRequest,
-): Steps<Iterable<Key>> {
+): Steps<Iterable<Key | undefined>> {
   const { key, isDescending: reverse } = request;
   const header = findLiveKeyHeader(view, keys, key);
   const type = header && keyTypeFromHeader(header);
@@ -110,7 +113,7 @@ function* elementsOf(
   if (type === keyTypeCodes.zset) {
     const set = must(readSortedSet(view, keys, key));
     const all = { places: fullSortKeyRange, reverse, skip: 0, limit: set.size };
-    return mapLazily(set.read(all), ({ member }) => member);
+    return mapLazily(set.read(all), (entry) => entry?.member);
   }
   const list = CollectionKeyHandle.read(view, keys, { key, type: keyTypeCodes.list });
   const values = list && new List(view, list).values({ from: 0, to: list.count }, reverse);
@@ -118,13 +121,14 @@ function* elementsOf(
 }
 
 function* sorted(
-  elements: Iterable<Key>,
+  elements: Iterable<Key | undefined>,
   weigh: (element: Key) => Found,
   { isAlphabetic, isDescending }: SortRequest,
 ): Steps<Iterable<Key>> {
   const limit = new ResultSizeLimiter();
   const items: { readonly element: Key; readonly number: number; readonly text: Key }[] = [];
   yield* forEachInSteps(elements, (element) => {
+    if (element === undefined) return 0;
     const weight = weigh(element);
     const bytes = element.length + (weight?.length ?? 0);
     limit.add(bytes);

@@ -65,12 +65,14 @@ export function* searchGeoArea(set: SortedSet, area: GeoArea, limit: number): St
       { value: start, isExclusive: false },
       { value: end, isExclusive: true },
     ];
-    for (const entry of set.read(rangeQueryToSetSlice(set, { range: { by: "score", min, max } }))) {
+    const slice = yield* rangeQueryToSetSlice(set, { range: { by: "score", min, max } });
+    for (const entry of set.read(slice)) {
+      if (meter.add(entry?.member.length ?? 0)) yield;
+      if (entry === undefined) continue;
       const position = positionOfScore(entry.score);
       const metres = metresIfWithin(area, position);
       if (metres !== undefined && matches.push({ ...entry, position, metres }) >= limit)
         return matches;
-      if (meter.add(entry.member.length)) yield;
     }
   }
   return matches;

@@ -64,9 +64,9 @@ export function* dumpKey(
       if (meter.add(member?.length ?? 0)) yield;
     }
   } else if (name === "zset") {
-    for (const { member, score } of must(readSortedSet(view, keys, key)).all()) {
-      out.text(member).reserve(8).writeDoubleLE(score);
-      if (meter.add(member.length)) yield;
+    for (const entry of must(readSortedSet(view, keys, key)).all()) {
+      if (entry !== undefined) out.text(entry.member).reserve(8).writeDoubleLE(entry.score);
+      if (meter.add(entry?.member.length ?? 0)) yield;
     }
   }
   return yield* appendDumpFooterInSteps(out, name === "stream" ? STREAM_VERSION : VERSION);

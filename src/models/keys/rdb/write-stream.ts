@@ -36,7 +36,7 @@ export function* writeRdbStreamValue(out: RdbOutput, stream: Stream): Steps<void
 export interface RdbConsumerGroup extends Pick<GroupState, "name" | "lastId" | "entriesRead"> {
   /** The time at which each consumer was last seen, by consumer name. */
   readonly seenAt: ReadonlyMap<Key, number>;
-  readonly pending: Iterable<PendingEntry>;
+  readonly pending: Iterable<PendingEntry | undefined>;
 }
 
 type Counters = Pick<StreamState, "lastId" | "firstId" | "maxDeletedId" | "entriesAdded">;
@@ -78,7 +78,12 @@ function* writeGroup(out: RdbOutput, group: RdbConsumerGroup): Steps<void> {
   const meter = new StepMeter();
   const pending = new RdbOutput();
   let count = 0;
-  for (const { id, consumer, deliveredAt, deliveries } of group.pending) {
+  for (const entry of group.pending) {
+    if (entry === undefined) {
+      if (meter.add(0)) yield;
+      continue;
+    }
+    const { id, consumer, deliveredAt, deliveries } = entry;
     pending.raw(id).reserve(8).writeBigInt64LE(BigInt(deliveredAt));
     pending.length(deliveries);
     owned.set(consumer, (owned.get(consumer) ?? new RdbOutput()).raw(id));

@@ -45,7 +45,8 @@ export function readSortedSetOperand(
     size: set.size,
     scoreOf: (member) => (set.has(member) ? 1 : undefined),
     *all() {
-      for (const member of set.members()) if (member !== undefined) yield { member, score: 1 };
+      for (const member of set.members())
+        yield member === undefined ? undefined : { member, score: 1 };
     },
   };
 }
@@ -79,7 +80,8 @@ function* difference([first = empty, ...others]: readonly SortedSetOperand[]): G
   ScoredMember | undefined
 > {
   for (const entry of first.all()) {
-    yield others.every((source) => source.scoreOf(entry.member) === undefined) ? entry : undefined;
+    const isKept = entry && others.every((source) => source.scoreOf(entry.member) === undefined);
+    yield isKept === true ? entry : undefined;
   }
 }
 
@@ -87,12 +89,14 @@ function* union(sources: Weighted, join: Join): Generator<ScoredMember | undefin
   const limit = new ResultSizeLimiter();
   const scores = new Map<Key, number>();
   for (const { source, weight } of sources) {
-    for (const { member, score } of source.all()) {
+    for (const entry of source.all()) {
+      yield undefined;
+      if (entry === undefined) continue;
+      const { member, score } = entry;
       const own = score * weight || 0;
       const before = scores.get(member);
       if (before === undefined) limit.add(member.length);
       scores.set(member, before === undefined ? own : join(before, own));
-      yield undefined;
     }
   }
   for (const [member, score] of scores) yield { member, score };
@@ -103,7 +107,12 @@ function* intersection(
   join: Join,
 ): Generator<ScoredMember | undefined> {
   if (first === undefined) return;
-  for (const { member, score: own } of first.source.all()) {
+  for (const entry of first.source.all()) {
+    if (entry === undefined) {
+      yield undefined;
+      continue;
+    }
+    const { member, score: own } = entry;
     let score = own * first.weight || 0;
     const isInAll = others.every(({ source, weight }) => {
       const other = source.scoreOf(member);

@@ -44,24 +44,32 @@ export function* removeRanks(
 /** Returns undefined if the deletions are too large for one operation, and there can be several. */
 function* sortKeysToDelete(
   tx: SteppedTransaction,
-  entries: Iterable<ScoredMember>,
+  entries: Iterable<ScoredMember | undefined>,
 ): Steps<Key[] | undefined> {
   const budget = new DeletionBudget();
   const meter = new StepMeter();
   const sortKeys: Key[] = [];
   for (const entry of entries) {
+    if (meter.add(entry?.member.length ?? 0)) yield;
+    if (entry === undefined) continue;
     if (!budget.add(entry.member) && tx.hide !== undefined) return undefined;
     sortKeys.push(sortKeyOfMember(entry));
-    if (meter.add(entry.member.length)) yield;
   }
   return sortKeys;
 }
 
-function* remainingMembers(set: SortedSet, { from, count }: RankRemoval): Generator<ScoredMember> {
+function* remainingMembers(
+  set: SortedSet,
+  { from, count }: RankRemoval,
+): Generator<ScoredMember | undefined> {
   yield* membersAt(set, 0, from);
   yield* membersAt(set, from + count, set.size - from - count);
 }
 
-function membersAt(set: SortedSet, skip: number, limit: number): Iterable<ScoredMember> {
+function membersAt(
+  set: SortedSet,
+  skip: number,
+  limit: number,
+): Iterable<ScoredMember | undefined> {
   return limit === 0 ? [] : set.read({ places: fullSortKeyRange, reverse: false, skip, limit });
 }

@@ -76,7 +76,8 @@ for (const seed of seeds(1, 10)) {
         for (let n = 0; n < 4 && model.length > 0; n++) {
           const set = readSortedSet(limited(db.shard.tip, 600), db.context(), key) ?? assert.fail();
           const rank = random.below(model.length);
-          assert.equal(set.rankOf(set.boundAt(model[rank] ?? assert.fail(), "before")), rank);
+          const bound = set.boundAt(model[rank] ?? assert.fail(), "before");
+          assert.equal(finishSteps(set.rankOf(bound)), rank);
           const reverse = n % 2 === 0;
           const some = { by: "rank", min: rank, max: rank + 4 } as const;
           const expected = (reverse ? model.toReversed() : model).slice(rank, rank + 5);

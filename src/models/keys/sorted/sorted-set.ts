@@ -19,12 +19,17 @@ import {
   keyFromBytes,
 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { forEachInSteps } from "../../../base/steps.ts";
+import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { RangeScanOptions, ReadView, Row } from "../../../store/base-tree.ts";
-import { readRowPage } from "../../../store/tombstone-limited-scan.ts";
+import {
+  rangeWithStops,
+  readRowPage,
+  stepsAsStops,
+  withoutStops,
+} from "../../../store/tombstone-limited-scan.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import {
   LONG_MEMBER_BYTES_MIN,
@@ -80,7 +85,9 @@ export function compareScoredMembers(a: ScoredMember, b: ScoredMember): number {
 }
 
 /** Reorders each group of tied members as their rows are ordered. */
-function* inRowOrder(entries: Iterable<ScoredMember>): Generator<ScoredMember> {
+function* inRowOrder(
+  entries: Iterable<ScoredMember | undefined>,
+): Generator<ScoredMember | undefined> {
   const tied: (readonly [sortKey: Key, entry: ScoredMember])[] = [];
   const takeTied = () =>
     tied
@@ -88,6 +95,10 @@ function* inRowOrder(entries: Iterable<ScoredMember>): Generator<ScoredMember> {
       .sort(([a], [b]) => compareKeys(a, b))
       .map(([, entry]) => entry);
   for (const entry of entries) {
+    if (entry === undefined) {
+      yield undefined;
+      continue;
+    }
     const sortKey =
       entry.member.length < LONG_MEMBER_BYTES_MIN ? undefined : sortKeyOfMember(entry);
     if (tied.length > 0 && tied[0]?.[0].slice(0, TIE_BYTES) !== sortKey?.slice(0, TIE_BYTES))
@@ -142,10 +153,12 @@ export class SortedSet {
   }
 
   /** Stores the members of a new set. They must be distinct, and ordered by score and member. */
-  *fill(tx: Transaction, entries: Iterable<ScoredMember>): Steps<void> {
+  *fill(tx: Transaction, entries: Iterable<ScoredMember | undefined>): Steps<void> {
     const starts: Key[] = [];
     let last = "";
-    yield* forEachInSteps(inRowOrder(entries), ({ member, score }) => {
+    yield* forEachInSteps(inRowOrder(entries), (entry) => {
+      if (entry === undefined) return 0;
+      const { member, score } = entry;
       const tail = memberKeySuffix(member);
       const sortKey = encodeSortableScore(score) + tail;
       tx.reserve(joinKey(this.#members, tail), SCORE_BYTES).writeDoubleLE(score + 0);
@@ -217,26 +230,32 @@ export class SortedSet {
   }
 
   /** Returns the number of members before a bound. */
-  rankOf(bound: Key): number {
+  *rankOf(bound: Key): Steps<number> {
     if (bound === "") return 0;
     if (bound === sortKeyUpperBound) return this.size;
     const { start, rank } = this.#ranks.blockOf(bound);
-    return rank + [...this.#rows({ start, end: bound })].length;
+    return rank + (yield* withoutStops(this.#rows({ start, end: bound }))).length;
   }
 
-  countIn({ start, end }: SortKeyRange): number {
-    return start < end ? this.rankOf(end) - this.rankOf(start) : 0;
+  *countIn({ start, end }: SortKeyRange): Steps<number> {
+    return start < end ? (yield* this.rankOf(end)) - (yield* this.rankOf(start)) : 0;
   }
 
-  /** Yields the members of a slice. The caller may remove members during the iteration. */
-  *read(slice: SortedSetSlice): Generator<ScoredMember> {
-    const near = slice.skip < RANK_BLOCK_MEMBERS_MAX ? slice : this.#afterSkip(slice);
+  /**
+   * Yields the members of a slice, and undefined among many deleted rows, so that the caller can
+   * pause. The caller may remove members during the iteration.
+   */
+  *read(slice: SortedSetSlice): Generator<ScoredMember | undefined> {
+    const isNear = slice.skip < RANK_BLOCK_MEMBERS_MAX;
+    const near = isNear ? slice : yield* stepsAsStops(this.#afterSkip(slice));
     const limit = Math.min(near.skip + near.limit, this.size);
     const memberAt = this.#order.length + SCORE_BYTES;
     let tied: ReadonlyMap<Key, Key> | undefined;
     let { skip } = near;
-    for (const [row, value] of this.#rows(near.places, { reverse: near.reverse, limit })) {
-      if (skip-- > 0) continue;
+    for (const found of this.#rows(near.places, { reverse: near.reverse, limit })) {
+      if (found === undefined) yield undefined;
+      if (found === undefined || skip-- > 0) continue;
+      const [row, value] = found;
       if (value.length > 0 && tied?.has(row) !== true) {
         tied = this.#tied(row.slice(0, memberAt + LONG_MEMBER_BYTES_MIN));
       }
@@ -245,13 +264,14 @@ export class SortedSet {
     }
   }
 
-  all(): Iterable<ScoredMember> {
+  all(): Iterable<ScoredMember | undefined> {
     return this.read({ places: fullSortKeyRange, reverse: false, skip: 0, limit: this.size });
   }
 
   /** Returns the member at `rank`, which must be within the set. */
-  at(rank: number): ScoredMember {
-    const [found] = this.read({ places: fullSortKeyRange, reverse: false, skip: rank, limit: 1 });
+  *at(rank: number, reverse = false): Steps<ScoredMember> {
+    const slice = { places: fullSortKeyRange, reverse, skip: rank, limit: 1 };
+    const [found] = yield* withoutStops(this.read(slice));
     return found as ScoredMember;
   }
 
@@ -275,7 +295,7 @@ export class SortedSet {
   sample(count: number, random: Random): Steps<ScoredMember[]> {
     const { size } = this;
     const all = () => this.all();
-    const draw = () => this.at(random.below(size));
+    const draw = () => finishSteps(this.at(random.below(size)));
     return randomSample({ size, all, draw, memberOf: ({ member }) => member }, count, random);
   }
 
@@ -292,28 +312,38 @@ export class SortedSet {
   /**
    * Uses the rank index to turn a long skip into a narrower range that selects the same members.
    */
-  #afterSkip({ places: { start, end }, reverse, skip, limit }: SortedSetSlice): SortedSetSlice {
+  *#afterSkip({
+    places: { start, end },
+    reverse,
+    skip,
+    limit,
+  }: SortedSetSlice): Steps<SortedSetSlice> {
     const sortKeyRange = reverse
-      ? { start, end: this.#sortKeyAt(this.rankOf(end) - skip) }
-      : { start: this.#sortKeyAt(this.rankOf(start) + skip), end };
+      ? { start, end: yield* this.#sortKeyAt((yield* this.rankOf(end)) - skip) }
+      : { start: yield* this.#sortKeyAt((yield* this.rankOf(start)) + skip), end };
     return { places: sortKeyRange, reverse, skip: 0, limit };
   }
 
-  #sortKeyAt(rank: number): Key {
+  *#sortKeyAt(rank: number): Steps<Key> {
     if (rank <= 0) return "";
     if (rank >= this.size) return sortKeyUpperBound;
     const { start, rank: first } = this.#ranks.blockOf(rank);
-    const rows = [...this.#rows({ start, end: sortKeyUpperBound }, { limit: rank - first + 1 })];
+    const limit = rank - first + 1;
+    const rows = yield* withoutStops(this.#rows({ start, end: sortKeyUpperBound }, { limit }));
     return rows.at(-1)?.[0].slice(this.#order.length) ?? sortKeyUpperBound;
   }
 
+  /** Yields the sort keys from `start` on, but ends early among many deleted rows. */
   *#sortKeysFrom(start: Key): Generator<Key> {
-    for (const [row] of this.#rows({ start, end: sortKeyUpperBound }))
-      yield row.slice(this.#order.length);
+    for (const row of this.#rows({ start, end: sortKeyUpperBound })) {
+      if (row === undefined) return;
+      yield row[0].slice(this.#order.length);
+    }
   }
 
-  #rows({ start, end }: SortKeyRange, options?: RangeScanOptions): Iterable<Row> {
-    return start < end ? this.#view.range(this.#order + start, this.#order + end, options) : [];
+  #rows({ start, end }: SortKeyRange, options?: RangeScanOptions): Iterable<Row | undefined> {
+    const span = { start: this.#order + start, end: this.#order + end };
+    return start < end ? rangeWithStops(this.#view, span, options) : [];
   }
 
   /**

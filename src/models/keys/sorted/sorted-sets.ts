@@ -4,6 +4,7 @@ import { finishSteps, countInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { withoutStops } from "../../../store/tombstone-limited-scan.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { deleteKey } from "../generic.ts";
 import { keyTypeCodes } from "../header.ts";
@@ -136,12 +137,13 @@ export function* removeSortedRange(
 ): Steps<number> {
   const set = findSorted(tx, keys, key);
   if (set === undefined) return 0;
-  const slice = rangeQueryToSetSlice(set, { range });
+  const slice = yield* rangeQueryToSetSlice(set, { range });
   const event = `zremrangeby${range.by}`;
-  const first = [...set.read({ ...slice, limit: Math.min(slice.limit, FEW_MEMBERS_MAX + 1) })];
+  const limit = Math.min(slice.limit, FEW_MEMBERS_MAX + 1);
+  const first = yield* withoutStops(set.read({ ...slice, limit }));
   if (first.length > FEW_MEMBERS_MAX) {
-    const from = set.rankOf(slice.places.start) + slice.skip;
-    const count = Math.min(slice.limit, set.countIn(slice.places) - slice.skip);
+    const from = (yield* set.rankOf(slice.places.start)) + slice.skip;
+    const count = Math.min(slice.limit, (yield* set.countIn(slice.places)) - slice.skip);
     yield* removeRanks(tx, set, { from, count, event });
     return count;
   }
@@ -188,11 +190,12 @@ export function* popFromSortedSetInSteps(
 }
 
 /** Implements ZRANGE and its variants. */
-export function readSortedSetRange(
+export function* readSortedSetRange(
   set: SortedSet | undefined,
   query: SortedSetRangeQuery,
 ): Steps<ScoredMember[]> {
-  return collectScoredMembers(set?.read(rangeQueryToSetSlice(set, query)) ?? []);
+  if (set === undefined) return [];
+  return yield* collectScoredMembers(set.read(yield* rangeQueryToSetSlice(set, query)));
 }
 
 /** Collects members for a reply. */

@@ -100,8 +100,9 @@ export class ConsumerGroup {
     if (consumer === undefined) return 0;
     const owned = this.#ownedBy(consumer);
     let count = 0;
-    yield* forEachInSteps(scanRowsInIdRange(tx, owned, fullStreamIdRange), ([id]) => {
-      tx.delete(this.#pendingRow(id));
+    yield* forEachInSteps(scanRowsInIdRange(tx, owned, fullStreamIdRange), (row) => {
+      if (row === undefined) return 0;
+      tx.delete(this.#pendingRow(row[0]));
       count++;
       return 0;
     });
@@ -119,11 +120,16 @@ export class ConsumerGroup {
     return row && decodePendingEntry(id, row);
   }
 
-  /** Yields the pending entries in a range, for `consumer` or, by default, for the whole group. */
-  *pendingIn(range: StreamIdRange, consumer?: Consumer): Generator<PendingEntry, void> {
+  /**
+   * Yields the pending entries in a range, for `consumer` or, by default, for the whole group. It
+   * yields undefined among many deleted rows.
+   */
+  *pendingIn(range: StreamIdRange, consumer?: Consumer): Generator<PendingEntry | undefined, void> {
     const prefix = consumer === undefined ? this.#pendingRow("") : this.#ownedBy(consumer);
-    for (const [id, row] of scanRowsInIdRange(this.stream.view, prefix, range)) {
-      yield consumer === undefined ? decodePendingEntry(id, row) : (this.pending(id) ?? damaged());
+    for (const row of scanRowsInIdRange(this.stream.view, prefix, range)) {
+      if (row === undefined) yield undefined;
+      else if (consumer === undefined) yield decodePendingEntry(...row);
+      else yield this.pending(row[0]) ?? damaged();
     }
   }
 

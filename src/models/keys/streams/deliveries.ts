@@ -41,13 +41,14 @@ export function* deliverNewEntries(
   const { consumer, meter } = read;
   const entries: StreamEntry[] = [];
   for (const entry of stream.after(state.lastId, read.count, read.limit)) {
+    if (meter.add(entry ? streamEntryBytes(entry) : 0)) yield;
+    if (entry === undefined) continue;
     if (entries.push(entry) === 1) group.touchConsumer(tx, consumer);
     const { id } = entry;
     const canCount = state.entriesRead !== ENTRIES_READ_UNKNOWN && !hasGapsFrom(stream, id);
     state.entriesRead = canCount ? state.entriesRead + 1 : countEntriesAddedUpTo(stream, id);
     state.lastId = id;
     if (!read.noAck) group.putPending(tx, { id, consumer, deliveredAt: stream.now, deliveries: 1 });
-    if (meter.add(streamEntryBytes(entry))) yield;
   }
   if (entries.length > 0) group.save(tx);
   return entries;
@@ -67,6 +68,10 @@ export function* redeliverPending(
   const entries: StreamEntry[] = [];
   const range = { start, end: highestStreamId, count: read.count };
   for (const pending of group.pendingIn(range, consumer)) {
+    if (pending === undefined) {
+      if (read.meter.add(0)) yield;
+      continue;
+    }
     read.limit.add(consumer.name.length);
     const entry = stream.get(pending.id, read.limit);
     const again = { ...pending, deliveredAt: stream.now, deliveries: pending.deliveries + 1 };
@@ -105,8 +110,8 @@ export function* listPendingEntries(
   const meter = new StepMeter();
   const found: PendingEntry[] = [];
   for (const entry of group.pendingIn({ ...range, count: fullStreamIdRange.count }, consumer)) {
-    if (meter.add(entry.consumer.length)) yield;
-    if (pendingEntryIdleMs(group, entry) < range.minIdleMs) continue;
+    if (meter.add(entry?.consumer.length ?? 0)) yield;
+    if (entry === undefined || pendingEntryIdleMs(group, entry) < range.minIdleMs) continue;
     limit.add(entry.consumer.length);
     if (found.push(entry) === range.count) break;
   }
@@ -166,6 +171,10 @@ export function* claimIdleEntries(
   let next = lowestStreamId;
   let attempts = claim.count * ATTEMPTS_PER_ENTRY;
   for (const entry of group.pendingIn({ ...fullStreamIdRange, start: claim.start })) {
+    if (entry === undefined) {
+      if (meter.add(0)) yield;
+      continue;
+    }
     const { id } = entry;
     if (attempts-- === 0 || claimed.length + deleted.length === claim.count) {
       next = id;

@@ -1,5 +1,6 @@
 /** The operations that change the entries of a stream, as in Redis 7. */
 import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
@@ -112,7 +113,7 @@ export function setStreamLastId(
   if (stream === undefined) throw new KeyCommandError(noSuchKeyMessage);
   const { state } = stream;
   const { id, entriesAdded = state.entriesAdded, maxDeletedId } = position;
-  if (id < (stream.lastEntry()?.id ?? lowestStreamId))
+  if (id < (finishSteps(stream.lastEntry())?.id ?? lowestStreamId))
     throw xsetidTooSmallError("ID", "the target stream top item");
   if (entriesAdded < stream.length)
     throw xsetidTooSmallError("entries_added", "the target stream length");

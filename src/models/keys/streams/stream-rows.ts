@@ -5,6 +5,7 @@ import type { Key } from "../../../base/key.ts";
 import { readU48, writeU48 } from "../../../base/little-endian.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import type { StreamIdRange, StreamId } from "./stream-id.ts";
 
 /** The stream's part of the key's header. */
@@ -168,17 +169,21 @@ export function encodePendingEntry(entry: PendingEntry): Buffer {
   return bytes;
 }
 
-/** Yields [id, value] for the rows whose key is `prefix` followed by an id in the range. */
+/**
+ * Yields [id, value] for the rows whose key is `prefix` followed by an id in the range. Among many
+ * deleted rows it yields undefined, so that the caller can pause.
+ */
 export function* scanRowsInIdRange(
   view: ReadView,
   prefix: Key,
   range: StreamIdRange,
-): Generator<Row, void> {
+): Generator<Row | undefined, void> {
   const { start, end, count, reverse = false } = range;
   if (start > end || count <= 0) return;
   const options = count < 2 ** 31 ? { reverse, limit: count } : { reverse };
-  for (const [row, value] of view.range(prefix + start, `${prefix}${end}\0`, options)) {
-    yield [row.slice(prefix.length), value];
+  const span = { start: prefix + start, end: `${prefix}${end}\0` };
+  for (const row of rangeWithStops(view, span, options)) {
+    yield row && [row[0].slice(prefix.length), row[1]];
   }
 }
 

@@ -43,7 +43,7 @@ for (const seed of seeds(1, 1)) {
         }
         stream.save(tx, undefined);
         assert.deepEqual(
-          Array.from(stream.range(fullStreamIdRange), ({ id }) => id),
+          Array.from(stream.range(fullStreamIdRange), (found) => found?.id),
           model,
         );
         assert.equal(stream.state.firstId, model[0] ?? lowestStreamId);

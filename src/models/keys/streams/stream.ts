@@ -12,6 +12,7 @@ import { forEachInSteps, StepMeter, sortInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { withoutStops } from "../../../store/tombstone-limited-scan.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { keyTypeCodes } from "../header.ts";
 import type { SteppedTransaction } from "../hidden-collections.ts";
@@ -130,20 +131,27 @@ export class Stream {
     return this.view.get(this.#entries + id) !== undefined;
   }
 
-  /** Yields the entries of a range, and counts them against `limit`. */
-  *range(range: StreamIdRange, limit = new ResultSizeLimiter()): Generator<StreamEntry, void> {
+  /**
+   * Yields the entries of a range, and counts them against `limit`. It yields undefined among many
+   * deleted rows.
+   */
+  *range(
+    range: StreamIdRange,
+    limit = new ResultSizeLimiter(),
+  ): Generator<StreamEntry | undefined, void> {
     if (this.length === 0 || range.start > this.state.lastId) return;
-    for (const [id, row] of scanRowsInIdRange(this.view, this.#entries, range))
-      yield { id, fields: fieldsOf(row, limit) };
+    for (const row of scanRowsInIdRange(this.view, this.#entries, range))
+      yield row && { id: row[0], fields: fieldsOf(row[1], limit) };
   }
 
-  after(id: StreamId, count: number, limit?: ResultSizeLimiter): Iterable<StreamEntry> {
+  after(id: StreamId, count: number, limit?: ResultSizeLimiter): Iterable<StreamEntry | undefined> {
     const start = adjacentStreamId(id, 1);
     return start === undefined ? [] : this.range({ start, end: highestStreamId, count }, limit);
   }
 
-  lastEntry(): StreamEntry | undefined {
-    const [last] = this.range({ ...fullStreamIdRange, count: 1, reverse: true });
+  *lastEntry(): Steps<StreamEntry | undefined> {
+    const range = { ...fullStreamIdRange, count: 1, reverse: true };
+    const [last] = yield* withoutStops(this.range(range));
     return last;
   }
 
@@ -185,7 +193,7 @@ export class Stream {
       if (meter.add(0)) yield;
       if (!this.has(id)) continue;
       if (block !== undefined && id > block.lastId) {
-        this.#putThinnedBlock(tx, block);
+        yield* this.#putThinnedBlock(tx, block);
         block = undefined;
         yield;
       }
@@ -196,7 +204,7 @@ export class Stream {
       block = { ...block, count: block.count - 1 };
       if (id > state.maxDeletedId) state.maxDeletedId = id;
     }
-    if (block !== undefined) this.#putThinnedBlock(tx, block);
+    if (block !== undefined) yield* this.#putThinnedBlock(tx, block);
     return length - this.length;
   }
 
@@ -206,7 +214,7 @@ export class Stream {
     const head = this.#head();
     if (length > 0 && this.#isTrimmed(head, trim, 0)) yield* this.#trimBlocks(tx, trim);
     const hasMore = this.length > trim.maxLength || (this.length > 0 && state.firstId < trim.minId);
-    if (hasMore && !trim.isApproximate) this.#trimHead(tx, trim);
+    if (hasMore && !trim.isApproximate) yield* this.#trimHead(tx, trim);
     return length - this.length;
   }
 
@@ -258,12 +266,13 @@ export class Stream {
       if (meter.add(0)) yield;
     }
     const end = `${last.lastId}\0`;
-    const [next] = this.#idsFrom(end, 1);
+    const [next] = yield* this.#idsFrom(end, 1);
     // End the deleted range where the next trim's range will start, so that the store can merge
     // them.
     const entriesEnd = this.#entries + (next ?? end);
     if (removed > POINT_DELETES_MAX) tx.deleteRange(this.#entries + state.firstId, entriesEnd);
-    else for (const id of this.#idsFrom(state.firstId, removed)) tx.delete(this.#entries + id);
+    else
+      for (const id of yield* this.#idsFrom(state.firstId, removed)) tx.delete(this.#entries + id);
     if (removed > last.count) tx.deleteRange(this.#blocks + state.firstId, this.#blocks + end);
     this.#putBlock(tx, { ...last, count: 0 });
     this.#collection.count -= removed;
@@ -272,13 +281,17 @@ export class Stream {
   }
 
   /** Removes single entries of the first block. */
-  #trimHead(tx: Transaction, { maxLength, minId }: StreamTrimOptions): void {
+  *#trimHead(tx: Transaction, { maxLength, minId }: StreamTrimOptions): Steps<void> {
     const { state } = this;
     const head = this.#head();
     const ids: StreamId[] = [];
     const range = { start: state.firstId, end: highestStreamId, count: head.count + 1 };
     state.firstId = lowestStreamId;
-    for (const [id] of scanRowsInIdRange(this.view, this.#entries, range)) {
+    const meter = new StepMeter();
+    for (const row of scanRowsInIdRange(this.view, this.#entries, range)) {
+      if (meter.add(0)) yield;
+      if (row === undefined) continue;
+      const [id] = row;
       if (this.length - ids.length <= maxLength && id >= minId) {
         state.firstId = id;
         break;
@@ -293,32 +306,31 @@ export class Stream {
   }
 
   /** Stores a block from which entries were deleted, and updates the start of the stream. */
-  #putThinnedBlock(tx: Transaction, block: Block): void {
+  *#putThinnedBlock(tx: Transaction, block: Block): Steps<void> {
     const { state } = this;
     const isHead = block.lastId <= this.#head().lastId;
     this.#putBlock(tx, block);
     if (!isHead) return;
     if (!this.has(state.firstId))
-      state.firstId = this.#idsFrom(state.firstId, 1)[0] ?? lowestStreamId;
+      state.firstId = (yield* this.#idsFrom(state.firstId, 1))[0] ?? lowestStreamId;
     if (!block.isOpen) this.#readHead();
   }
 
-  #idsFrom(start: Key, count: number): StreamId[] {
+  *#idsFrom(start: Key, count: number): Steps<StreamId[]> {
     const rows = scanRowsInIdRange(this.view, this.#entries, {
       start,
       end: highestStreamId,
       count,
     });
-    return Array.from(rows, ([id]) => id);
+    return (yield* withoutStops(rows)).map(([id]) => id);
   }
 
   /** Yields the blocks in order, starting with the block that contains the id `start`. */
   *#blocksFrom(start: StreamId): Generator<Block, void> {
-    for (const [lastId, row] of scanRowsInIdRange(this.view, this.#blocks, {
-      ...fullStreamIdRange,
-      start,
-    })) {
-      yield { lastId, count: asBuffer(row).readUInt16LE(), isOpen: false };
+    for (const row of scanRowsInIdRange(this.view, this.#blocks, { ...fullStreamIdRange, start })) {
+      // A block stands for many entries, so deleted blocks are too few to need a pause.
+      if (row === undefined) continue;
+      yield { lastId: row[0], count: asBuffer(row[1]).readUInt16LE(), isOpen: false };
     }
     const { lastId, openCount: count } = this.state;
     if (count > 0) yield { lastId, count, isOpen: true };
@@ -345,9 +357,12 @@ export class Stream {
   }
 }
 
-export function* collectStreamEntries(entries: Iterable<StreamEntry>): Steps<StreamEntry[]> {
+export function* collectStreamEntries(
+  entries: Iterable<StreamEntry | undefined>,
+): Steps<StreamEntry[]> {
   const list: StreamEntry[] = [];
   yield* forEachInSteps(entries, (entry) => {
+    if (entry === undefined) return 0;
     list.push(entry);
     return streamEntryBytes(entry);
   });

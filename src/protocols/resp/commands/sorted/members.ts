@@ -1,6 +1,6 @@
 /** Implements the commands on individual members of sorted sets. */
 import { keyFromBytes } from "../../../../base/key.ts";
-import { mapInSteps } from "../../../../base/steps.ts";
+import { finishSteps, mapInSteps } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { addManyToSortedSet, FEW_ITEMS_MAX } from "../../../../models/keys/bulk-adds.ts";
 import { removeManyFromSortedSet } from "../../../../models/keys/bulk-removals.ts";
@@ -214,7 +214,7 @@ function ranking(name: "zrank" | "zrevrank"): CommandHandler {
     const set = readSortedSetArgument(client, args);
     const score = set?.scoreOf(member);
     if (!set || score === undefined) return withScore ? reply.nullArray() : reply.null();
-    const rank = set.rankOf(set.boundAt({ member, score }, "before"));
+    const rank = finishSteps(set.rankOf(set.boundAt({ member, score }, "before")));
     if (withScore) reply.array(2);
     reply.integer(name === "zrank" ? rank : set.size - 1 - rank);
     if (withScore) writeScore(reply, score);

@@ -1,6 +1,7 @@
 /** Implements the commands on ranges of sorted sets. */
+import { finishSteps } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
-import { sortKeyRangeOf } from "../../../../models/keys/sorted/ranges.ts";
+import { countSortedRange } from "../../../../models/keys/sorted/ranges.ts";
 import type {
   RangeBound,
   LexRangeBound,
@@ -174,7 +175,7 @@ function counting(by: ScoreOrLexRange["by"]): CommandHandler {
   return (client, args, reply) => {
     const range = valueRangeOf(args, by, false);
     const set = readSortedSetArgument(client, args);
-    reply.integer(set?.countIn(sortKeyRangeOf(set, range)) ?? 0);
+    reply.integer(finishSteps(countSortedRange(set, range)));
   };
 }
 

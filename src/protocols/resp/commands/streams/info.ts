@@ -87,7 +87,7 @@ function* streamInfo(stream: Stream, args: readonly Buffer[]): Steps<ReplyFields
     }
     return { ...common, entries, groups: described };
   }
-  const last = streamEntryReply(stream.lastEntry());
+  const last = streamEntryReply(yield* stream.lastEntry());
   return { ...common, groups: groups.length, "first-entry": entries[0], "last-entry": last };
 }
 

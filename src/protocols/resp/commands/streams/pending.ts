@@ -24,6 +24,7 @@ import {
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
 import { Stream, streamEntryBytes } from "../../../../models/keys/streams/stream.ts";
 import type { Transaction } from "../../../../shard/transaction.ts";
+import { withoutStops } from "../../../../store/tombstone-limited-scan.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter, ReplyValue } from "../../reply-writer.ts";
@@ -131,10 +132,12 @@ function pendingRange(args: readonly Buffer[]): PendingEntriesQuery {
 }
 
 function* summaryReply(group: ConsumerGroup): Steps<SteppedReply> {
-  const ends = [false, true].map((reverse) => {
-    const [entry] = group.pendingIn({ ...fullStreamIdRange, count: 1, reverse });
-    return entry && formatStreamId(entry.id);
-  });
+  const ends: (string | undefined)[] = [];
+  for (const reverse of [false, true]) {
+    const range = { ...fullStreamIdRange, count: 1, reverse };
+    const [entry] = yield* withoutStops(group.pendingIn(range));
+    ends.push(entry && formatStreamId(entry.id));
+  }
   const owners = (yield* group.consumers()).filter(({ pending }) => pending > 0);
   return (reply) => {
     reply.array(4);
