@@ -25,7 +25,7 @@ const impliedCapabilities = [
 
 /** The capabilities that are newer than release 0.2.0. Add new names here. */
 export const announcedCapabilities = [
-  /** A large commit stores its changes of documents in chunks. */
+  /** Changes of documents can be stored in chunks, and updates without their description. */
   "changeChunks",
   /** A bucket with a collation has an implicit index on its ids. */
   "collatedIdIndexes",

@@ -29,10 +29,10 @@ import {
 } from "./change-scope.ts";
 import type { QualifiedBucketName, WatchedScope } from "./change-scope.ts";
 import {
-  appendChanges,
   appendPreparedChanges,
   estimateChangeBytes,
   decodeChange,
+  encodeMarker,
   prepareChange,
   lastChangeStoredAt,
   nextChangeNumber,
@@ -50,10 +50,10 @@ import type { UnwatchedWriteCollector } from "./recent-changes.ts";
 import {
   decodeRecentChanges,
   encodeRecentChanges,
-  commitTimeOf,
   mergeChangesByTime,
+  withDerivedFields,
 } from "./recent-changes-codec.ts";
-import type { EncodedRecentChanges } from "./recent-changes-codec.ts";
+import type { EncodedRecentChanges, RecentChange } from "./recent-changes-codec.ts";
 import { changeNumberOfRowKey, sharedChangeLog, watchedScopesKey } from "./rows.ts";
 import type { ChangeLogRows } from "./rows.ts";
 import { NamespaceHistories } from "./namespace-histories.ts";
@@ -88,6 +88,8 @@ interface WatchOptions {
   readonly storesRecent?: boolean;
   /** The recent changes that the other shards have handed over. */
   readonly others?: readonly EncodedRecentChanges[];
+  /** Receives the recent changes that a new history stores after its marker. */
+  readonly onRecent?: (stored: readonly RecentChange[]) => void;
 }
 
 export class ChangeLog {
@@ -215,13 +217,14 @@ export class ChangeLog {
     this.#timesIn(tx);
     const recent = this.#recent;
     const since = this.pendingSince ?? Number.POSITIVE_INFINITY;
-    const durable = [...recent.from(scope, 0)].filter((change) => commitTimeOf(change) < since);
+    const all = this.#readableByAllNodes(recent.from(scope, 0));
+    const durable = all.filter(({ time }) => time < since);
     const lostAt = this.#hasGap(tx, scope) ? tx.now : this.#lostAt(scope);
     const part = encodeRecentChanges(durable, lostAt, bytesMax);
     const history = this.histories.of(scope);
-    appendChanges(
+    appendPreparedChanges(
       tx,
-      recent.from(scope, since),
+      all.filter(({ time }) => time >= since).map(preparedOf),
       history && this.histories.destinationOf(tx, history),
     );
     this.storeUntil(tx, scope, tx.now + CONFIRM_MS);
@@ -496,8 +499,8 @@ export class ChangeLog {
     const parts = [...this.#watchedIn(tx, log)].filter(([part]) => containsScope(scope, part));
     const handed = decodeRecentChanges(others ?? []);
     const newestUntil = (time: number): number => {
-      const last = handed.findLast((change) => commitTimeOf(change) <= time);
-      return Math.max(recent.newestAt(scope, time), last?.happenedAt ?? -1);
+      const last = handed.findLast((change) => change.time <= time);
+      return Math.max(recent.newestAt(scope, time), last?.time ?? -1);
     };
     const newestAt = newestUntil(Number.POSITIVE_INFINITY);
     // If part of the scope already has stored changes, leave out the in-memory changes up to the
@@ -512,9 +515,11 @@ export class ChangeLog {
     const since = Math.min(firstChangeNumberSince(tx, from, log), nextChangeNumber(tx, log)) + 1;
     const all = mergeChangesByTime(
       recent.from(scope, from),
-      handed.filter((each) => commitTimeOf(each) >= from),
+      handed.filter((each) => each.time >= from),
     );
-    appendChanges(tx, [{ kind: "watch", namespace: "", bucket: "" }, ...all], log);
+    const rows = [{ row: encodeMarker(0) }, ...this.#readableByAllNodes(all)];
+    appendPreparedChanges(tx, rows.map(preparedOf), log);
+    options.onRecent?.(all);
     tx.onDurable(this.onStored);
     tx.onApplied(() => {
       recent.remove(scope);
@@ -524,6 +529,11 @@ export class ChangeLog {
       if (wider !== undefined) recent.markLost(wider, newestAt);
     });
     return { since, from };
+  }
+
+  /** The releases that cannot read chunks do not derive the description of an update either. */
+  #readableByAllNodes(changes: readonly RecentChange[]): readonly RecentChange[] {
+    return this.#mayStoreChunks() ? changes : changes.map(withDerivedFields);
   }
 
   /**
@@ -582,6 +592,10 @@ function changedIn(scope: WatchedScope): WatchedScope {
 /** Returns the size of the changes among the calls that a prepared transaction has postponed. */
 export function historyBytesOfCalls(calls: readonly (readonly [string, Uint8Array])[]): number {
   return calls.reduce((sum, [kind, row]) => sum + (kind === "change" ? row.length : 0), 0);
+}
+
+function preparedOf({ row }: Pick<RecentChange, "row">): PreparedChange {
+  return { row, mayUseReserve: false };
 }
 
 function postpone(tx: Transaction, kind: string, changed: readonly PreparedChange[]): void {

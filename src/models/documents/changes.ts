@@ -17,6 +17,7 @@ import type { Bucket } from "./bucket.ts";
 import { changesInRow, countChangesInRow } from "./change-chunks.ts";
 import type { PreparedChange } from "./change-chunks.ts";
 import type { QualifiedBucketName } from "./change-scope.ts";
+import { reconstructDescription } from "./reconstruct-description.ts";
 import { changeNumberOfRowKey, sharedChangeLog } from "./rows.ts";
 import type { ChangeLogRows } from "./rows.ts";
 
@@ -114,14 +115,6 @@ export function prepareForeignChange(row: Buffer): PreparedChange & QualifiedBuc
 }
 
 /** Appends changes to the change log and numbers them consecutively. */
-export function appendChanges(
-  tx: Transaction,
-  added: Iterable<StoredChange>,
-  log = sharedChangeLog,
-): void {
-  appendPreparedChanges(tx, Array.from(added, prepareChange), log);
-}
-
 export function appendPreparedChanges(
   tx: Transaction,
   added: readonly PreparedChange[],
@@ -308,6 +301,10 @@ export function decodeChange(
   const before = bytesOf("o");
   const after = bytesOf("d");
   const document = after ?? before;
+  const kind = fields.get("k") as StoredChange["kind"];
+  const description =
+    descriptionOf(fields.get("u")) ??
+    (kind === "update" && before && after ? reconstructDescription(before, after) : undefined);
   const bucket = fields.get("b") as string;
   const definition = (name: string): Bucket | undefined => {
     const row = bytesOf(name);
@@ -317,7 +314,7 @@ export function decodeChange(
   return {
     number,
     time: fields.has("h") ? (fields.get("h") as BsonDate).ms : storedAt,
-    kind: fields.get("k") as StoredChange["kind"],
+    kind,
     namespace: fields.get("n") as string,
     namespaceId: fields.get("e") as number | undefined,
     toNamespaceId: fields.get("f") as number | undefined,
@@ -329,7 +326,7 @@ export function decodeChange(
     droppedUuid: bytesOf("x"),
     was: definition("w"),
     is: definition("s"),
-    description: descriptionOf(fields.get("u")),
+    description,
     to: to && { namespace: to[0], bucket: to[1] },
   };
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { encodeWatchedScope } from "./change-scope.ts";
+import { decodeChange } from "./changes.ts";
 import {
   RECENT_CHANGES_MAX,
   RecentChangeBuffer,
@@ -22,7 +23,9 @@ for (const size of [0, 1000, RECENT_CHANGES_BUFFER_BYTES / 7]) {
       recent.addWrites(place, writes, time);
     }
     const first = recent.lostAt(encodeWatchedScope("n")) + 1;
-    const changes = [...recent.from(encodeWatchedScope("n", "b"), 0)];
+    const changes = recent
+      .from(encodeWatchedScope("n", "b"), 0)
+      .map(({ row }) => decodeChange(0, row));
     assert.ok(first > 0 && changes.length > 4);
     assert.equal(changes.length, count - first);
     assert.ok(changes.every(({ after }, at) => after?.equals(documentAt(first + at))));

@@ -8,14 +8,13 @@
  * memtables alive. Each change is stored as: kind u8, length before u32, length after u32, both
  * documents.
  */
-import { ElementCursor, readField, readValue } from "../../bson/read.ts";
-import type { BsonValue } from "../../bson/types.ts";
-import { describeDifference } from "../../mql/update/describe-difference.ts";
-import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { WrittenDocument } from "./bucket-writer.ts";
 import { isScopeAffected, encodeWatchedScope } from "./change-scope.ts";
 import type { WatchedScope } from "./change-scope.ts";
+import { encodeChange } from "./changes.ts";
 import type { ChangedBucket, StoredChange } from "./changes.ts";
+import { RecentChangeEncoder } from "./recent-changes-codec.ts";
+import type { RecentChange } from "./recent-changes-codec.ts";
 
 export const RECENT_CHANGES_BUFFER_BYTES = 4 * 1024 * 1024;
 /** The maximum number of changes in memory. A new watch stores them in one short operation. */
@@ -151,13 +150,17 @@ export class RecentChangeBuffer {
     return this.#within(scope).findLast(({ time }) => time <= until)?.time ?? -1;
   }
 
-  /** Yields the scope's changes from `time` on. Their documents are valid until the next write. */
-  *from(scope: WatchedScope, time: number): Iterable<StoredChange> {
+  /** Returns the scope's changes from `since` on, oldest first. */
+  from(scope: WatchedScope, since: number): RecentChange[] {
+    const encoder = new RecentChangeEncoder();
+    const changes: RecentChange[] = [];
     for (const entry of this.#within(scope)) {
-      if (entry.time < time) continue;
-      if (entry.other === undefined) yield* this.#read(entry);
-      else yield { ...entry.other, happenedAt: entry.time };
+      const { time, other } = entry;
+      if (time < since) continue;
+      if (other === undefined) changes.push(...this.#read(entry, encoder));
+      else changes.push({ time, row: encodeChange({ ...other, happenedAt: time }, 0) });
     }
+    return changes;
   }
 
   /** Removes the changes of a newly watched scope, once they have been stored or marked as lost. */
@@ -204,7 +207,10 @@ export class RecentChangeBuffer {
     this.#first = 0;
   }
 
-  *#read({ place, time, count, start }: Entry): Iterable<StoredChange> {
+  *#read(
+    { place, time, count, start }: Entry,
+    encoder: RecentChangeEncoder,
+  ): Iterable<RecentChange> {
     const ring = this.#ring as Buffer;
     let at = start % RECENT_CHANGES_BUFFER_BYTES;
     const next = (length: number): Buffer | undefined => {
@@ -217,26 +223,7 @@ export class RecentChangeBuffer {
       at += HEADER_BYTES;
       const before = next(old);
       const after = next(fresh);
-      const id = readField((after ?? before) as Buffer, "_id") ?? null;
-      const description = kind === "update" && before && after ? compare(before, after) : undefined;
-      yield { ...place, kind, id, before, after, description, happenedAt: time };
+      yield { time, row: encoder.encode(place, { kind, before, after }, time) };
     }
   }
-}
-
-/** Reconstructs an update description. Descriptions are not retained, since few are ever needed. */
-function compare(before: Buffer, after: Buffer): UpdateDescription {
-  const described = describeDifference(before, after);
-  if (described !== undefined) return described;
-  const old = new Map<string, Buffer>();
-  const valueOf = (field: ElementCursor): Buffer =>
-    field.bytes.subarray(field.nameAt - 1, field.end);
-  for (const field = new ElementCursor(before); field.next();) old.set(field.name, valueOf(field));
-  const updatedFields = new Map<string, BsonValue>();
-  for (const field = new ElementCursor(after); field.next();) {
-    const { name } = field;
-    if (old.get(name)?.equals(valueOf(field)) !== true) updatedFields.set(name, readValue(field));
-    old.delete(name);
-  }
-  return { updatedFields, removedFields: [...old.keys()], truncatedArrays: [] };
 }

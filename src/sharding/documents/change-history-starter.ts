@@ -14,7 +14,7 @@ import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { namespaceOfScope, scopesOverlap } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
-import { readChangesFrom, nextChangeNumber } from "../../models/documents/changes.ts";
+import { nextChangeNumber } from "../../models/documents/changes.ts";
 import type { EncodedRecentChanges } from "../../models/documents/recent-changes-codec.ts";
 import { RENEW_MS } from "../../engine/documents/change-feeds.ts";
 import { historyMovedError } from "../../models/documents/namespace-histories.ts";
@@ -195,12 +195,15 @@ export class ChangeHistoryStarter {
     const storesRecent = shards.length > 0 || log === sharedChangeLog;
     const options = { others, until, storesRecent: storesRecent && !parts.isDiskFull() };
     return this.#write(scope, (tx) => {
-      const before = nextChangeNumber(tx, log);
-      parts.changes.watch(tx, scope, options);
-      for (const { number, time } of readChangesFrom(tx, before + 1, log)) {
-        if (time >= pendingSince) return number;
-      }
-      return nextChangeNumber(tx, log);
+      let newCount = 0;
+      parts.changes.watch(tx, scope, {
+        ...options,
+        onRecent: (stored) => {
+          const first = stored.findIndex(({ time }) => time >= pendingSince);
+          newCount = first === -1 ? 0 : stored.length - first;
+        },
+      });
+      return nextChangeNumber(tx, log) - newCount;
     });
   }
 
