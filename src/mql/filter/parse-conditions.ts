@@ -1,4 +1,5 @@
 /** Parses a filter's operators for one field, such as { $gt: 5, $lt: 8 }. */
+import { getOrCreate } from "../../base/maps.ts";
 import type { CronosError } from "../../base/errors.ts";
 import {
   BsonRegex,
@@ -144,11 +145,28 @@ function notEqual({ path, value }: Condition): FilterNode {
   return { kind: "not", filter: createComparisonNode(path, "eq", value) };
 }
 
+interface InList {
+  readonly values: readonly BsonValue[];
+  readonly regexes: readonly BsonRegex[];
+}
+
+/** A pipeline parses the filter of a $match five times, and parsing cannot pause. */
+const knownInLists = new WeakMap<readonly BsonValue[], InList>();
+const REMEMBERED_VALUES_MIN = 1_000;
+
 function parseIn({ path, operator, value }: Condition): FilterNode {
   if (!isArray(value)) throw operatorError(operator, `${operator} needs an array`);
+  const { values, regexes } =
+    value.length < REMEMBERED_VALUES_MIN
+      ? parseInList(operator, value)
+      : getOrCreate(knownInLists, value, () => parseInList(operator, value));
+  return { kind: "in", path, values, regexes };
+}
+
+function parseInList(operator: string, list: readonly BsonValue[]): InList {
   const values: BsonValue[] = [];
   const regexes: BsonRegex[] = [];
-  for (const each of value) {
+  for (const each of list) {
     if (isOperators(each)) throw operatorError(operator, "cannot nest $ under $in");
     if (each === undefinedValue) {
       throw operatorError(operator, "InMatchExpression equality cannot be undefined");
@@ -156,7 +174,7 @@ function parseIn({ path, operator, value }: Condition): FilterNode {
     if (each instanceof BsonRegex) regexes.push(each);
     else values.push(each);
   }
-  return { kind: "in", path, values, regexes };
+  return { values, regexes };
 }
 
 function isOperators(value: BsonValue): boolean {

@@ -55,3 +55,18 @@ test("parseFilter() rejects invalid filters with MongoDB's messages", () => {
     );
   }
 });
+
+test("parseFilter() reads the list of a large $in only once", () => {
+  let reads = 0;
+  const numbers = Array.from({ length: 2000 }, (_, at) => at);
+  const get = (target: number[], name: string | symbol): unknown => {
+    if (name === "1999") reads++;
+    return Reflect.get(target, name);
+  };
+  const list = new Proxy(numbers, { get });
+  for (const path of ["a", "a", "b"]) {
+    const node = parseFilter(new Map([[path, new Map([["$in", list]])]]));
+    assert.deepEqual(node, { kind: "in", path, values: numbers, regexes: [] });
+  }
+  assert.equal(reads, 1);
+});
