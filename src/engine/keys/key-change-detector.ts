@@ -1,17 +1,14 @@
-/** Detects that keys were written or have expired, or that their keyspace was emptied or replaced. */
+/** Detects that keys were written, or that their keyspace was emptied or replaced. */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { findLiveKeyHeader } from "../../models/keys/keys.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import type { RowWatchHandle, WatchedRange } from "../../shard/row-watch-registry.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { expiryFromHeader } from "../../models/keys/header.ts";
 
 export class KeyChangeDetector {
   readonly #namespaceId: number;
   readonly #rows: RowWatchHandle;
-  #firstExpiry = Number.POSITIVE_INFINITY;
 
   /** Watches the same names in each keyspace. The first one is that of the client. */
   constructor(
@@ -22,21 +19,14 @@ export class KeyChangeDetector {
     this.#namespaceId = contexts[0].space.namespaceId;
     const ranges: WatchedRange[] = [];
     for (const keys of contexts) {
-      for (const key of names) {
-        // No range is marked as empty, so that FLUSHDB counts as a change even of a missing key.
-        ranges.push(...watchedRowsOfKey(keys.space, key));
-        const header = findLiveKeyHeader(shard.tip, keys, key);
-        const expiry = header === undefined ? 0 : expiryFromHeader(header);
-        if (expiry !== 0) this.#firstExpiry = Math.min(this.#firstExpiry, expiry);
-      }
+      // No range is marked as empty, so that FLUSHDB counts as a change even of a missing key.
+      for (const key of names) ranges.push(...watchedRowsOfKey(keys.space, key));
     }
     this.#rows = shard.watched.watch(ranges);
   }
 
-  hasChanged({ space, now }: KeyOperationContext): boolean {
-    return (
-      this.#rows.isTouched || now >= this.#firstExpiry || space.namespaceId !== this.#namespaceId
-    );
+  hasChanged({ space }: KeyOperationContext): boolean {
+    return this.#rows.isTouched || space.namespaceId !== this.#namespaceId;
   }
 
   close(): void {

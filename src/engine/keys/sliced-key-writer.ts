@@ -52,11 +52,16 @@ interface Attempt<T> {
   readonly steps: Steps<T>;
 }
 
+interface PausedAttempt<T> {
+  readonly attempt: Attempt<T>;
+  readonly watch: KeyChangeDetector;
+}
+
 interface Running<T> {
   readonly caller: SlicedWriteCaller;
   readonly write: SlicedKeyWrite<T>;
   /** The attempt that the next slice continues, unless its keys have changed. */
-  paused?: { readonly attempt: Attempt<T>; readonly watch: KeyChangeDetector } | undefined;
+  paused?: PausedAttempt<T> | undefined;
   attempts: number;
   transaction: "possible" | "needed" | "impossible";
 }
@@ -176,17 +181,17 @@ export class SlicedKeyWriter {
     const { shard, clock, capabilities } = this.#options;
     const keys = caller.keys();
     const { paused } = running;
-    if (
-      paused !== undefined &&
-      (paused.watch.hasChanged(keys) || paused.attempt.tx.isFormatOutdated)
-    )
-      this.#endAttempt(running);
+    if (paused !== undefined && isOutdated(paused, keys)) this.#endAttempt(running);
     let attempt = running.paused?.attempt;
     let isSliced = attempt !== undefined;
     let step: IteratorResult<undefined, T>;
     try {
       step = caller.write((operation) => {
-        attempt ??= startAttempt(new SlicedTransaction(operation, capabilities), write, keys);
+        attempt ??= startAttempt(
+          new SlicedTransaction(operation, capabilities, keys.now),
+          write,
+          keys,
+        );
         attempt.tx.resume(operation);
         const last = runOperationSteps(attempt, running, clock);
         isSliced ||= last.done !== true;
@@ -248,6 +253,13 @@ function runOperationSteps<T>(
   const last = runSlice(steps, clock, SINGLE_OPERATION_MS);
   if (last.done !== true) throw new NeedsTransaction();
   return last;
+}
+
+function isOutdated<T>(
+  { attempt: { tx }, watch }: PausedAttempt<T>,
+  keys: KeyOperationContext,
+): boolean {
+  return watch.hasChanged(keys) || tx.hasKeyExpired(keys.now) || tx.isFormatOutdated;
 }
 
 function* listHeaderRows<T>(

@@ -3,8 +3,10 @@ import { assert } from "../../base/assert.ts";
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
+import { expiryFromHeader } from "../../models/keys/header.ts";
 import { hiddenCollectionMarker } from "../../models/keys/hidden-collections.ts";
 import type { SteppedTransaction } from "../../models/keys/hidden-collections.ts";
+import { headerRowPrefix } from "../../models/keys/rows.ts";
 import type { RowMergeFunction, Transaction } from "../../shard/transaction.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
 
@@ -18,9 +20,13 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
   #isMarked = false;
   #hasVisibleWrites = false;
   #hasAllowedHashIds = false;
+  readonly #startedAt: number;
+  #firstExpiry = Number.POSITIVE_INFINITY;
 
-  constructor(tx: Transaction, capabilities: ClusterCapabilities) {
+  /** `startedAt` is the wall-clock time by which keys have expired for the first slice. */
+  constructor(tx: Transaction, capabilities: ClusterCapabilities, startedAt: number) {
     super(tx);
+    this.#startedAt = startedAt;
     this.#tx = tx;
     this.#capabilities = capabilities;
   }
@@ -38,6 +44,19 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
   /** Whether a node of an earlier release has joined since the write chose its stored form. */
   get isFormatOutdated(): boolean {
     return this.#hasAllowedHashIds && !this.#capabilities.supports("hashIds");
+  }
+
+  /** Whether a key that the write has read has expired since the write began. */
+  hasKeyExpired(now: number): boolean {
+    return now >= this.#firstExpiry;
+  }
+
+  /** Notes the expiry here, because reading a header again would copy all of a large string. */
+  override get(key: Key): Uint8Array | undefined {
+    const row = super.get(key);
+    const expiry = row !== undefined && key.startsWith(headerRowPrefix) ? expiryFromHeader(row) : 0;
+    if (expiry > this.#startedAt) this.#firstExpiry = Math.min(this.#firstExpiry, expiry);
+    return row;
   }
 
   hide(prefix: Key): void {
