@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { finishSteps } from "../../base/steps.ts";
 import {
   bitAt,
+  combineBits,
   countOnes,
   findBit,
   putBit,
@@ -18,6 +20,25 @@ const span = fc
     const end = bytes.length * 8 - 1;
     return { bytes, first: Math.min(first, end), last: Math.min(last, end) };
   });
+
+test("combineBits: pads sources of any length with zeros", () => {
+  const lengths = fc.constantFrom(0, 1, 5, 65_536, 65_537, 70_000);
+  const source = fc.tuple(lengths, fc.uint8Array({ minLength: 1, maxLength: 7 }));
+  const operators = {
+    AND: (a: number, b: number) => a & b,
+    OR: (a: number, b: number) => a | b,
+    XOR: (a: number, b: number) => a ^ b,
+  };
+  const sourceLists = fc.array(source, { minLength: 1, maxLength: 4 });
+  const rule = fc.property(sourceLists, fc.constantFrom("AND", "OR", "XOR"), (shapes, name) => {
+    const sources = shapes.map(([length, pattern]) => Buffer.alloc(length, pattern));
+    const expected = Buffer.alloc(Math.max(...shapes.map(([length]) => length))).map((_, at) =>
+      sources.map((each) => each[at] ?? 0).reduce(operators[name]),
+    );
+    assert.ok(finishSteps(combineBits(name, sources)).equals(expected));
+  });
+  fc.assert(rule, { numRuns: 30 });
+});
 
 test("countOnes, findBit: agree with a bit-by-bit scan", () => {
   fc.assert(

@@ -77,24 +77,35 @@ export function findBit(
 
 export type BitOperation = "AND" | "OR" | "XOR" | "NOT";
 
-/** Combines the sources bitwise, as BITOP does. Shorter sources are padded with zeros. */
+/**
+ * Combines the sources bitwise, as BITOP does. Shorter sources are padded with zeros. Each source
+ * is requested only after the previous one has been used, so only one has to be in memory.
+ */
 export function* combineBits(
   operation: BitOperation,
-  sources: readonly Uint8Array[],
+  sources: Iterable<Uint8Array>,
 ): Steps<Buffer> {
-  const length = sources.reduce((longest, each) => Math.max(longest, each.length), 0);
-  const result = Buffer.alloc(length);
-  const [first = result, ...others] = sources;
-  result.set(first);
+  let result = Buffer.alloc(0);
+  let isFirst = true;
+  // After AND with a short source, the result has only zeros from this offset on.
+  let zerosFrom = Number.POSITIVE_INFINITY;
   const meter = new StepMeter();
-  for (const other of operation === "NOT" ? [first] : others) {
-    for (let from = 0; from < length; from += STEP_BYTES) {
-      const part = result.subarray(from, from + STEP_BYTES);
-      combineInto(part, operation, other.subarray(from, from + STEP_BYTES));
-      if (meter.add(part.length)) yield;
+  for (const source of sources) {
+    if (meter.add(source.length)) yield;
+    const before = result;
+    if (source.length > before.length) result = Buffer.alloc(source.length);
+    for (let from = 0; from < source.length; from += STEP_BYTES) {
+      const to = from + STEP_BYTES;
+      const part = result.subarray(from, to);
+      if (before !== result) part.set(before.subarray(from, to));
+      if (isFirst && operation !== "NOT") part.set(source.subarray(from, to));
+      else combineInto(part, operation, source.subarray(from, to));
+      if (to < source.length) yield;
     }
+    isFirst = false;
+    if (operation === "AND") zerosFrom = Math.min(zerosFrom, source.length);
   }
-  return result;
+  return result.fill(0, Math.min(zerosFrom, result.length));
 }
 
 function combineInto(target: Uint8Array, operation: BitOperation, other: Uint8Array): void {
@@ -105,7 +116,6 @@ function combineInto(target: Uint8Array, operation: BitOperation, other: Uint8Ar
     else if (operation === "OR") target[at] = byte | next;
     else target[at] = operation === "XOR" ? byte ^ next : ~next;
   }
-  if (operation === "AND") target.fill(0, other.length);
 }
 
 /** An integer type of the BITFIELD command: u1 … u63 or i1 … i64. */

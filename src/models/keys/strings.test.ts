@@ -7,7 +7,7 @@ import { STRING_BYTES_MAX } from "./key-error.ts";
 import { countKeys } from "./keys.ts";
 import {
   appendString,
-  editStringBytes,
+  editString,
   getStringAndSetExpiry,
   getString,
   incrementString,
@@ -103,11 +103,15 @@ test("substring: clamps positions past the end", () => {
   assert.equal(substring(Buffer.alloc(0), 0, -1).length, 0);
 });
 
-test("editStringBytes: bytes that stay as they are do not count as a change", async () => {
+test("editString: bytes that stay as they are do not count as a change", async () => {
   const db = await keysFixture();
   const fill = (lengthMin: number, byte: number): Buffer => {
-    const change = (text: Buffer): Buffer => text.fill(byte);
-    return db.run((tx, keys) => editStringBytes(tx, keys, { key: "k", lengthMin, change }));
+    return db.run((tx, keys) => {
+      const edit = editString(tx, keys, { key: "k", lengthMin });
+      edit.bytes.fill(byte);
+      edit.save();
+      return edit.bytes;
+    });
   };
   const rounds = [
     [0, 0],

@@ -280,20 +280,19 @@ export function overwriteStringRange(
   return length;
 }
 
-/**
- * Edits a string for SETBIT and BITFIELD. `change` modifies a copy of the bytes, which is padded
- * with zeros to `lengthMin`. The expiry is kept.
- */
-export function editStringBytes<T>(
+/** A change of a string by SETBIT or BITFIELD. The expiry is kept. */
+export interface StringEdit {
+  /** A copy of the value for the caller to modify. */
+  readonly bytes: Buffer;
+  save(): void;
+}
+
+/** Starts an edit of the key's value, which is padded with zeros to `lengthMin`. */
+export function editString(
   tx: Transaction,
   keys: KeyOperationContext,
-  edit: {
-    readonly key: Key;
-    readonly lengthMin: number;
-    readonly change: (bytes: Buffer) => T;
-  },
-): T {
-  const { key, lengthMin, change } = edit;
+  { key, lengthMin }: { readonly key: Key; readonly lengthMin: number },
+): StringEdit {
   const before = findHeaderForWrite(tx, keys, key);
   requireKeyType(before, keyTypeCodes.string);
   const old = before === undefined ? noBytes : stringValueFromHeader(before);
@@ -301,12 +300,13 @@ export function editStringBytes<T>(
   checkLength(bodyBytes);
   const bytes = Buffer.alloc(bodyBytes);
   bytes.set(old);
-  const result = change(bytes);
-  // As in Redis, a write that leaves the bytes unchanged does not count as a change.
-  if (before !== undefined && bytes.equals(old)) return result;
-  store(tx, keys, { key, value: bytes, before, expiry: "keep" });
-  notifyKeyChanged(tx, keys, { event: "setbit", key });
-  return result;
+  const save = (): void => {
+    // As in Redis, a write that leaves the bytes unchanged does not count as a change.
+    if (before !== undefined && bytes.equals(old)) return;
+    store(tx, keys, { key, value: bytes, before, expiry: "keep" });
+    notifyKeyChanged(tx, keys, { event: "setbit", key });
+  };
+  return { bytes, save };
 }
 
 /** Implements INCRBY and its variants. Returns the new value and keeps the expiry. */

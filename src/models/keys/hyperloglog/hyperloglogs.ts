@@ -1,5 +1,7 @@
 /** Operations on strings that hold a HyperLogLog. */
 import type { Key } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { keyTypeCodes, stringValueFromHeader } from "../header.ts";
@@ -13,64 +15,75 @@ import type { KeyOperationContext } from "../keys.ts";
 import { getString } from "../strings.ts";
 import { HyperLogLogSketch } from "./sketch.ts";
 
+/** Merging a sketch takes several times as long as reading its bytes. */
+const MERGE_COST_FACTOR = 4;
+
 /** Implements PFADD. Returns whether the key has changed. */
 export function addToSketch(
   tx: Transaction,
   keys: KeyOperationContext,
   { key, elements }: { readonly key: Key; readonly elements: readonly Uint8Array[] },
-): boolean {
-  const change = (sketch: HyperLogLogSketch) =>
-    elements.filter((each) => sketch.add(each)).length > 0;
-  return update(tx, keys, { key, change });
+): Steps<boolean> {
+  return update(tx, keys, { key, change: (sketch) => sketch.addAll(elements) });
 }
 
 /**
  * Implements PFCOUNT. Unlike Redis, it does not cache the count in the key, so it needs no write
  * access.
  */
-export function estimateUnionCardinality(
+export function* estimateUnionCardinality(
   view: ReadView,
   keys: KeyOperationContext,
-  names: readonly Key[],
-): number {
-  return unionOf(view, keys, names).count();
+  names: Iterable<Key>,
+): Steps<number> {
+  return (yield* unionOf(view, keys, names)).count();
 }
 
 /** Implements PFMERGE. */
-export function mergeSketches(
+export function* mergeSketches(
   tx: Transaction,
   keys: KeyOperationContext,
-  { key, sources }: { readonly key: Key; readonly sources: readonly Key[] },
-): void {
-  const change = (sketch: HyperLogLogSketch): boolean => {
-    sketch.merge(unionOf(tx, keys, sources));
-    return true;
-  };
-  update(tx, keys, { key, change });
+  { key, sources }: { readonly key: Key; readonly sources: Iterable<Key> },
+): Steps<void> {
+  yield* update(tx, keys, {
+    key,
+    *change(sketch) {
+      sketch.merge(yield* unionOf(tx, keys, sources));
+      return true;
+    },
+  });
 }
 
-function unionOf(
+function* unionOf(
   view: ReadView,
   keys: KeyOperationContext,
-  [first, ...others]: readonly Key[],
-): HyperLogLogSketch {
-  const union = new HyperLogLogSketch(
-    first === undefined ? undefined : getString(view, keys, first),
-  );
-  for (const key of new Set(others)) union.merge(new HyperLogLogSketch(getString(view, keys, key)));
-  return union;
+  names: Iterable<Key>,
+): Steps<HyperLogLogSketch> {
+  let union: HyperLogLogSketch | undefined;
+  const merged = new Set<Key>();
+  yield* forEachInSteps(names, (key) => {
+    const value = merged.has(key) ? undefined : getString(view, keys, key);
+    if (value === undefined) return key.length;
+    merged.add(key);
+    const sketch = new HyperLogLogSketch(value);
+    if (union === undefined) union = sketch;
+    else union.merge(sketch);
+    return MERGE_COST_FACTOR * value.length;
+  });
+  return union ?? new HyperLogLogSketch();
 }
 
-function update(
+function* update(
   tx: Transaction,
   keys: KeyOperationContext,
-  { key, change }: { readonly key: Key; readonly change: (sketch: HyperLogLogSketch) => boolean },
-): boolean {
+  request: { readonly key: Key; readonly change: (sketch: HyperLogLogSketch) => Steps<boolean> },
+): Steps<boolean> {
+  const { key, change } = request;
   const before = findHeaderForWrite(tx, keys, key);
   const type = keyTypeCodes.string;
   requireKeyType(before, type);
   const sketch = new HyperLogLogSketch(before && stringValueFromHeader(before));
-  if (!change(sketch) && before !== undefined) return false;
+  if (!(yield* change(sketch)) && before !== undefined) return false;
   const value = sketch.encode();
   putHeaderReturningBody(tx, keys, {
     key,

@@ -1,5 +1,8 @@
 /** MurmurHash64A, in halves of 32 bits because BigInt is slow. */
+import type { Steps } from "../../../base/steps.ts";
 
+/** A multiple of the 8 bytes that are mixed at a time. */
+export const HASH_STEP_BYTES = 64 * 1024;
 const FACTOR_HIGH = 0xc6a4a793;
 const FACTOR_LOW = 0x5bd1e995;
 
@@ -9,9 +12,29 @@ export interface Uint64Halves {
 }
 
 export function murmur64(bytes: Uint8Array, seed: number): Uint64Halves {
-  const hash = { high: 0, low: bytes.length };
+  const hash = startHash(bytes.length, seed);
+  mix(hash, bytes);
+  return endHash(hash);
+}
+
+/** Works like murmur64(), for a long input. */
+export function* murmur64InSteps(bytes: Uint8Array, seed: number): Steps<Uint64Halves> {
+  const hash = startHash(bytes.length, seed);
+  for (let from = 0; from < bytes.length; from += HASH_STEP_BYTES) {
+    mix(hash, bytes.subarray(from, from + HASH_STEP_BYTES));
+    yield;
+  }
+  return endHash(hash);
+}
+
+function startHash(length: number, seed: number): Uint64Halves {
+  const hash = { high: 0, low: length };
   multiply(hash);
   hash.low ^= seed;
+  return hash;
+}
+
+function mix(hash: Uint64Halves, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.length; at += 8) {
     const word = { high: wordAt(bytes, at + 4), low: wordAt(bytes, at) };
     if (at + 8 <= bytes.length) {
@@ -23,6 +46,9 @@ export function murmur64(bytes: Uint8Array, seed: number): Uint64Halves {
     hash.low ^= word.low;
     multiply(hash);
   }
+}
+
+function endHash(hash: Uint64Halves): Uint64Halves {
   fold(hash);
   multiply(hash);
   fold(hash);

@@ -7,6 +7,8 @@
  *              00nnnnnn, 01nnnnnn nnnnnnnn   n empty registers
  *              1vvvvvnn                      n registers with the value v
  */
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { KeyCommandError } from "../key-error.ts";
 import {
   estimateCardinality,
@@ -14,7 +16,8 @@ import {
   HASH_RANK_BITS,
   REGISTER_COUNT,
 } from "./estimate.ts";
-import { murmur64 } from "./murmur64.ts";
+import { HASH_STEP_BYTES, murmur64, murmur64InSteps } from "./murmur64.ts";
+import type { Uint64Halves } from "./murmur64.ts";
 
 const HEADER_BYTES = 16;
 const DENSE_BYTES = (REGISTER_COUNT * 6) / 8;
@@ -43,7 +46,25 @@ export class HyperLogLogSketch {
 
   /** Adds an element. Returns whether a register has changed. */
   add(element: Uint8Array): boolean {
-    const { high, low } = murmur64(element, SEED);
+    return this.#addHash(murmur64(element, SEED));
+  }
+
+  /** Works like add(), for any number of elements of any size. */
+  *addAll(elements: readonly Uint8Array[]): Steps<boolean> {
+    const meter = new StepMeter();
+    let hasChanged = false;
+    for (const element of elements) {
+      const isRaised =
+        element.length > HASH_STEP_BYTES
+          ? this.#addHash(yield* murmur64InSteps(element, SEED))
+          : this.add(element);
+      hasChanged ||= isRaised;
+      if (meter.add(element.length)) yield;
+    }
+    return hasChanged;
+  }
+
+  #addHash({ high, low }: Uint64Halves): boolean {
     const rest = low >>> REGISTER_INDEX_BITS;
     let zeros = HASH_RANK_BITS;
     if (rest !== 0) zeros = trailingZeros(rest);

@@ -1,36 +1,28 @@
-/** Implements the bitmap and bitfield commands of Redis 7. */
-import { forEachInSteps } from "../../../base/steps.ts";
-import {
-  bitAt,
-  combineBits,
-  countOnes,
-  findBit,
-  applyBitfieldOverflow,
-  readBitfield,
-  putBit,
-  writeBitfield,
-} from "../../../models/keys/bits.ts";
-import type { BitOperation, BitfieldType, BitfieldOverflow } from "../../../models/keys/bits.ts";
+/** Implements the bitmap commands of Redis 7. BITFIELD is in bitfield.ts. */
+import type { Key } from "../../../base/key.ts";
+import { bitAt, combineBits, countOnes, findBit, putBit } from "../../../models/keys/bits.ts";
+import type { BitOperation } from "../../../models/keys/bits.ts";
 import { deleteKey } from "../../../models/keys/generic.ts";
+import type { KeyOperationContext } from "../../../models/keys/keys.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
-import { editStringBytes, getString, setString } from "../../../models/keys/strings.ts";
+import { editString, getString, setString } from "../../../models/keys/strings.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { writeAndReplyInSlices } from "../sliced-commands.ts";
+import { keyArguments, writeAndReplyInSlices } from "../sliced-commands.ts";
 import {
   argumentAt,
   defineCommands,
   firstKeyPositions,
-  parseInt64At,
   parseIntegerAt,
   keyArgumentAt,
-  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   upperCaseArgumentAt,
   slowWriteFlags,
 } from "./arguments.ts";
+import { handleBitfield, handleBitfieldRo, parseBitOffsetAt } from "./bitfield.ts";
 
 export const bitCommands = defineCommands(
   { group: "string", keys: firstKeyPositions },
@@ -76,53 +68,40 @@ export const bitCommands = defineCommands(
       flags: slowWriteFlags,
       since: "3.2.0",
       summary: "Reads and changes integers of any width in a string",
-      run: bitfield,
+      run: handleBitfield,
     },
     bitfield_ro: {
       arity: -2,
       flags: fastReadFlags,
       since: "6.0.0",
       summary: "Reads integers of any width in a string",
-      run: bitfieldRo,
+      run: handleBitfieldRo,
     },
   },
 );
 
-const offsetError = "ERR bit offset is not an integer or out of range";
 const bitError = "ERR bit is not an integer or out of range";
-/**
- * The exclusive upper bound of bit offsets in Redis. Writes check CronosDB's size limit separately.
- */
-const OFFSETS_END = 2n ** 32n;
 const none = Buffer.alloc(0);
 
-/** Parses a bit offset. The form `#n` means n times `width`. */
-function offsetAt(args: readonly Buffer[], at: number, width = 0): number {
-  const text = argumentAt(args, at);
-  const isCounted = width > 0 && text[0] === 0x23;
-  const number = parseInt64(isCounted ? text.subarray(1) : text, offsetError);
-  const offset = isCounted ? number * BigInt(width) : number;
-  if (offset < 0n || offset >= OFFSETS_END) throw new ReplyError(offsetError);
-  return Number(offset);
-}
-
 function setbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const offset = offsetAt(args, 1);
+  const offset = parseBitOffsetAt(args, 1);
   const bit = Number(parseInt64(argumentAt(args, 2), bitError));
   if (bit !== 0 && bit !== 1) throw new ReplyError(bitError);
   const key = keyArgumentAt(args, 0);
   const at = session.keys();
-  const change = (bytes: Buffer): number => {
-    const before = bitAt(bytes, offset);
-    putBit(bytes, offset, bit);
-    return before;
-  };
   const lengthMin = Math.floor(offset / 8) + 1;
-  reply.integer(session.write((tx) => editStringBytes(tx, at, { key, lengthMin, change })));
+  const before = session.write((tx) => {
+    const { bytes, save } = editString(tx, at, { key, lengthMin });
+    const old = bitAt(bytes, offset);
+    putBit(bytes, offset, bit);
+    save();
+    return old;
+  });
+  reply.integer(before);
 }
 
 function getbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const offset = offsetAt(args, 1);
+  const offset = parseBitOffsetAt(args, 1);
   reply.integer(
     bitAt(getString(session.view(), session.keys(), keyArgumentAt(args, 0)) ?? none, offset),
   );
@@ -197,17 +176,11 @@ function bitop(
     throw new ReplyError("ERR BITOP NOT must be called with a single source key.");
   }
   const key = keyArgumentAt(args, 1);
-  const sources = keyArgumentsFrom(args, 2);
+  const sources = keyArguments(args.slice(2));
   return writeAndReplyInSlices(client, reply, {
-    keys: [key, ...sources],
+    keys: keyArguments(args.slice(1)),
     *steps(tx, keys) {
-      const strings: Uint8Array[] = [];
-      yield* forEachInSteps(sources, (source) => {
-        const value = getString(tx, keys, source) ?? none;
-        strings.push(value);
-        return value.length;
-      });
-      const value = yield* combineBits(operation as BitOperation, strings);
+      const value = yield* combineBits(operation as BitOperation, readStrings(tx, keys, sources));
       if (value.length > 0) setString(tx, keys, { key, value });
       else deleteKey(tx, keys, key);
       return (out) => out.integer(value.length);
@@ -215,102 +188,10 @@ function bitop(
   });
 }
 
-/** One GET, SET or INCRBY operation of a BITFIELD command. */
-interface FieldStep {
-  readonly kind: "GET" | "SET" | "INCRBY";
-  readonly type: BitfieldType;
-  readonly offset: number;
-  readonly operand: bigint;
-  readonly overflow: BitfieldOverflow;
-}
-
-function bitfield(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const steps = fieldSteps(args);
-  const key = keyArgumentAt(args, 0);
-  const writes = steps.filter((step) => step.kind !== "GET");
-  const { session } = client;
-  const at = session.keys();
-  if (writes.length === 0) {
-    reply.value(applySteps(getString(session.view(), at, key) ?? none, steps));
-    return;
-  }
-  const ends = writes.map(({ offset, type }) => Math.ceil((offset + type.bits) / 8));
-  const lengthMin = Math.max(...ends);
-  const change = (bytes: Buffer): (bigint | undefined)[] => applySteps(bytes, steps);
-  reply.value(session.write((tx) => editStringBytes(tx, at, { key, lengthMin, change })));
-}
-
-function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const steps = fieldSteps(args);
-  if (steps.some((step) => step.kind !== "GET")) {
-    throw new ReplyError("ERR BITFIELD_RO only supports the GET subcommand");
-  }
-  const { session } = client;
-  const bytes = getString(session.view(), session.keys(), keyArgumentAt(args, 0)) ?? none;
-  reply.value(applySteps(bytes, steps));
-}
-
-/** Applies the operations to `bytes` in place, and returns the reply of each. */
-function applySteps(bytes: Buffer, steps: readonly FieldStep[]): (bigint | undefined)[] {
-  return steps.map(({ kind, type, offset, operand, overflow }) => {
-    const before = readBitfield(bytes, type, offset);
-    if (kind === "GET") return before;
-    const value = applyBitfieldOverflow(
-      newFieldValue(kind, { before, type, operand }),
-      type,
-      overflow,
-    );
-    if (value === undefined) return undefined;
-    writeBitfield(bytes, type, { offset, value });
-    return kind === "SET" ? before : value;
-  });
-}
-
-/**
- * Returns a field's new value before overflow handling. A negative operand of SET becomes a large
- * value if the field is unsigned.
- */
-function newFieldValue(
-  kind: FieldStep["kind"],
-  { before, type, operand }: Pick<FieldStep, "type" | "operand"> & { readonly before: bigint },
-): bigint {
-  if (kind !== "SET") return before + operand;
-  return type.signed ? operand : BigInt.asUintN(64, operand);
-}
-
-const overflows: readonly string[] = ["WRAP", "SAT", "FAIL"];
-
-function fieldSteps(args: readonly Buffer[]): FieldStep[] {
-  const steps: FieldStep[] = [];
-  let overflow: BitfieldOverflow = "WRAP";
-  for (let at = 1; at < args.length;) {
-    const kind = upperCaseArgumentAt(args, at);
-    const left = args.length - at - 1;
-    if (kind === "OVERFLOW" && left >= 1) {
-      const word = upperCaseArgumentAt(args, at + 1);
-      if (!overflows.includes(word)) throw new ReplyError("ERR Invalid OVERFLOW type specified");
-      overflow = word as BitfieldOverflow;
-      at += 2;
-      continue;
-    }
-    const isWrite = (kind === "SET" || kind === "INCRBY") && left >= 3;
-    if (!isWrite && (kind !== "GET" || left < 2)) throw syntaxError();
-    const type = integerType(argumentAt(args, at + 1));
-    const offset = offsetAt(args, at + 2, type.bits);
-    const operand = isWrite ? parseInt64At(args, at + 3) : 0n;
-    steps.push({ kind: kind as FieldStep["kind"], type, offset, operand, overflow });
-    at += isWrite ? 4 : 3;
-  }
-  return steps;
-}
-
-function integerType(text: Buffer): BitfieldType {
-  const [, sign, width] = /^([iu])([1-9]\d?)$/.exec(text.toString("latin1")) ?? [];
-  const bits = Number(width ?? 0);
-  const signed = sign === "i";
-  if (bits >= 1 && bits <= (signed ? 64 : 63)) return { signed, bits };
-  throw new ReplyError(
-    "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but " +
-      "i64 is.",
-  );
+function* readStrings(
+  view: ReadView,
+  keys: KeyOperationContext,
+  names: Iterable<Key>,
+): Generator<Uint8Array> {
+  for (const name of names) yield getString(view, keys, name) ?? none;
 }

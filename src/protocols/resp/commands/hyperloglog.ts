@@ -4,12 +4,12 @@ import {
   estimateUnionCardinality,
   mergeSketches,
 } from "../../../models/keys/hyperloglog/hyperloglogs.ts";
+import { keyArguments, slicedReadHandler, writeInSlices } from "../sliced-commands.ts";
 import {
   allKeyPositions,
   defineCommands,
   firstKeyPositions,
   keyArgumentAt,
-  keyArgumentsFrom,
   slowReadFlags,
   fastWriteFlags,
   slowWriteFlags,
@@ -22,31 +22,35 @@ export const hyperLogLogCommands = defineCommands(
       flags: fastWriteFlags,
       keys: firstKeyPositions,
       summary: "Adds elements to a HyperLogLog",
-      run: ({ session }, args, reply) => {
-        const keys = session.keys();
+      run: (client, args, reply) => {
         const added = { key: keyArgumentAt(args, 0), elements: args.slice(1) };
-        reply.integer(session.write((tx) => addToSketch(tx, keys, added)) ? 1 : 0);
+        return writeInSlices(
+          client,
+          { keys: [added.key], steps: (tx, keys) => addToSketch(tx, keys, added) },
+          (hasChanged) => reply.integer(hasChanged ? 1 : 0),
+        );
       },
     },
     pfcount: {
       flags: slowReadFlags,
       keys: allKeyPositions,
       summary: "Estimates the number of different elements in HyperLogLogs",
-      run: ({ session }, args, reply) => {
-        reply.integer(
-          estimateUnionCardinality(session.view(), session.keys(), keyArgumentsFrom(args, 0)),
-        );
-      },
+      run: slicedReadHandler(function* (view, keys, args) {
+        const count = yield* estimateUnionCardinality(view, keys, keyArguments(args));
+        return (reply) => reply.integer(count);
+      }),
     },
     pfmerge: {
       flags: slowWriteFlags,
       keys: allKeyPositions,
       summary: "Merges HyperLogLogs into the first",
-      run: ({ session }, args, reply) => {
-        const keys = session.keys();
-        const merge = { key: keyArgumentAt(args, 0), sources: keyArgumentsFrom(args, 1) };
-        session.write((tx) => mergeSketches(tx, keys, merge));
-        reply.ok();
+      run: (client, args, reply) => {
+        const merge = { key: keyArgumentAt(args, 0), sources: keyArguments(args.slice(1)) };
+        return writeInSlices(
+          client,
+          { keys: keyArguments(args), steps: (tx, keys) => mergeSketches(tx, keys, merge) },
+          () => reply.ok(),
+        );
       },
     },
   },
