@@ -133,7 +133,7 @@ export function moveBetweenSets(
 
 /**
  * Yields the members of a union, an intersection or a difference, each once. It yields undefined
- * for each other member that it reads, so that the caller can pause.
+ * for each other member that it reads or looks up, so that the caller can pause.
  */
 export function* combineSets(
   operation: SetOperation,
@@ -152,9 +152,12 @@ export function* combineSets(
   if (isInter ? present.length < sets.length : sets[0] === undefined) return;
   const [first, ...others] = isInter ? present.toSorted((a, b) => a.size - b.size) : present;
   for (const member of first?.members() ?? []) {
-    yield member !== undefined && others.every((set) => set.has(member) === isInter)
-      ? member
-      : undefined;
+    let result = member;
+    for (let at = 0; result !== undefined && at < others.length; at++) {
+      if (at > 0) yield undefined;
+      if (others[at]?.has(result) !== isInter) result = undefined;
+    }
+    yield result;
   }
 }
 

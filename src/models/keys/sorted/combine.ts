@@ -59,7 +59,7 @@ export function* combineSortedSets(combination: CombineSortedSetsRequest): Steps
 
 /**
  * Yields the union, intersection or difference in no particular order. It yields undefined for each
- * other member that it reads, so that the caller can pause.
+ * other member that it reads or looks up, so that the caller can pause.
  */
 export function combineSortedSetsUnordered(
   combination: CombineSortedSetsRequest,
@@ -80,8 +80,12 @@ function* difference([first = empty, ...others]: readonly SortedSetOperand[]): G
   ScoredMember | undefined
 > {
   for (const entry of first.all()) {
-    const isKept = entry && others.every((source) => source.scoreOf(entry.member) === undefined);
-    yield isKept === true ? entry : undefined;
+    let result = entry;
+    for (let at = 0; result !== undefined && at < others.length; at++) {
+      if (at > 0) yield undefined;
+      if (others[at]?.scoreOf(result.member) !== undefined) result = undefined;
+    }
+    yield result;
   }
 }
 
@@ -114,11 +118,14 @@ function* intersection(
     }
     const { member, score: own } = entry;
     let score = own * first.weight || 0;
-    const isInAll = others.every(({ source, weight }) => {
+    let isInAll = true;
+    for (let at = 0; isInAll && at < others.length; at++) {
+      if (at > 0) yield undefined;
+      const { source, weight } = others[at] as Weighted[number];
       const other = source.scoreOf(member);
-      if (other !== undefined) score = join(score, other * weight);
-      return other !== undefined;
-    });
+      if (other === undefined) isInAll = false;
+      else score = join(score, other * weight);
+    }
     yield isInAll ? { member, score } : undefined;
   }
 }

@@ -28,7 +28,6 @@ import {
   firstKeyPositions,
   firstTwoKeyPositions,
   keyArgumentAt,
-  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -47,6 +46,7 @@ import {
 import { collectElementsIfAllSmall, scanKeyElementsPage } from "./scan.ts";
 import {
   arrayReply,
+  keyArguments,
   readInSlices,
   writeAndReplyInSlices,
   writeBinaries,
@@ -285,7 +285,7 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 function combining(operation: SetOperation): CommandHandler {
   return (client, args, reply) => {
     return readInSlices(client, reply, function* (view, keys) {
-      const sets = keyArgumentsFrom(args, 0).map((key) => readSet(view, keys, key));
+      const sets = yield* readSets(view, keys, args);
       const members = yield* collectMembersWithinLimit(combineSets(operation, sets));
       return (out) => writeSet(out, members);
     });
@@ -296,9 +296,9 @@ function storing(operation: SetOperation): CommandHandler {
   const event = `s${operation}store`;
   return (client, args, reply) => {
     const write: SlicedKeyWrite<number> = {
-      keys: keyArgumentsFrom(args, 0),
+      keys: keyArguments(args),
       *steps(tx, keys) {
-        const sets = keyArgumentsFrom(args, 1).map((key) => readSet(tx, keys, key));
+        const sets = yield* readSets(tx, keys, args.slice(1));
         const members = yield* collectMembersWithinLimit(combineSets(operation, sets));
         return yield* storeSet(tx, keys, { key: keyArgumentAt(args, 0), members, event });
       },
@@ -318,12 +318,14 @@ function sintercard(
   }
   const limit = parseCardinalityLimit(args, 1 + count);
   return readInSlices(client, reply, function* (view, keys) {
-    const sets = keyArgumentsFrom(args.slice(0, 1 + count), 1).map((key) =>
-      readSet(view, keys, key),
-    );
+    const sets = yield* readSets(view, keys, args.slice(1, 1 + count));
     const size = yield* countUpTo(combineSets("inter", sets), limit);
     return (out) => out.integer(size);
   });
+}
+
+function readSets(view: ReadView, keys: KeyOperationContext, names: readonly Buffer[]) {
+  return mapInSteps(keyArguments(names), (key) => readSet(view, keys, key));
 }
 
 function writeSet(reply: ReplyWriter, members: readonly Key[]): Steps<void> {

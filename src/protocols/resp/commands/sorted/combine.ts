@@ -1,4 +1,6 @@
 /** Implements unions, intersections and differences of sorted sets. */
+import { mapInSteps } from "../../../../base/steps.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import type { KeyOperationContext } from "../../../../models/keys/keys.ts";
 import type { SetOperation } from "../../../../models/keys/sets/sets.ts";
 import {
@@ -18,6 +20,7 @@ import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
+  argumentAt,
   defineCommands,
   firstKeyPositions,
   parseIntegerAt,
@@ -26,7 +29,7 @@ import {
 } from "../arguments.ts";
 import { parseCardinalityLimit, countUpTo } from "../member-arguments.ts";
 import { writeScoredMembersInSteps } from "./replies.ts";
-import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
+import { keyArguments, readInSlices, writeInSlices } from "../../sliced-commands.ts";
 import type { SlicedKeyWrite } from "../../../../engine/keys/sliced-key-writer.ts";
 
 const reads = {
@@ -92,8 +95,8 @@ export const sortedSetCombineCommands = defineCommands(
 function reading(operation: SetOperation): CommandHandler {
   return (client, args, reply) => {
     return readInSlices(client, reply, function* (view, keys) {
-      const sources = sourcesOf(view, keys, { name: `z${operation}`, args });
-      const combination = withOptions({ operation, sources }, args, true);
+      const sources = yield* sourcesOf(view, keys, { name: `z${operation}`, args });
+      const combination = yield* withOptions({ operation, sources }, args, true);
       const entries = yield* combineSortedSets(combination);
       return (out) => writeScoredMembersInSteps(out, entries, combination.withScores);
     });
@@ -105,10 +108,11 @@ function storing(operation: SetOperation): CommandHandler {
   return (client, all, reply) => {
     const args = all.slice(1);
     const write: SlicedKeyWrite<number> = {
-      keys: stores.findKeys(all).map((at) => keyArgumentAt(all, at)),
+      keys: keyArguments(stores.findKeys(all).map((at) => argumentAt(all, at))),
       *steps(tx, keys) {
-        const sources = sourcesOf(tx, keys, { name, args });
-        const entries = yield* combineSortedSets(withOptions({ operation, sources }, args, false));
+        const sources = yield* sourcesOf(tx, keys, { name, args });
+        const combination = yield* withOptions({ operation, sources }, args, false);
+        const entries = yield* combineSortedSets(combination);
         return yield* storeSortedSet(tx, keys, {
           key: keyArgumentAt(all, 0),
           entries,
@@ -126,7 +130,7 @@ function zintercard(
   reply: ReplyWriter,
 ): void | Promise<void> {
   return readInSlices(client, reply, function* (view, keys) {
-    const sources = sourcesOf(view, keys, { name: "zintercard", args });
+    const sources = yield* sourcesOf(view, keys, { name: "zintercard", args });
     const limit = parseCardinalityLimit(args, 1 + sources.length);
     const size = yield* countUpTo(
       combineSortedSetsUnordered({ operation: "inter", sources }),
@@ -141,20 +145,19 @@ function sourcesOf(
   view: ReadView,
   keys: KeyOperationContext,
   { name, args }: { readonly name: string; readonly args: readonly Buffer[] },
-): SortedSetOperand[] {
+): Steps<SortedSetOperand[]> {
   const length = parseIntegerAt(args, 0);
   if (length < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${name}' command`);
   if (length >= args.length) throw syntaxError();
-  return Array.from({ length }, (_, at) =>
-    readSortedSetOperand(view, keys, keyArgumentAt(args, 1 + at)),
-  );
+  const names = keyArguments(args.slice(1, 1 + length));
+  return mapInSteps(names, (key) => readSortedSetOperand(view, keys, key));
 }
 
-function withOptions(
+function* withOptions(
   { operation, sources }: CombineSortedSetsRequest,
   args: readonly Buffer[],
   allowsScores: boolean,
-): CombineSortedSetsRequest & { readonly withScores: boolean } {
+): Steps<CombineSortedSetsRequest & { readonly withScores: boolean }> {
   let weights: CombineSortedSetsRequest["weights"];
   let aggregate: CombineSortedSetsRequest["aggregate"];
   let withScores = false;
@@ -162,7 +165,7 @@ function withOptions(
     if (allowsScores && isKeyword(args[at], "WITHSCORES")) withScores = true;
     else if (operation === "diff") throw syntaxError();
     else if (at + sources.length < args.length && isKeyword(args[at], "WEIGHTS")) {
-      weights = sources.map(() => parseScore(keyArgumentAt(args, ++at)));
+      weights = yield* mapInSteps(sources, () => parseScore(keyArgumentAt(args, ++at)));
       if (weights.some(Number.isNaN)) throw new ReplyError("ERR weight value is not a float");
     } else if (at + 1 < args.length && isKeyword(args[at], "AGGREGATE")) {
       const word = keyArgumentAt(args, ++at).toLowerCase();
