@@ -125,6 +125,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/resp/deleted-rows.test.ts",
   "src/protocols/resp/dispatch.fuzz.test.ts",
   "src/protocols/resp/drafted-events.test.ts",
+  "src/protocols/resp/large-requests.test.ts",
   "src/protocols/resp/relay.test.ts",
   "src/protocols/resp/routing/cross-shard-script.test.ts",
   "src/protocols/resp/routing/deferred-command.test.ts",

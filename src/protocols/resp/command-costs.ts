@@ -19,8 +19,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist object
     scan hscan sscan zscan
     get set setnx setex psetex getex getdel getset append strlen getrange substr setrange
-    incr decr incrby decrby incrbyfloat setbit getbit bitcount bitpos bitfield bitfield_ro
-    pfadd pfcount pfmerge
+    incr decr incrby decrby incrbyfloat setbit getbit bitcount bitpos
     xlen xsetid xgroup
     llen lindex lset blpop brpop lmove rpoplpush blmove brpoplpush
     hsetnx hget hlen hstrlen hexists hincrby hincrbyfloat
@@ -29,7 +28,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zset zget zdel zdelrange zgetkey zgetrangesize zmutate zwatch
     zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
     begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
-    info script namespace
+    script namespace
     event.publish event.pending event.get event.state event.subscribe
     event.unsubscribe event.ack event.nack event.postpone event.extend event.take event.progress
     event.result event.replay series.stream series.unstream
@@ -40,6 +39,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     bucket.watch`),
   sliced: words(`
     exists touch keys randomkey move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
+    bitfield bitfield_ro pfadd pfcount pfmerge
     lpush rpush lpushx rpushx lrange lpos linsert lrem lpop rpop lmpop blmpop ltrim
     hset hmset hdel hmget hgetall hkeys hvals hrandfield
     sadd srem smismember smembers spop srandmember sinter sunion sdiff sinterstore sunionstore
@@ -53,7 +53,8 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list
-    acl|dryrun
+    acl|dryrun info command|info command|docs config|get script|exists pubsub|numsub
+    pubsub|shardnumsub
     event.cancel event.reschedule workflow.save workflow.retry
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
     bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector

@@ -30,6 +30,8 @@ import type { ReplyMap, ReplyValue } from "./reply-writer.ts";
 /** Writes the reply to a command. It returns steps if the reply can be long. */
 export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
 
+const FEW_ARGUMENTS_MAX = 256;
+
 export interface CommandWrite<T> extends SlicedKeyWrite<T> {
   /** Whether the arguments show that one slice is enough. Such a write skips the preparation for pauses. */
   readonly isShort?: boolean;
@@ -128,6 +130,17 @@ export function writeReply(
   if (answer instanceof Promise) return replyInSlices(session, reply, answer);
   const steps = answer(reply);
   return steps === undefined ? undefined : finishSteps(steps);
+}
+
+/** Writes the reply to a command that uses no stored data, and whose cost grows with its arguments. */
+export function replyToArguments(
+  { session, isInForwardedExec }: RespClient,
+  reply: ReplyWriter,
+  { args, answer }: { readonly args: readonly Buffer[]; readonly answer: SteppedReply },
+): void | Promise<void> {
+  const mayPause =
+    args.length > FEW_ARGUMENTS_MAX && !session.isAtomic && isInForwardedExec !== true;
+  return writeReply(session, reply, mayPause ? Promise.resolve(answer) : answer);
 }
 
 async function replyInSlices(

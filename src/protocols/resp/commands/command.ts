@@ -1,5 +1,7 @@
 /** Implements COMMAND, which describes the commands in the dispatch table. */
 import { globMatches } from "../../../base/glob.ts";
+import { forEachInSteps, mapInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { parseOptionsAffectingKeyAccess } from "../access.ts";
 import { expandCommandAlias } from "../command-table.ts";
 import { isForbiddenInMulti } from "../in-transaction.ts";
@@ -16,6 +18,7 @@ import type {
 import { accessFlagsPerKey } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { arrayReply, replyToArguments } from "../sliced-commands.ts";
 import {
   buildSubcommandSpec,
   findSubcommand,
@@ -34,17 +37,15 @@ const subcommands: SubcommandDefinitions = {
   info: {
     arity: -2,
     summary: "Returns arity, flags and key positions of commands",
-    run: ({ server }, args, reply) => {
-      if (args.length === 0) {
-        all(listedCommands(server), server.table.size, reply);
-        return;
-      }
-      reply.array(args.length);
-      for (const name of args) {
+    run: (client, args, reply) => {
+      const { server } = client;
+      if (args.length === 0) return all(listedCommands(server), server.table.size, reply);
+      const answer = arrayReply(args, (out, name) => {
         const spec = findByName(server, name);
-        if (spec === undefined) reply.null();
-        else describe(spec, reply);
-      }
+        if (spec === undefined) out.null();
+        else describe(spec, out);
+      });
+      return replyToArguments(client, reply, { args, answer });
     },
   },
   docs: { arity: -2, summary: "Returns the documentation of commands", run: docs },
@@ -198,28 +199,42 @@ function findByName({ table }: RespServer, name: Buffer): CommandSpec | undefine
     : buildSubcommandSpec(spec, shape);
 }
 
-function docs({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const found = args.map((name) => findByName(server, name)).filter((spec) => spec !== undefined);
-  document(args.length === 0 ? listedCommands(server) : found, reply);
+function docs(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return replyToArguments(client, reply, {
+    args,
+    answer: (out) => writeDocs(client.server, args, out),
+  });
 }
 
-function document(specs: readonly CommandSpec[], reply: ReplyWriter): void {
+function* writeDocs(server: RespServer, names: readonly Buffer[], reply: ReplyWriter): Steps<void> {
+  const found = yield* mapInSteps(names, (name) => findByName(server, name));
+  const specs =
+    names.length === 0 ? listedCommands(server) : found.filter((spec) => spec !== undefined);
   reply.map(specs.length);
-  for (const spec of specs) {
-    const { name, summary, since, group, subcommands: shapes } = spec;
-    reply.text(name.toLowerCase());
-    reply.map(shapes === undefined ? 3 : 4);
-    for (const [key, value] of Object.entries({ summary, since, group })) {
-      reply.text(key);
-      reply.text(value);
-    }
-    if (shapes === undefined) continue;
-    reply.text("subcommands");
-    document(
-      [...shapes, helpSubcommand].map((shape) => buildSubcommandSpec(spec, shape)),
-      reply,
-    );
+  yield* forEachInSteps(specs, (spec) => {
+    const before = reply.length;
+    document(spec, reply);
+    return reply.length - before;
+  });
+}
+
+function document(spec: CommandSpec, reply: ReplyWriter): void {
+  const { name, summary, since, group, subcommands: shapes } = spec;
+  reply.text(name.toLowerCase());
+  reply.map(shapes === undefined ? 3 : 4);
+  for (const [key, value] of Object.entries({ summary, since, group })) {
+    reply.text(key);
+    reply.text(value);
   }
+  if (shapes === undefined) return;
+  reply.text("subcommands");
+  reply.map(shapes.length + 1);
+  for (const shape of [...shapes, helpSubcommand])
+    document(buildSubcommandSpec(spec, shape), reply);
 }
 
 function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {

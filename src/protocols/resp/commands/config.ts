@@ -6,6 +6,8 @@ import { isError } from "../../../base/any-realm.ts";
 import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
 import type { AuditEntry } from "../../../engine/auth/audit-log.ts";
 import { DEFAULT_KEYS_PER_EVICTION } from "../../../engine/limits/eviction-sweep.ts";
@@ -16,6 +18,7 @@ import type { RespClient, RespServer } from "../command.ts";
 import { defaultRequestLimits } from "../parser.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { replyToArguments } from "../sliced-commands.ts";
 import { defineSubcommands } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands, keyArgumentAt } from "./arguments.ts";
@@ -234,11 +237,29 @@ function ignoredSetting(name: string, initial: string, min = 0): Parameter {
   };
 }
 
-function get(client: RespClient, patterns: readonly Buffer[], reply: ReplyWriter): void {
-  const texts = patterns.map((pattern) => String(pattern).toLowerCase());
-  const found = Object.entries(parameters).filter(([name]) => {
-    return texts.some((pattern) => globMatches(pattern, name));
+function get(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return replyToArguments(client, reply, {
+    args,
+    answer: (out) => writeParameters(client, args, out),
   });
+}
+
+function* writeParameters(
+  client: RespClient,
+  patterns: readonly Buffer[],
+  reply: ReplyWriter,
+): Steps<void> {
+  const unmatched = new Set(Object.keys(parameters));
+  yield* forEachInSteps(patterns, (pattern) => {
+    const text = String(pattern).toLowerCase();
+    for (const name of unmatched) if (globMatches(text, name)) unmatched.delete(name);
+    return text.length * unmatched.size;
+  });
+  const found = Object.entries(parameters).filter(([name]) => !unmatched.has(name));
   const valueOf = (name: string, parameter: Parameter): string =>
     cacheParameters.get(name)?.get(cacheOfClient(client)) ?? parameter.get(client.server);
   reply.value(new Map(found.map(([name, parameter]) => [name, valueOf(name, parameter)])));

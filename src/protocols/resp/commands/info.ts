@@ -1,4 +1,6 @@
 /** Implements INFO, with the sections and field names that Redis clients and tools expect. */
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import { averageTtlMs } from "../../../models/keys/average-ttl.ts";
 import { countKeys, countKeysWithExpiry } from "../../../models/keys/keys.ts";
@@ -6,6 +8,7 @@ import { DATABASES_PER_NAMESPACE } from "../../../models/namespaces/databases.ts
 import type { RespClient, RespServer } from "../command.ts";
 import { isCluster, listAdvertisedNodes } from "../advertised-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { replyToArguments } from "../sliced-commands.ts";
 import { redisVersion } from "../versions.ts";
 import { defineCommands } from "./arguments.ts";
 import { cacheOfClient } from "./cache-settings.ts";
@@ -227,8 +230,27 @@ export const infoCommands = defineCommands(
   },
 );
 
-function info(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const wanted = new Set(args.map((name) => String(name).toLowerCase()));
+function info(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
+  return replyToArguments(client, reply, {
+    args,
+    answer: (out) => writeSections(client, args, out),
+  });
+}
+
+function* writeSections(
+  client: RespClient,
+  names: readonly Buffer[],
+  reply: ReplyWriter,
+): Steps<void> {
+  const wanted = new Set<string>();
+  yield* forEachInSteps(names, (name) => {
+    wanted.add(String(name).toLowerCase());
+    return name.length;
+  });
   const isAll = everything.some((name) => wanted.has(name));
   const isUsual = wanted.size === 0 || wanted.has("default");
   const shown = Object.entries(sections).filter(([name]) => {

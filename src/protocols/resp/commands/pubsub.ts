@@ -1,8 +1,11 @@
 /** Implements the pub/sub commands for channels, patterns and shard channels. */
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
 import type { CommandHandler } from "../command.ts";
 import { publishOrDeferMessage } from "../messages.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { replyToArguments } from "../sliced-commands.ts";
+import type { SteppedReply } from "../sliced-commands.ts";
 import { tooManyArgumentsError, defineSubcommands } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
 import { defineCommands } from "./arguments.ts";
@@ -177,12 +180,16 @@ function listNames(word: string, kind: SubscriptionKind): CommandHandler {
 
 function countSubscribers(kind: SubscriptionKind): CommandHandler {
   return (client, args, reply) => {
-    // PUBSUB NUMSUB replies with a flat array even in RESP3, not with a map.
-    reply.array(2 * args.length);
-    for (const arg of args) {
-      reply.bulk(arg);
-      reply.integer(client.server.engine.pubsub.subscriberCount(kind, binary(arg)));
-    }
+    const counts: SteppedReply = (out) => {
+      // PUBSUB NUMSUB replies with a flat array even in RESP3, not with a map.
+      out.array(2 * args.length);
+      return forEachInSteps(args, (arg) => {
+        out.bulk(arg);
+        out.integer(client.server.engine.pubsub.subscriberCount(kind, binary(arg)));
+        return arg.length;
+      });
+    };
+    return replyToArguments(client, reply, { args, answer: counts });
   };
 }
 

@@ -1,4 +1,5 @@
 /** Implements EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
+import { keyFromBytes } from "../../../base/key.ts";
 import type { ScriptCallRequest } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
@@ -9,8 +10,9 @@ import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { isCrossShardRetryError, ScriptNeedsOtherShardError } from "../routing/script-locality.ts";
 import { parseScriptCall, writeScriptResult } from "../scripts/evaluation.ts";
 import { ScriptCommandRunner } from "../scripts/script-commands.ts";
+import { arrayReply, replyToArguments } from "../sliced-commands.ts";
 import { defineSubcommands } from "../subcommands.ts";
-import { defineCommands, isKeyword, keyArgumentAt, keyArgumentsFrom } from "./arguments.ts";
+import { defineCommands, isKeyword, keyArgumentAt } from "./arguments.ts";
 
 /**
  * After this many retries on locked keys, a script runs in a transaction that locks all its keys.
@@ -65,9 +67,13 @@ export const scriptCommands = defineCommands(
         exists: {
           arity: -3,
           summary: "Returns for each SHA-1 whether its script is known",
-          run: ({ server: { engine }, session }, args, reply) => {
-            const has = (sha: string): boolean => engine.scripts.has(session, sha.toLowerCase());
-            reply.value(keyArgumentsFrom(args, 0).map(has).map(Number));
+          run: (client, args, reply) => {
+            const { server, session } = client;
+            const answer = arrayReply(args, (out, sha) => {
+              const isKnown = server.engine.scripts.has(session, keyFromBytes(sha).toLowerCase());
+              out.integer(isKnown ? 1 : 0);
+            });
+            return replyToArguments(client, reply, { args, answer });
           },
         },
         flush: { arity: -2, summary: "Removes all scripts", run: flush },
