@@ -12,6 +12,7 @@
  *
  * `--beside PATH [--runs 3]` compares only `work` with another checkout, alternately and without
  * jobs, since a server that delays jobs also spends less time on them. The first call is not counted.
+ * Release 0.2.0 accepts the large MSET only with CRONOS_COMMAND_MAX_ITEMS=0 in the environment.
  */
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";

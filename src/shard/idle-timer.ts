@@ -1,6 +1,7 @@
 /**
  * Calls a function after a period without activity. reset() only records the time, so it is cheap
- * enough for every call of a transaction. A timer that fires too early is started again.
+ * enough for every call of a transaction. A timer that fires too early is started again. With
+ * an infinite timeout, it neither sets a timer nor reads the clock.
  */
 import type { Timer, Clock } from "../ports/clock.ts";
 
@@ -9,22 +10,22 @@ export class IdleTimer {
   readonly #timeoutMs: number;
   readonly #onIdle: () => void;
   #usedAt: number;
-  #timer: Timer;
+  #timer: Timer | undefined;
 
   constructor(clock: Clock, timeoutMs: number, onIdle: () => void) {
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
     this.#onIdle = onIdle;
     this.#usedAt = clock.monotonic();
-    this.#timer = this.#start(timeoutMs);
+    if (Number.isFinite(timeoutMs)) this.#timer = this.#start(timeoutMs);
   }
 
   reset(): void {
-    this.#usedAt = this.#clock.monotonic();
+    if (this.#timer !== undefined) this.#usedAt = this.#clock.monotonic();
   }
 
   cancel(): void {
-    this.#timer.cancel();
+    this.#timer?.cancel();
   }
 
   #start(delayMs: number): Timer {

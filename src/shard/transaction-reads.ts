@@ -9,6 +9,7 @@
  * advanceSnapshot() requires every read row to be unchanged, even rows that commit() would check
  * only in part or not at all.
  */
+import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
@@ -31,7 +32,8 @@ import { nextSlice } from "../ports/scheduler.ts";
  * The number of times that a commit compares its read set with a newer state before it gives up.
  */
 const REFRESHES_MAX = 3;
-const FEW_ASSUMPTIONS = 256;
+/** Up to this many rows are simply read again at commit. Each can be a value of many megabytes. */
+const FEW_ASSUMPTIONS = 16;
 const GROUP_ASSUMPTIONS = 256;
 
 /**
@@ -40,6 +42,8 @@ const GROUP_ASSUMPTIONS = 256;
  */
 interface AssumptionGroup {
   readonly keys: Key[];
+  /** The condition for each of `keys`. */
+  readonly conditions: RowPrecondition[];
   first: Key;
   last: Key;
   /** Whether one of them may have to be checked even if its row is unchanged. */
@@ -112,7 +116,6 @@ export class TransactionReadTracker implements ReadSet {
    * The conditions that are checked at commit for rows on which the transaction depends only in
    * part.
    */
-  readonly #assumptions: (readonly [Key, RowPrecondition])[] = [];
   readonly #assumptionGroups: AssumptionGroup[] = [];
   /**
    * Whether the transaction must stay on its snapshot, because rows that it has read differ, or may
@@ -184,18 +187,26 @@ export class TransactionReadTracker implements ReadSet {
     this.#hasFullHistory = false;
   }
 
-  /**
-   * Adds a condition that the row must meet at commit. Call the returned function if the write that
-   * depends on it is undone: it drops the `correct` callback and keeps only the given `holds`
-   * check.
-   */
-  assume(key: Key, assumption: RowPrecondition): (holds?: RowPrecondition["holds"]) => void {
-    const at = this.#assumptions.push([key, assumption]) - 1;
+  /** Adds a condition that the row must meet at commit, and returns its index. */
+  assume(key: Key, assumption: RowPrecondition): number {
     this.#addToGroup(key, assumption);
     this.#comparison?.add(key);
-    return (holds = () => true) => {
-      this.#assumptions[at] = [key, { holds }];
-    };
+    return this.#assumptionCount - 1;
+  }
+
+  /**
+   * Drops the `correct` callback of a condition, because the write that depends on it is undone.
+   * Its `holds` check is kept if `isChecked`.
+   */
+  dropCorrection(index: number, isChecked: boolean): void {
+    const { conditions } = must(this.#assumptionGroups[Math.floor(index / GROUP_ASSUMPTIONS)]);
+    const condition = must(conditions[index % GROUP_ASSUMPTIONS]);
+    conditions[index % GROUP_ASSUMPTIONS] = { holds: (row) => !isChecked || condition.holds(row) };
+  }
+
+  get #assumptionCount(): number {
+    const groups = this.#assumptionGroups;
+    return Math.max(0, groups.length - 1) * GROUP_ASSUMPTIONS + (groups.at(-1)?.keys.length ?? 0);
   }
 
   /**
@@ -215,39 +226,51 @@ export class TransactionReadTracker implements ReadSet {
     if (conflict !== undefined) throw conflictAt(conflict.key);
     const { tip } = this.#host;
     const assumptions = this.#doubtfulAssumptions();
-    const broken = assumptions.find(([key, { holds }]) => !holds(tip.get(key)));
+    const broken = assumptions.find(([key, condition]) => !condition.holds(tip.get(key)));
     if (broken !== undefined) throw conflictAt(broken[0]);
     return (tx) => {
-      for (const [key, { correct }] of assumptions) correct?.(tx, tx.get(key));
+      for (const [key, condition] of assumptions) condition.correct?.(tx, tx.get(key));
     };
   }
 
   /** Leaves out the rows that nobody has written, because reading many again takes long. */
   #doubtfulAssumptions(): readonly (readonly [Key, RowPrecondition])[] {
-    const all = this.#assumptions;
-    if (!this.#hasFullHistory || all.length <= FEW_ASSUMPTIONS) return all;
-    return this.#assumptionGroups.flatMap(({ keys, first, last, isAlwaysVisited }, index) => {
-      const written = new Set<Key>();
-      const bounds = { start: first, end: `${last}\0` };
-      this.#snapshot.conflict({ keys, ranges: [], bounds }, (key) => {
-        written.add(key);
-        return false;
+    const isAll = !this.#hasFullHistory || this.#assumptionCount <= FEW_ASSUMPTIONS;
+    const doubtful: (readonly [Key, RowPrecondition])[] = [];
+    for (const group of this.#assumptionGroups) {
+      const written = isAll ? undefined : this.#writtenKeys(group);
+      if (written?.size === 0 && !group.isAlwaysVisited) continue;
+      group.conditions.forEach((condition, at) => {
+        const key = group.keys[at] as Key;
+        if (
+          written === undefined ||
+          condition.isCheckedIfUnchanged?.() === true ||
+          written.has(key)
+        )
+          doubtful.push([key, condition]);
       });
-      if (written.size === 0 && !isAlwaysVisited) return [];
-      // Destructuring the entries would take several times as long, in code that rarely runs.
-      return all
-        .slice(index * GROUP_ASSUMPTIONS, (index + 1) * GROUP_ASSUMPTIONS)
-        .filter((entry) => entry[1].isCheckedIfUnchanged?.() === true || written.has(entry[0]));
+    }
+    return doubtful;
+  }
+
+  #writtenKeys({ keys, first, last }: AssumptionGroup): ReadonlySet<Key> {
+    const written = new Set<Key>();
+    const bounds = { start: first, end: `${last}\0` };
+    this.#snapshot.conflict({ keys, ranges: [], bounds }, (key) => {
+      written.add(key);
+      return false;
     });
+    return written;
   }
 
   #addToGroup(key: Key, assumption: RowPrecondition): void {
     let group = this.#assumptionGroups.at(-1);
     if (group === undefined || group.keys.length === GROUP_ASSUMPTIONS) {
-      group = { keys: [], first: key, last: key, isAlwaysVisited: false };
+      group = { keys: [], conditions: [], first: key, last: key, isAlwaysVisited: false };
       this.#assumptionGroups.push(group);
     }
     group.keys.push(key);
+    group.conditions.push(assumption);
     if (key > group.last) group.last = key;
     else if (key < group.first) group.first = key;
     if (assumption.isCheckedIfUnchanged !== undefined) group.isAlwaysVisited = true;
@@ -281,7 +304,7 @@ export class TransactionReadTracker implements ReadSet {
   /** Returns a copy of `reads` with the keys that were passed to assume(). */
   withAssumedKeys(reads: KeyRangeSet): KeyRangeSet {
     const all = new KeyRangeSet(reads.toJSON());
-    for (const entry of this.#assumptions) all.put(entry[0]);
+    for (const { keys } of this.#assumptionGroups) for (const key of keys) all.put(key);
     return all;
   }
 
@@ -320,7 +343,6 @@ export class TransactionReadTracker implements ReadSet {
     this.#allRanges.length = 0;
     this.queries.clear();
     this.unchecked = undefined;
-    this.#assumptions.length = 0;
     this.#assumptionGroups.length = 0;
     this.#snapshot.release();
   }
@@ -366,7 +388,7 @@ export class TransactionReadTracker implements ReadSet {
   /** Yields every key that was read individually, including the keys passed to assume(). */
   *#allKeys(): IterableIterator<Key> {
     yield* this.#readKeys();
-    for (const [key] of this.#assumptions) yield key;
+    for (const { keys } of this.#assumptionGroups) yield* keys;
   }
 
   *#readKeys(): IterableIterator<Key> {

@@ -26,8 +26,14 @@ import type {
   TrackedQuery,
   Transaction,
 } from "./transaction.ts";
+import { ValueSlabs } from "./value-slabs.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
+
+/** A staged commit combines this many modify() functions of a row at a time. */
+const COMBINED_MERGES_MAX = 1_024;
+/** Combining a function takes about as long as copying this many bytes. */
+const MERGE_BYTES = 32;
 
 /** The modify() functions that are applied to one row at commit. */
 interface DeferredMerges {
@@ -57,6 +63,7 @@ export class TransactionRowView {
    */
   undoLog: TransactionHook[] | undefined;
   readonly #overlay = new WriteOverlay();
+  readonly #values = new ValueSlabs();
   /**
    * The pending modify() functions of each key. They run at commit, after the buffered puts and
    * deletes.
@@ -107,12 +114,12 @@ export class TransactionRowView {
     else if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#settings.snapshotReads && assumption.correct === undefined) return;
     this.#size.add(key.length + READ_OVERHEAD_BYTES);
-    const dropCorrection = this.#reads.assume(key, assumption);
+    const index = this.#reads.assume(key, assumption);
     // On a rollback to a savepoint, still check the row's condition (`holds`) at commit, because
     // the read still counts. Drop the `correct` callback, because the write that it would correct
     // is undone.
-    const holds = this.#settings.snapshotReads ? undefined : assumption.holds;
-    this.undoLog?.push(() => dropCorrection(holds));
+    const isChecked = !this.#settings.snapshotReads;
+    this.undoLog?.push(() => this.#reads.dropCorrection(index, isChecked));
   }
 
   forQuery(query: TrackedQuery): ReadView {
@@ -207,7 +214,7 @@ export class TransactionRowView {
     this.#use();
     checkRowKey(key);
     this.#size.addWrite(key.length + length);
-    const bytes = Buffer.alloc(length);
+    const bytes = this.#values.allocate(length);
     this.#dropMerges(key);
     this.#overlay.put(key, bytes);
     return bytes;
@@ -279,11 +286,12 @@ export class TransactionRowView {
     const meter = new StepMeter();
     for (const changes of this.#changes.values()) {
       const merges: RowMergeFunction[] = [];
-      for (const merge of changes.merges) {
-        const both = merges.at(-1)?.combine?.(merge);
-        if (both === undefined) merges.push(merge);
-        else merges[merges.length - 1] = both;
-        if (meter.add(0)) yield;
+      for (let at = 0; at < changes.merges.length; at += COMBINED_MERGES_MAX) {
+        const some = changes.merges.slice(at, at + COMBINED_MERGES_MAX);
+        const combined = some[0]?.combine?.(some);
+        if (combined === undefined) merges.push(...some);
+        else merges.push(combined);
+        if (meter.add(some.length * MERGE_BYTES)) yield;
       }
       changes.merges = merges;
     }
@@ -307,6 +315,7 @@ export class TransactionRowView {
   clear(): void {
     this.#overlay.clear();
     this.#changes.clear();
+    this.#values.clear();
   }
 
   /** Returns the row's value without adding the key to the read set. */

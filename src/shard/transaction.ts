@@ -20,8 +20,8 @@ import type { CommitPreparation } from "./commit-preparation.ts";
  */
 export interface RowMergeFunction {
   (before: Uint8Array | undefined, stamp: () => Uint8Array): Uint8Array | undefined;
-  /** Returns one function with the effect of this one followed by `next`, if there is one. */
-  readonly combine?: (next: RowMergeFunction) => RowMergeFunction | undefined;
+  /** Returns one function with the effect of all these, of which it is the first, if there is one. */
+  readonly combine?: (all: readonly RowMergeFunction[]) => RowMergeFunction | undefined;
 }
 
 /**
@@ -30,12 +30,12 @@ export interface RowMergeFunction {
  */
 export interface RowPrecondition {
   /** Returns whether the row meets the condition at commit. If not, the commit has a conflict. */
-  readonly holds: (row: Uint8Array | undefined) => boolean;
+  holds(row: Uint8Array | undefined): boolean;
   /**
    * Corrects writes that were computed from parts of the row that the condition does not cover,
    * given the row's value at commit. It runs before the transaction's own writes are applied.
    */
-  readonly correct?: (tx: Transaction, row: Uint8Array | undefined) => void;
+  correct?(tx: Transaction, row: Uint8Array | undefined): void;
   /** Otherwise an unchanged row must meet the condition and need no correction. */
   isCheckedIfUnchanged?(): boolean;
 }

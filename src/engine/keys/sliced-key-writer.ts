@@ -20,6 +20,7 @@ import { runInSlices, runSlice } from "../../ports/run-slice.ts";
 import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 import { notWritableError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { PackedKeySet } from "../../store/packed-key-set.ts";
 import { HiddenCollectionCleaner } from "./hidden-collection-cleaner.ts";
 import { KeyChangeDetector } from "./key-change-detector.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute } from "./sliced-key-write.ts";
@@ -33,7 +34,7 @@ export type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute };
 const PAUSED_ATTEMPTS_MAX = 3;
 /** Starting to watch more keys than this takes longer than a slice. */
 const WATCHED_KEYS_MAX = 1_024;
-/** A transaction costs about twice as much, so an operation first gets this long to end. */
+/** A transaction costs more and causes a flush, so an operation first gets this long to end. */
 const SINGLE_OPERATION_MS = 16;
 /** The steps that fill a hidden collection get this long. Applying their rows takes the rest of the slice. */
 const FILLING_MS = TIME_SLICE_MS / 2;
@@ -73,7 +74,7 @@ export class SlicedKeyWriter {
   readonly #options: SlicedKeyWriterOptions;
   readonly #cleaner: HiddenCollectionCleaner;
   /** The end of each write that needs several slices, with the header rows of its keys. */
-  readonly #running = new Map<ReadonlySet<Key>, { ended: Promise<void>; delaysReads: boolean }>();
+  readonly #running = new Map<PackedKeySet, { ended: Promise<void>; delaysReads: boolean }>();
   #rollbacks = 0;
   /** Writes in transactions run one at a time, because each holds all its rows in memory. */
   readonly #transactions = new SerialQueue();
@@ -103,7 +104,7 @@ export class SlicedKeyWriter {
     const running: Running<T> = { caller, write, attempts: 0, transaction: "possible" };
     const result = this.#slice(running);
     if (result !== undefined) return result.value;
-    const used = new Set<Key>();
+    const used = new PackedKeySet();
     const done = this.#options.shard.longWrites
       .run(() => this.#continue(running, used))
       .finally(() => {
@@ -121,7 +122,7 @@ export class SlicedKeyWriter {
     this.#cleaner.close();
   }
 
-  async #continue<T>(running: Running<T>, used: Set<Key>): Promise<T> {
+  async #continue<T>(running: Running<T>, used: PackedKeySet): Promise<T> {
     const { shard, clock } = this.#options;
     const { caller, write } = running;
     const nextSlice = schedulerOf(clock).join();
@@ -150,7 +151,11 @@ export class SlicedKeyWriter {
       return result;
     };
     try {
-      await runInSlices(listHeaderRows(write, caller.keys(), { names, used }), clock);
+      const add = (row: Key): void => {
+        used.add(row);
+        if (route !== undefined) names.push(row);
+      };
+      await runInSlices(visitHeaderRows(write, caller.keys(), add), clock);
       for (;;) {
         const room = shard.roomForBulk();
         if (room !== undefined) await room;
@@ -262,16 +267,15 @@ function isOutdated<T>(
   return watch.hasChanged(keys) || tx.hasKeyExpired(keys.now) || tx.isFormatOutdated;
 }
 
-function* listHeaderRows<T>(
+function* visitHeaderRows<T>(
   write: SlicedKeyWrite<T>,
   keys: KeyOperationContext,
-  { names, used }: { readonly names: Key[]; readonly used: Set<Key> },
+  visit: (row: Key) => void,
 ): Steps<void> {
   for (const space of spacesOf(write, keys).map((it) => it.space)) {
     yield* forEachInSteps(write.keys, (key) => {
       const row = space.header(key);
-      names.push(row);
-      used.add(row);
+      visit(row);
       return row.length;
     });
   }

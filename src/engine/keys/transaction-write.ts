@@ -34,7 +34,8 @@ export async function writeInTransaction<T>(
   const keys = keysAtFixedTime(caller.keys());
   let transaction: InteractiveTransaction | undefined;
   try {
-    transaction = shard.begin({ bytesMax: TRANSACTION_BYTES_MAX });
+    // No client can leave this transaction idle, so its calls need not read the clock.
+    transaction = shard.begin({ bytesMax: TRANSACTION_BYTES_MAX, idleTimeoutMs: Infinity });
     const value = await runSteps(request, transaction, keys);
     transaction.checkAtCommit(() => {
       if (caller.keys().space.namespaceId !== keys.space.namespaceId)

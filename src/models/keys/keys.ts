@@ -81,7 +81,7 @@ export interface KeyOperationContext {
   /** Wall clock, Unix ms. */
   readonly now: number;
   readonly watcher: KeyWatcher;
-  /** The context that identifies the client, if this is a copy of it. */
+  /** The context that identifies the client, if this is a copy of it. A copy never changes. */
   readonly client?: KeyOperationContext;
 }
 
@@ -183,7 +183,7 @@ export function findHeaderWithConflictScope(
   if (isFound && restsOn === "type") {
     tx.assume?.(header, typeStays(keyTypeFromHeader(row), keys.now));
   } else if (restsOn === "nothing" || (row !== undefined && !(isFound && restsOn === "key"))) {
-    tx.assume?.(header, replacing(keys, { key, seen: row, restsOn }));
+    tx.assume?.(header, new ReplacedHeader(keys, { key, seen: row, restsOn }));
   } else {
     // Make any concurrent change of the header a conflict, because the type, the expiry and the key
     // count were derived from it.
@@ -221,50 +221,77 @@ function typeStays(type: KeyType, now: number): RowPrecondition {
 }
 
 /**
- * Returns the commit-time check for a write that replaces a header, which others may change until
- * then.
+ * The commit-time check for a write that replaces a header, which others may change until then. A
+ * large MSET or DEL keeps one for each key, so it has no closures and does not keep the old row.
  */
-function replacing(
-  { space, now, watcher }: KeyOperationContext,
-  write: {
-    readonly key: Key;
-    readonly seen: Uint8Array | undefined;
-    readonly restsOn: KeyConflictScope;
-  },
-): RowPrecondition {
-  const { key, seen, restsOn } = write;
-  const was = countOf(seen);
-  const expiryWas = seen === undefined ? 0 : expiryFromHeader(seen);
-  const prefixOf = (row: Uint8Array | undefined) => row && elementsPrefix(space, key, row);
-  const removed = prefixOf(seen);
-  // For a collection, also require an unchanged id at commit. The write deletes the rows under that
-  // id, which after a concurrent RENAME belong to another key.
-  const needsSameRows = seen !== undefined && keyTypeInfoOfHeader(seen).rowsBy === "id";
-  const holds = restsOn === "nothing" ? () => true : stays(isLive(seen, now), now);
-  return {
-    holds: needsSameRows ? (row) => holds(row) && prefixOf(row) === removed : holds,
-    // At commit, adjust the key count and expiry rows if another client has changed the header
-    // since it was read. If it is unchanged, nothing is written, which the commit's size estimate
-    // relies on.
-    correct: (tx, row) => {
-      const is = countOf(row);
-      const delta = { keys: was.keys - is.keys, timed: was.timed - is.timed };
-      if (delta.keys !== 0 || delta.timed !== 0) addToKeyCounts(tx, space, delta);
-      const expiryIs = row === undefined ? 0 : expiryFromHeader(row);
-      if (expiryIs !== expiryWas) {
-        if (expiryIs !== 0) tx.delete(space.expiry(key, expiryIs));
-        if (expiryWas !== 0) putExpiryRow(tx, { space, now, watcher }, { key, expiry: expiryWas });
-      }
-      if (row === undefined || prefixOf(row) === removed) return;
-      removeElementRows(tx, { space, now, watcher }, { key, row });
+class ReplacedHeader implements RowPrecondition {
+  readonly #keys: KeyOperationContext;
+  readonly #key: Key;
+  /** The expiry of the header that was read: 0 if it had none, and undefined if it was missing. */
+  readonly #expiry: number | undefined;
+  /** The prefix of the element rows that the write deletes. */
+  readonly #removed: Key | undefined;
+  /** Whether the key must exist at commit, or undefined if that does not matter. */
+  readonly #mustExist: boolean | undefined;
+  /**
+   * A collection must also have the same id at commit. The write deletes the rows under that id,
+   * which after a concurrent RENAME belong to another key.
+   */
+  readonly #needsSameRows: boolean;
+
+  constructor(
+    keys: KeyOperationContext,
+    write: {
+      readonly key: Key;
+      readonly seen: Uint8Array | undefined;
+      readonly restsOn: KeyConflictScope;
     },
-  };
+  ) {
+    const { key, seen, restsOn } = write;
+    const { space, now, watcher } = keys;
+    // A session reuses its context for later operations, but a copy never changes.
+    this.#keys = keys.client === undefined ? { space, now, watcher } : keys;
+    this.#key = key;
+    this.#expiry = seen && expiryFromHeader(seen);
+    this.#removed = this.#prefixOf(seen);
+    this.#mustExist = restsOn === "nothing" ? undefined : isLive(seen, now);
+    this.#needsSameRows = seen !== undefined && keyTypeInfoOfHeader(seen).rowsBy === "id";
+  }
+
+  holds(row: Uint8Array | undefined): boolean {
+    if (this.#needsSameRows && this.#prefixOf(row) !== this.#removed) return false;
+    return this.#mustExist === undefined || isLive(row, this.#keys.now) === this.#mustExist;
+  }
+
+  /**
+   * Adjusts the key count and expiry rows if another client has changed the header since it was
+   * read. If it is unchanged, nothing is written, which the commit's size estimate relies on.
+   */
+  correct(tx: Transaction, row: Uint8Array | undefined): void {
+    const keys = this.#keys;
+    const key = this.#key;
+    const expiry = row && expiryFromHeader(row);
+    const [was, is] = [countOf(this.#expiry), countOf(expiry)];
+    const delta = { keys: was.keys - is.keys, timed: was.timed - is.timed };
+    if (delta.keys !== 0 || delta.timed !== 0) addToKeyCounts(tx, keys.space, delta);
+    const [expiryWas, expiryIs] = [this.#expiry ?? 0, expiry ?? 0];
+    if (expiryIs !== expiryWas) {
+      if (expiryIs !== 0) tx.delete(keys.space.expiry(key, expiryIs));
+      if (expiryWas !== 0) putExpiryRow(tx, keys, { key, expiry: expiryWas });
+    }
+    if (row === undefined || this.#prefixOf(row) === this.#removed) return;
+    removeElementRows(tx, keys, { key, row });
+  }
+
+  #prefixOf(row: Uint8Array | undefined): Key | undefined {
+    return row && elementsPrefix(this.#keys.space, this.#key, row);
+  }
 }
 
-/** Returns a header's contribution to the key counts. */
-function countOf(row: Uint8Array | undefined): { readonly keys: number; readonly timed: number } {
-  if (row === undefined) return { keys: 0, timed: 0 };
-  return { keys: 1, timed: expiryFromHeader(row) === 0 ? 0 : 1 };
+/** Returns the contribution to the key counts of a header with this expiry, or of a missing one. */
+function countOf(expiry: number | undefined): KeyCounts {
+  if (expiry === undefined) return { keys: 0, timed: 0 };
+  return { keys: 1, timed: expiry === 0 ? 0 : 1 };
 }
 
 /** Throws WRONGTYPE unless the row, if there is one, is of the type. */
@@ -435,14 +462,19 @@ function newKeyCountMerge(delta: KeyCounts): KeyCountMerge {
     const { keys, timed } = decodeKeyCounts(before);
     return countsRow({ keys: keys + delta.keys, timed: timed + delta.timed });
   };
-  const combine = (next: RowMergeFunction | KeyCountMerge): RowMergeFunction | undefined => {
-    if (!("delta" in next)) return undefined;
-    return keyCountMerge({
-      keys: delta.keys + next.delta.keys,
-      timed: delta.timed + next.delta.timed,
-    });
-  };
-  return Object.assign(merge, { delta, combine });
+  return Object.assign(merge, { delta, combine: combineKeyCountMerges });
+}
+
+function combineKeyCountMerges(
+  all: readonly (RowMergeFunction | KeyCountMerge)[],
+): RowMergeFunction | undefined {
+  const sum = { keys: 0, timed: 0 };
+  for (const merge of all) {
+    if (!("delta" in merge)) return undefined;
+    sum.keys += merge.delta.keys;
+    sum.timed += merge.delta.timed;
+  }
+  return keyCountMerge(sum);
 }
 
 /** Nearly all changes are by one key, so their functions are shared. */
