@@ -11,6 +11,10 @@ export type Steps<T> = Generator<undefined, T, undefined>;
 /** A step handles this many bytes, and each item counts as its size plus ITEM_BYTES. */
 const STEP_BYTES = 64 * 1024;
 const ITEM_BYTES = 256;
+/** A whole step of smaller rows is read within a few milliseconds. */
+const LARGE_ROW_BYTES = 16 * 1024;
+/** Keeps a total within V8's small integers. */
+const TOTAL_MASK = 2 ** 30 - 1;
 const SORT_STEP_ITEMS = 1024;
 const MERGE_STEP_ITEMS = 8192;
 
@@ -22,13 +26,26 @@ export function finishSteps<T>(steps: Steps<T>): T {
   }
 }
 
-/** Divides a loop into steps. */
+/** A running total of the large rows that the thread has read from disk. It wraps around. */
+let largeReadBytes = 0;
+
+/**
+ * Counts a row that was read from disk towards the running step. A loop such as that of DEL or
+ * EXISTS copies and verifies whole rows without seeing their size.
+ */
+export function countRowRead(bytes: number): void {
+  if (bytes >= LARGE_ROW_BYTES) largeReadBytes = (largeReadBytes + bytes) & TOTAL_MASK;
+}
+
+/** Divides a loop into steps. Large rows that others read during a pause only shorten one step. */
 export class StepMeter {
   #bytes = 0;
+  #largeReadBytes = largeReadBytes;
 
   /** Counts an item, and returns whether the loop must now yield. */
   add(bytes: number): boolean {
-    this.#bytes += bytes + ITEM_BYTES;
+    this.#bytes += bytes + ITEM_BYTES + ((largeReadBytes - this.#largeReadBytes) & TOTAL_MASK);
+    this.#largeReadBytes = largeReadBytes;
     if (this.#bytes < STEP_BYTES) return false;
     this.#bytes = 0;
     return true;

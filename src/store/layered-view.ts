@@ -10,6 +10,7 @@
  * of tombstones after the first scan over it (tombstone-skip-ranges.ts).
  */
 import type { Key } from "../base/key.ts";
+import { countRowRead } from "../base/steps.ts";
 import type { ValueOrTombstone, RangeScanOptions, ReadView, Row } from "./base-tree.ts";
 import { copyRowIfBorrowed } from "./borrowed-row.ts";
 import { SKIP_RANGE_TOMBSTONES_MIN } from "./tombstone-skip-ranges.ts";
@@ -50,7 +51,9 @@ export function getFromLowerLayers(
     const entry = (layers[i] as MemtableLayer).image.lookup(key);
     if (entry !== undefined) return entry ?? undefined;
   }
-  return base.get(key);
+  const row = base.get(key);
+  if (row !== undefined) countRowRead(row.length);
+  return row;
 }
 
 /**

@@ -10,6 +10,8 @@ import type { RangeScanOptions, ReadView, Row } from "./base-tree.ts";
 import type { RowKeyRange } from "./range-tombstones.ts";
 
 export const SCAN_TOMBSTONES_MAX = 2048;
+/** A page of a cursor ends once its values have this size, because it is read without a pause. */
+export const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 export class TombstoneLimitedScan {
   /** The key at which the remaining range starts, or undefined unless deleted rows stopped rows(). */
@@ -63,9 +65,15 @@ export function readRowPage(
   { from, limit }: { readonly from: Key; readonly limit: number },
 ): { readonly rows: readonly Row[]; readonly next: Key | undefined } {
   const scan = new TombstoneLimitedScan(prefix + from, keyAfterPrefix(prefix));
-  const rows = [...scan.rows(view, limit + 1)];
-  const next = rows[limit]?.[0] ?? scan.next;
-  return { rows: rows.slice(0, limit), next: next?.slice(prefix.length) };
+  const rows: Row[] = [];
+  let bytes = 0;
+  for (const row of scan.rows(view, limit + 1)) {
+    if (rows.length === limit || bytes >= PAGE_BYTES_MAX)
+      return { rows, next: row[0].slice(prefix.length) };
+    rows.push(row);
+    bytes += row[1].length;
+  }
+  return { rows, next: scan.next?.slice(prefix.length) };
 }
 
 /** A stop counts as this many rows, after which the consumers of a scan consider a pause. */

@@ -7,8 +7,8 @@ import { forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
-import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
-import { isLargeHash, listHashFields } from "./hashes.ts";
+import { PAGE_BYTES_MAX, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
+import { isLargeHash, iterateHashFields } from "./hashes.ts";
 import {
   COLLECTION_HEADER_BYTES,
   headerBodyOffset,
@@ -225,10 +225,12 @@ export function listKeys(
   const { headers, headersEnd } = keys.space;
   const listed: { key: Key; type: KeyType }[] = [];
   let seen = 0;
+  let bytes = 0;
   const scan = new TombstoneLimitedScan(headers + page.from, headersEnd);
   for (const [row, value] of scan.rows(view)) {
     const tail = row.slice(headers.length);
-    if (seen++ >= page.limit) return { keys: listed, next: tail };
+    if (seen++ >= page.limit || bytes >= PAGE_BYTES_MAX) return { keys: listed, next: tail };
+    bytes += value.length;
     const expiry = expiryFromHeader(value);
     if (expiry !== 0 && expiry <= keys.now) continue;
     listed.push({ key: keyNameFromHeader(tail, value), type: keyTypeFromHeader(value) });
@@ -376,10 +378,9 @@ export function redisObjectEncodingOf(
   if (row === undefined) return undefined;
   if (keyTypeFromHeader(row) === keyTypeCodes.hash) {
     if (hashFieldCountFromHeader(row) > PACKED_FIELDS_MAX) return "hashtable";
-    const isPacked = listHashFields(view, keys, { key }).every(
-      ([name, value]) => name.length <= PACKED_BYTES_MAX && value.length <= PACKED_BYTES_MAX,
-    );
-    return isPacked ? "listpack" : "hashtable";
+    for (const [name, value] of iterateHashFields(view, keys, { key }))
+      if (name.length > PACKED_BYTES_MAX || value.length > PACKED_BYTES_MAX) return "hashtable";
+    return "listpack";
   }
   const { encodings, size } = keyTypeInfoOfHeader(row);
   if (encodings !== undefined) return encodings[size(row) <= PACKED_FIELDS_MAX ? 0 : 1];

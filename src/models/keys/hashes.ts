@@ -93,26 +93,28 @@ export function* getHashFields(
   });
 }
 
-/** Returns up to `limit` fields, starting after the field `after` or at the beginning. */
-export function listHashFields(
+/** Yields up to `limit` fields, starting after the field `after` or at the beginning. */
+export function* iterateHashFields(
   view: ReadView,
   keys: KeyOperationContext,
   page: { readonly key: Key; readonly after?: Key; readonly limit?: number },
-): HashField[] {
+): Generator<HashField> {
   const { key, after, limit = Number.POSITIVE_INFINITY } = page;
   const header = hashHeader(view, keys, key);
-  if (header === undefined) return [];
+  if (header === undefined) return;
   const prefix = fieldsPrefix(keys, key, header);
   const start = after === undefined ? prefix : `${prefix}${shortenLongName(after)}\x00`;
-  const fields: HashField[] = [];
+  let count = 0;
   for (const row of view.range(start, keyAfterPrefix(prefix))) {
-    if (fields.length >= limit) break;
-    fields.push(decodeField(prefix, row));
+    if (count++ >= limit) break;
+    yield decodeField(prefix, row);
   }
-  return fields;
 }
 
-/** Returns a page of HSCAN. */
+export function listHashFields(...request: Parameters<typeof iterateHashFields>): HashField[] {
+  return [...iterateHashFields(...request)];
+}
+
 export function scanHashFields(
   view: ReadView,
   keys: KeyOperationContext,

@@ -85,12 +85,21 @@ export function getStrings(
 ): (Buffer | undefined)[] {
   const limit = new ResultSizeLimiter(Infinity);
   return names.map((key) => {
-    const row = readHeaderAndRecordHit(view, keys, key);
-    limit.add(row?.length ?? 0);
-    return row === undefined || keyTypeFromHeader(row) !== keyTypeCodes.string
-      ? undefined
-      : stringValueFromHeader(row);
+    const value = getStringIfAny(view, keys, key);
+    limit.add(value?.length ?? 0);
+    return value;
   });
+}
+
+/** Works like getString(), but treats a key of another type as missing. */
+export function getStringIfAny(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): Buffer | undefined {
+  const row = readHeaderAndRecordHit(view, keys, key);
+  const isString = row !== undefined && keyTypeFromHeader(row) === keyTypeCodes.string;
+  return isString ? stringValueFromHeader(row) : undefined;
 }
 
 /** Stores a value without conditions; replaces a key of any type and its expiry. */

@@ -54,7 +54,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     cluster|countkeysinslot cluster|getkeysinslot
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list
     acl|dryrun info command|info command|docs config|get script|exists pubsub|numsub
-    pubsub|shardnumsub
+    pubsub|shardnumsub command|getkeysandflags
     event.cancel event.reschedule workflow.save workflow.retry
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
     bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector

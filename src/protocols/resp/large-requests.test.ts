@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { numbers, startLargeKeyWorld } from "../../../test/support/large-keys.ts";
+import { listKeys } from "../../models/keys/generic.ts";
 
 type Command = string | string[];
 
@@ -29,13 +30,13 @@ async function start(t: TestContext, count = 1) {
   const snapshots = t.mock.method(engine.shardParts.shard, "snapshot").mock;
   /** Resolves between two slices of a command, and fails if the command ends without a pause. */
   const untilPaused = async (reply: Promise<unknown>): Promise<void> => {
-    const before = snapshots.callCount();
     let hasEnded = false;
     void reply.finally(() => (hasEnded = true));
-    while (slicedWriter.isIdle && snapshots.callCount() === before) {
+    while (slicedWriter.isIdle && snapshots.callCount() === 0) {
       assert.ok(!hasEnded, "The command has not paused");
       await new Promise<void>((resolve) => engine.shardParts.clock.soon(resolve));
     }
+    snapshots.resetCalls();
   };
   return { ...world, untilPaused };
 }
@@ -75,6 +76,15 @@ test("a paused PFADD starts again if its key expires", async (t) => {
   assert.deepEqual([await call("PFCOUNT k"), await call("TTL k")], ["1", "-1"]);
 });
 
+test("LMPOP pauses among many missing keys", async (t) => {
+  const { all, client, call, untilPaused } = await start(t);
+  await call("RPUSH list x");
+  const missing = named("k".repeat(250), 10_000);
+  const pending = client.call(["LMPOP", "10001", ...missing, "list", "LEFT"]);
+  await all.until(untilPaused(pending));
+  assert.deepEqual(await all.until(pending), ["list", ["x"]]);
+});
+
 test("BITFIELD takes more operations than a function takes arguments", async (t) => {
   const { call } = await start(t);
   const operations = Array.from({ length: 130_000 }, () => ["INCRBY", "u2", "0", "1"]).flat();
@@ -90,6 +100,62 @@ test("a paused BITFIELD_RO reads the value with which it began", async (t) => {
   assert.deepEqual(new Set((await all.until(pending)) as string[]), new Set(["97"]));
 });
 
+/** Stores values that are few but large, in the base tree. */
+async function startWithLargeValues(t: TestContext) {
+  const world = await start(t);
+  const { all, client } = world;
+  const names = named("v", 100);
+  const value = "v".repeat(100_000);
+  await all.until(
+    client.pipeline(
+      ...names.flatMap((name) => [
+        ["SET", name, value],
+        ["HSET", "h", name, value],
+      ]),
+    ),
+  );
+  await all.until(all.engine(0).shardParts.shard.flush());
+  return { ...world, names };
+}
+
+test("commands on a few large values pause", async (t) => {
+  const { all, client, untilPaused, names } = await startWithLargeValues(t);
+  const commands = [
+    [["EXISTS", ...names], "100"],
+    [["MGET", ...names], 100],
+    [["HMGET", "h", ...names], 100],
+    [["DEL", ...names], "100"],
+  ] as const;
+  for (const [command, expected] of commands) {
+    const pending = client.call([...command]);
+    await all.until(untilPaused(pending));
+    const reply = await all.until(pending);
+    assert.equal(Array.isArray(reply) ? reply.length : reply, expected, command[0]);
+  }
+});
+
+test("a page of keys or fields ends early among large values, and none is skipped", async (t) => {
+  const { all, call, names } = await startWithLargeValues(t);
+  const session = all.engine(0).openSession();
+  // The gateway fills a page of SCAN from several of these pages.
+  const { keys } = listKeys(session.view(), session.keys(), { from: "", limit: 1_000 });
+  assert.ok(keys.length < 50, String(keys.length));
+  for (const scan of ["SCAN", "HSCAN h"]) {
+    const pages: string[][] = [];
+    let cursor = "0";
+    do {
+      const [next, items] = (await call(`${scan} ${cursor} MATCH v* COUNT 1000`)) as [
+        string,
+        string[],
+      ];
+      pages.push(items.filter((item) => item.length < 10));
+      cursor = next;
+    } while (cursor !== "0");
+    if (scan !== "SCAN") assert.equal(pages.length, 3);
+    assert.deepEqual(pages.flat(), names.toSorted());
+  }
+});
+
 const many = named("k", 5_000);
 const reads: Record<string, readonly [readonly Command[], Command]> = {
   PFCOUNT: [fillSketches, ["PFCOUNT", ...sketches]],
@@ -103,6 +169,7 @@ const reads: Record<string, readonly [readonly Command[], Command]> = {
   ZDIFF: [fillSets, ["ZDIFF", "101", "{a}s0", ...many.slice(0, 100)]],
   "COMMAND INFO": [[], ["COMMAND", "INFO", "get", ...many]],
   "COMMAND DOCS": [[], ["COMMAND", "DOCS", "acl", ...many]],
+  "COMMAND GETKEYSANDFLAGS": [[], ["COMMAND", "GETKEYSANDFLAGS", "DEL", ...many]],
   "CONFIG GET": [[], ["CONFIG", "GET", "maxmemory", ...many]],
   INFO: [[], ["INFO", "keyspace", ...many]],
   "PUBSUB NUMSUB": [[], ["PUBSUB", "NUMSUB", ...many]],

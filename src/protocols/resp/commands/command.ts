@@ -26,7 +26,7 @@ import {
   defineSubcommands,
 } from "../subcommands.ts";
 import type { SubcommandDefinitions } from "../subcommands.ts";
-import { defineCommands } from "./arguments.ts";
+import { argumentAt, defineCommands } from "./arguments.ts";
 
 const subcommands: SubcommandDefinitions = {
   count: {
@@ -264,20 +264,25 @@ function getKeys({ server }: RespClient, words: readonly Buffer[], reply: ReplyW
   reply.value(keysIn(server, words).keys);
 }
 
-function getKeysAndFlags(client: RespClient, words: readonly Buffer[], reply: ReplyWriter): void {
+function getKeysAndFlags(
+  client: RespClient,
+  words: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const { spec, keys } = keysIn(client.server, words);
   const name = spec.name.toLowerCase();
   const writes = spec.flags.includes("write");
-  const flags = accessFlagsPerKey(
+  // All keys after the first have the same flags.
+  const [first = [], others = []] = accessFlagsPerKey(
     { name, writes, ...parseOptionsAffectingKeyAccess(name, words.slice(1)) },
-    keys.length,
+    2,
   );
-  reply.array(keys.length);
-  for (const [at, key] of keys.entries()) {
-    reply.array(2);
-    reply.bulk(key);
-    replyFlags(reply, flags[at] ?? []);
-  }
+  const answer = arrayReply([...keys.keys()], (out, at) => {
+    out.array(2);
+    out.bulk(argumentAt(keys, at));
+    replyFlags(out, at === 0 ? first : others);
+  });
+  return replyToArguments(client, reply, { args: words, answer });
 }
 
 /**

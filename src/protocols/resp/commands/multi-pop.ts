@@ -1,5 +1,6 @@
 /** Builds the handlers of LMPOP, ZMPOP and their blocking forms. */
 import type { Key } from "../../../base/key.ts";
+import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { KeyType } from "../../../models/keys/header.ts";
 import type { SteppedTransaction } from "../../../models/keys/hidden-collections.ts";
@@ -56,7 +57,9 @@ function* popFirst<End>(
   },
 ): Steps<SteppedReply | undefined> {
   const { kind, names, end, count } = request;
+  const meter = new StepMeter();
   for (const key of names) {
+    if (meter.add(key.length)) yield;
     const writeElements = yield* kind.pop(tx, keys, { key, end, count });
     if (writeElements === undefined) continue;
     return (reply) => {

@@ -5,7 +5,7 @@
 import { compileGlob, globMatches, globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import { findMatchingKeys, listKeys, typeOfKey } from "../../../models/keys/generic.ts";
-import { countHashFields, listHashFields, scanHashFields } from "../../../models/keys/hashes.ts";
+import { countHashFields, iterateHashFields, scanHashFields } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { MemberPage } from "../../../models/keys/members.ts";
@@ -185,7 +185,7 @@ export function handleHscanCommand(
   const { cursor, items } = scanKeyElementsPage<HashField>(client, args, () => {
     const length = countHashFields(session.view(), session.keys(), key);
     const whole = (): HashField[] | undefined => {
-      const fields = listHashFields(session.view(), session.keys(), { key, limit: length });
+      const fields = iterateHashFields(session.view(), session.keys(), { key, limit: length });
       return collectElementsIfAllSmall(fields, ([name, value]) =>
         Math.max(name.length, value.length),
       );

@@ -1,4 +1,5 @@
 /** Implements the string commands of Redis 7. The bitmap commands are in bits.ts. */
+import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { KeyCommandError, decrementOverflowMessage } from "../../../models/keys/key-error.ts";
 import { headerBodyOffset } from "../../../models/keys/header.ts";
@@ -9,7 +10,7 @@ import {
   getAndDeleteString,
   getStringAndSetExpiry,
   getString,
-  getStrings,
+  getStringIfAny,
   incrementFloat,
   incrementString,
   overwriteStringRange,
@@ -36,7 +37,6 @@ import {
   parseInt64At,
   parseIntegerAt,
   keyArgumentAt,
-  keyArgumentsFrom,
   fastReadFlags,
   slowReadFlags,
   fastRemoveFlags,
@@ -48,8 +48,6 @@ import type { ParsedSetOptions, ExpiryFormat } from "./expiry-options.ts";
 import { handleLcsCommand } from "./lcs.ts";
 import { bulksReply, keyArguments, writeInSlices, slicedReadHandler } from "../sliced-commands.ts";
 import type { SteppedReply } from "../sliced-commands.ts";
-
-const MGET_STEP_KEYS = 256;
 
 export const stringCommands = defineCommands(
   { group: "string", keys: firstKeyPositions },
@@ -317,13 +315,12 @@ function* mget(
 ): Steps<SteppedReply> {
   const values: (Buffer | undefined)[] = [];
   const limit = new ResultSizeLimiter(Infinity);
-  for (let at = 0; at < args.length; at += MGET_STEP_KEYS) {
-    if (at > 0) yield;
-    const names = keyArgumentsFrom(args.slice(at, at + MGET_STEP_KEYS), 0);
-    for (const value of getStrings(view, keys, names)) {
-      limit.add(value?.length ?? 0);
-      values.push(value);
-    }
+  const meter = new StepMeter();
+  for (let at = 0; at < args.length; at++) {
+    const value = getStringIfAny(view, keys, keyArgumentAt(args, at));
+    limit.add(value?.length ?? 0);
+    values.push(value);
+    if (meter.add(value?.length ?? 0)) yield;
   }
   return bulksReply(values);
 }
