@@ -31,6 +31,7 @@ import type { ReplyMap, ReplyValue } from "./reply-writer.ts";
 export type SteppedReply = (reply: ReplyWriter) => Steps<void> | void;
 
 const FEW_ARGUMENTS_MAX = 256;
+const SMALL_ARGUMENT_BYTES_MAX = 1_024;
 
 export interface CommandWrite<T> extends SlicedKeyWrite<T> {
   /** Whether the arguments show that one slice is enough. Such a write skips the preparation for pauses. */
@@ -95,6 +96,14 @@ export function withKeyStepRunner<T>(client: RespClient, runSteps: KeyStepRunner
   } finally {
     client.runKeySteps = undefined;
   }
+}
+
+/** Whether a command whose cost depends only on its arguments ends within one slice. */
+export function isSmallRequest(args: readonly Buffer[]): boolean {
+  return (
+    args.length <= FEW_ARGUMENTS_MAX &&
+    args.every(({ length }) => length <= SMALL_ARGUMENT_BYTES_MAX)
+  );
 }
 
 /** Returns every `stride`th argument as a key. They are converted only as they are used. */

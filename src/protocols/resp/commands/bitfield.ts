@@ -10,7 +10,12 @@ import { editString, getString } from "../../../models/keys/strings.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CommandHandler } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
-import { arrayReply, slicedReadHandler, writeAndReplyInSlices } from "../sliced-commands.ts";
+import {
+  arrayReply,
+  isSmallRequest,
+  slicedReadHandler,
+  writeAndReplyInSlices,
+} from "../sliced-commands.ts";
 import type { SteppedReply } from "../sliced-commands.ts";
 import {
   argumentAt,
@@ -52,6 +57,7 @@ export const handleBitfield: CommandHandler = (client, args, reply) => {
   if (!hasWrite(args)) return handleBitfieldRo(client, args, reply);
   return writeAndReplyInSlices(client, reply, {
     keys: [keyArgumentAt(args, 0)],
+    isShort: isSmallRequest(args),
     steps: (tx, keys) => changeFields(tx, keys, args),
   });
 };

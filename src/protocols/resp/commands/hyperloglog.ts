@@ -4,7 +4,12 @@ import {
   estimateUnionCardinality,
   mergeSketches,
 } from "../../../models/keys/hyperloglog/hyperloglogs.ts";
-import { keyArguments, slicedReadHandler, writeInSlices } from "../sliced-commands.ts";
+import {
+  isSmallRequest,
+  keyArguments,
+  slicedReadHandler,
+  writeInSlices,
+} from "../sliced-commands.ts";
 import {
   allKeyPositions,
   defineCommands,
@@ -26,7 +31,11 @@ export const hyperLogLogCommands = defineCommands(
         const added = { key: keyArgumentAt(args, 0), elements: args.slice(1) };
         return writeInSlices(
           client,
-          { keys: [added.key], steps: (tx, keys) => addToSketch(tx, keys, added) },
+          {
+            keys: [added.key],
+            isShort: isSmallRequest(args),
+            steps: (tx, keys) => addToSketch(tx, keys, added),
+          },
           (hasChanged) => reply.integer(hasChanged ? 1 : 0),
         );
       },
