@@ -125,6 +125,30 @@ for (const other of ["workflow.new", "workflow.other"]) {
   });
 }
 
+test("runs that wake up during the draft keep their events, and the others stay grouped", async (t) => {
+  const { lives, done, afterDraft } = await start(t);
+  const { events } = lives.db;
+  const topic = "workflow.undo";
+  const ids = Array.from({ length: 120 }, (_, n) => `r${n}`);
+  const step = { name: "s", kind: "step", state: "done", hasUndo: true } as const;
+  await done(suspendRuns(events, { topic, ids, steps: [step] }));
+  const applied = watchGroups(t);
+  let woken: Awaited<ReturnType<typeof events.get>>;
+  afterDraft(async () => {
+    await events.signalRun({ topic, id: "r7", name: "go", data: "1" });
+    woken = await events.get(topic, "r7");
+  });
+  const committing = lives.db.transactAsync(async (tx) => {
+    for (const id of ids)
+      await tx.events.changeRun({ operation: "cancelRun", request: { topic, id }, expected: true });
+  });
+  await done(committing);
+  assert.deepEqual(applied, [true]);
+  assert.equal((await done(events.get(topic, "r7")))?.offset, woken?.offset);
+  for (const id of ["r7", "r8"])
+    assert.equal((await done(events.getRun({ topic, id })))?.stop?.state, "cancelled");
+});
+
 test("the event of a parent is not cancelled together with others", async (t) => {
   const { lives, done } = await start(t);
   const topic = "workflow.parent";

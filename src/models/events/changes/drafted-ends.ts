@@ -6,12 +6,14 @@
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DraftPart, WriteDraft } from "../../../shard/write-draft.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
 import type { Topic } from "../topics/topic.ts";
 
 export interface DraftedEnd {
   readonly part: DraftPart;
+  readonly id: string;
 }
 
 /** Begins a new part of the draft, unless it returns undefined because nothing can be affected. */
@@ -29,10 +31,12 @@ export interface EndsToDraft {
 export interface DraftedEnds {
   readonly add: DraftEnd;
   write(): Steps<void>;
+  /** Returns the selected ids whose events the operation must leave as they are. */
+  spare(view: ReadView): ReadonlySet<string>;
   /** Receives each event that was published during the draft. */
   onPublished(event: Uint8Array): void;
   /** Drops the ends that are outdated, before the draft is applied. */
-  check(tx: Transaction): void;
+  check(tx: Transaction, kept: readonly DraftedEnd[]): void;
   /** Completes the drafted runs, before anything else in the operation reads a run. */
   finishRuns(tx: Transaction): void;
   /** Does the remaining work for these ends, after all events were changed. */
@@ -43,9 +47,15 @@ export interface DraftedEnds {
 export class CheckedEnds {
   readonly kept: DraftedEnd[] = [];
   readonly #draft: WriteDraft;
+  readonly #spared: ReadonlySet<string> | undefined;
 
-  constructor(draft: WriteDraft) {
+  constructor(draft: WriteDraft, spared: ReadonlySet<string> | undefined) {
     this.#draft = draft;
+    this.#spared = spared;
+  }
+
+  isSpared(end: DraftedEnd | undefined): boolean {
+    return end !== undefined && this.#spared?.has(end.id) === true;
   }
 
   /** The operation changes the event, and leaves its report to this list. */

@@ -109,12 +109,13 @@ export class DraftedFiredEvents {
     const rest = [...this.#rest];
     const added = new Map<Partition, number>();
     for (const { partition, part, events, addedBytes } of this.#blocks) {
-      if (!part.isDropped && events.some((it) => it.isDrafted !== states.isUnfinished(it)))
+      const isSelected = (it: DraftedEvent) => !ends.isSpared(it.end) && states.isUnfinished(it);
+      if (!part.isDropped && events.some((it) => it.isDrafted !== isSelected(it)))
         this.#draft.drop(part);
       const unfinished = known.get(partition) ?? [];
       for (const event of events) {
         let isKnown = event.isDrafted && !part.isDropped;
-        if (part.isDropped && states.isUnfinished(event)) {
+        if (part.isDropped && isSelected(event)) {
           // Another change or retention may have removed the event from its block.
           const block = blocks.find(tx, partition, event.offset);
           isKnown = block?.isGone(event.offset - block.firstOffset) === false;
@@ -130,6 +131,7 @@ export class DraftedFiredEvents {
     }
     const unsorted = new Set<Partition>();
     const addLate: CheckedFiredEvents["addLate"] = (location, end) => {
+      if (ends.isSpared(end)) return ends.drop(end);
       const found = states.find(location);
       const { partition, offset, block, span } = found;
       if (block === undefined || span === undefined || !states.isUnfinished(found)) {

@@ -30,7 +30,7 @@ import type { Delivery } from "../groups/group.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { countRewrittenBlocks } from "../topics/edited-block.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
-import { eventsFrom } from "../topics/lookup.ts";
+import { eventsFrom, findStoredEvent } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -212,7 +212,8 @@ export class ChangePreparer {
   #applyValid(tx: Transaction, prepared: PreparedChange, omitsRows: boolean): number | undefined {
     const { draft, result: plan } = prepared;
     const states = new FiredEventStateReader(tx, this.#deps.open);
-    const ends = new CheckedEnds(draft);
+    const spared = plan.draftedEnds?.spare(tx);
+    const ends = new CheckedEnds(draft, spared);
     const fired = plan.fired.check(tx, states, ends);
     const { predecessors } = plan;
     predecessors?.beginOperation();
@@ -221,8 +222,9 @@ export class ChangePreparer {
       : fired.addLate;
     const pending = plan.pending.map((events) => events.check(tx, { states, ends, onLeft }));
     // Search first, so that events that the draft makes due are not found again.
-    const rest = predecessors === undefined ? findRest(tx, plan, fired.rest) : [];
-    plan.draftedEnds?.check(tx);
+    const rest =
+      predecessors === undefined ? withoutIds(tx, findRest(tx, plan, fired.rest), spared) : [];
+    plan.draftedEnds?.check(tx, ends.kept);
     if (!omitsRows && !draft.applyTo(tx)) return undefined;
     const written = pending.map((writeDropped) => writeDropped());
     const count = this.finishPending(tx, plan, written);
@@ -385,6 +387,18 @@ function* forgetIds(
       yield;
     }
   }
+}
+
+function withoutIds(
+  view: ReadView,
+  events: EventLocation[],
+  ids: ReadonlySet<string> | undefined,
+): EventLocation[] {
+  if (ids === undefined || ids.size === 0) return events;
+  return events.filter(({ partition, offset }) => {
+    const event = findStoredEvent(view, partition, offset);
+    return !event || !ids.has(event.bytes.toString("utf8", event.idStart, event.idEnd));
+  });
 }
 
 /** Adds the events that the draft has not seen. */

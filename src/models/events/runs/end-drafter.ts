@@ -105,21 +105,30 @@ export class EndDrafter implements DraftedEnds {
     });
   }
 
+  spare(view: ReadView): ReadonlySet<string> {
+    return this.#target.runs?.spare(view, this.#draftedIds()) ?? new Set();
+  }
+
   onPublished(event: Uint8Array): void {
     const end = this.#ends.get(eventIdOf(event));
     if (end !== undefined) this.#target.draft.drop(end.part);
   }
 
-  check(tx: Transaction): void {
+  check(tx: Transaction, kept: readonly DraftedEnd[]): void {
     const { draft, topic, runs } = this.#target;
     // A purge discards messages when they are sent.
     if (this.#messageCount > 0 && areTopicsBeingPurged(tx, topic.namespaceId))
       for (const { part } of this.#ends.values()) draft.drop(part);
     if (runs === undefined) return;
-    const drafted = this.#runs.filter(({ part }) => !part.isDropped).map(({ id }) => id);
     const progressOf = (id: string) =>
       lastProgressAt(tx, this.#deps.changes.locationsOf(topic, id, tx));
-    if (!runs.begin(tx, drafted, progressOf)) draft.release();
+    runs.begin(this.#draftedIds(), progressOf);
+    // The draft cannot leave out an event that is still pending.
+    if (kept.some(({ id }) => runs.spared.has(id))) draft.release();
+  }
+
+  #draftedIds(): Set<string> {
+    return new Set(this.#runs.filter(({ part }) => !part.isDropped).map(({ id }) => id));
   }
 
   finishRuns(tx: Transaction): void {

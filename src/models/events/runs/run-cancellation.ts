@@ -20,6 +20,7 @@ export class RunCancellation {
   readonly ids = new Set<string>();
   /** The runs that the running operation has cancelled. The others still need their command. */
   cancelled = new Set<string>();
+  spared: ReadonlySet<string> = new Set();
   readonly #undo: boolean;
   /** The progress of the runs that the draft leaves out. Their events are gone when they stop. */
   #reports = new Map<string, ResultRow | undefined>();
@@ -40,16 +41,17 @@ export class RunCancellation {
     if (this.#acceptsStored(view, id)) this.ids.add(id);
   }
 
-  /** Begins an operation. Returns false if a run that is not `drafted` must now keep its event. */
-  begin(
-    view: ReadView,
-    drafted: Iterable<string>,
-    progressOf: (id: string) => ResultRow | undefined,
-  ): boolean {
-    this.cancelled = new Set(drafted);
-    const others = [...this.ids].filter((id) => !this.cancelled.has(id));
+  /** Finds the runs that have changed since they were selected, and must now keep their event. */
+  spare(view: ReadView, drafted: ReadonlySet<string>): ReadonlySet<string> {
+    const others = [...this.ids].filter((id) => !drafted.has(id));
+    return (this.spared = new Set(others.filter((id) => !this.#acceptsStored(view, id))));
+  }
+
+  /** Begins an operation, after spare(). */
+  begin(drafted: Set<string>, progressOf: (id: string) => ResultRow | undefined): void {
+    this.cancelled = drafted;
+    const others = [...this.ids].filter((id) => !drafted.has(id) && !this.spared.has(id));
     this.#reports = new Map(others.map((id) => [id, progressOf(id)]));
-    return others.every((id) => this.#acceptsStored(view, id));
   }
 
   stop(run: OpenRun): void {
@@ -59,7 +61,7 @@ export class RunCancellation {
   /** Stops a selected run that the draft has left out. Returns false for any other run. */
   onEventCancelled(run: OpenRun): boolean {
     const { op, id, row } = run;
-    if (op.topic !== this.topic || !this.ids.has(id)) return false;
+    if (op.topic !== this.topic || !this.ids.has(id) || this.spared.has(id)) return false;
     if (!isRunUnfinished(row) || row.stop !== undefined) return false;
     this.stop(run);
     const report = this.#reports.get(id);
