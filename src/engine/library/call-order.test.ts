@@ -15,6 +15,8 @@ const cases: [calls: string, lists: number[][]][] = [
   ["cancel t a, publish t b, cancel t b, publish t c", [[0], [1, 3], [2]]],
   ["publish t a, cancel t b, publish t b", [[0], [1], [2]]],
   ["publish t a, reschedule t b, publish t c", [[0], [1], [2]]],
+  ["publish t a, reschedule t pending, publish t c", [[0, 2], [1]]],
+  ["publish t pending, reschedule t pending, publish t c", [[0], [1], [2]]],
   ["publish t a, reschedule u b, publish t b", [[0, 2], [1]]],
   ["cancel workflow.w a, startOrSignal workflow.w b, cancel workflow.w c", [[0], [1], [2]]],
 ];
@@ -25,7 +27,7 @@ for (const [text, expected] of cases) {
       const [kind, topic, id] = call.split(" ");
       return { kind, topic, id, namespaceId: 0 } as SortableCall;
     });
-    const lists = finishSteps(sortCalls(calls));
+    const lists = finishSteps(sortCalls(calls, ({ id }) => id === "pending"));
     assert.deepEqual(
       lists.map((list) => list.map((call) => calls.indexOf(call))),
       expected,

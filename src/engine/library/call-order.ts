@@ -2,7 +2,7 @@
  * Sorts the calls of a transaction so that those of one kind become consecutive.
  *
  * A call overtakes another only if they commute: they are on different topics, or they have different
- * ids and one only removes an event. That holds unless a call has effects elsewhere, which depends on
+ * ids and one only removes or postpones an event. That holds unless a call has effects elsewhere, which depends on
  * the state at the commit: see isSelfContained().
  */
 import { forEachInSteps } from "../../base/steps.ts";
@@ -49,28 +49,48 @@ export function sortableCallOf(
   return { kind: "publish", namespaceId, topic, id: String(id), operation };
 }
 
-/** Returns lists of calls of one kind, in the order in which they must be applied. */
-export function* sortCalls(calls: readonly SortableCall[]): Steps<SortableCall[][]> {
+/**
+ * Returns lists of calls of one kind, in the order in which they must be applied. `staysInPlace`
+ * decides whether a reschedule leaves its event pending at its offset, and so publishes nothing.
+ */
+export function* sortCalls(
+  calls: readonly SortableCall[],
+  staysInPlace: (reschedule: GroupedCall) => boolean = () => false,
+): Steps<SortableCall[][]> {
+  const publishedTo = new Set<string>();
+  yield* forEachInSteps(calls, (call) => {
+    if (call.kind !== "reschedule" && mayPublish(call)) publishedTo.add(topicNameOf(call));
+    return 0;
+  });
   const lists: SortableCall[][] = [];
   const lastOfKind = new Map<string, number>();
   const topics = new Map<string, TopicPositions>();
   yield* forEachInSteps(calls, (call) => {
     const kind = `${call.namespaceId} ${call.kind}`;
-    const name = `${call.namespaceId} ${call.topic}`;
+    const name = topicNameOf(call);
     const topic = topics.get(name) ?? { publishing: 0, byId: new Map<string, number>() };
-    // A cancelled run may publish an event to undo its steps, or to pass on its key's slot.
-    const mayPublish = call.kind !== "cancel" || call.topic.startsWith(WORKFLOW_TOPIC_PREFIX);
-    const earliest = Math.max(topic.byId.get(call.id) ?? 0, mayPublish ? topic.publishing : 0);
+    const mayStay = call.kind === "reschedule" && publishedTo.has(name) && !topic.byId.has(call.id);
+    const publishes = mayPublish(call) && !(mayStay && staysInPlace(call));
+    const earliest = Math.max(topic.byId.get(call.id) ?? 0, publishes ? topic.publishing : 0);
     const last = lastOfKind.get(kind) ?? -1;
     const position = last >= earliest ? last : lists.length;
     (lists[position] ??= []).push(call);
     lastOfKind.set(kind, position);
     topics.set(name, topic);
     topic.byId.set(call.id, position);
-    if (mayPublish) topic.publishing = position;
+    if (publishes) topic.publishing = position;
     return 0;
   });
   return lists;
+}
+
+function topicNameOf({ namespaceId, topic }: SortableCall): string {
+  return `${namespaceId} ${topic}`;
+}
+
+/** A cancelled run may publish an event to undo its steps, or to pass on its key's slot. */
+function mayPublish({ kind, topic }: SortableCall): boolean {
+  return kind !== "cancel" || topic.startsWith(WORKFLOW_TOPIC_PREFIX);
 }
 
 /**

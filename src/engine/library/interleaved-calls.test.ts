@@ -39,6 +39,21 @@ test("starts between documents and jobs are drafted, also if all topics are new"
   assert.deepEqual([applied, (await db.stats()).eventsPending], [[true], 200]);
 });
 
+test("reschedules of pending events are grouped between publishes to their topic", async (t) => {
+  const db = await start(t);
+  const ids = Array.from({ length: 60 }, (_, n) => `a${n}`);
+  await db.events.publishBatch(ids.map((id) => event("t", id)));
+  const applied = watchGroups(t);
+  const at = db.clock.now() + 1e7;
+  await db.transactAsync(async ({ events }) => {
+    for (const id of ids) {
+      await events.reschedule({ topic: "t", ids: [id] }, at);
+      await events.publish(event("t", `new ${id}`));
+    }
+  });
+  assert.deepEqual([applied, (await db.events.get("t", "a59"))?.at], [[true], at]);
+});
+
 test("the reschedule of a parent does not overtake the cancel that wakes it", async (t) => {
   const db = await start(t);
   const job = { topic: "t", id: "job", input: "1", in: 1e6 };

@@ -14,6 +14,7 @@ import type { CallGroupDependencies } from "./call-group.ts";
 import { CallGrouper } from "./call-grouper.ts";
 import { isSelfContained, sortCalls } from "./call-order.ts";
 import type { SortableCall } from "./call-order.ts";
+import { PostponedEvents } from "./postponed-events.ts";
 import { SortedPublishes } from "./sorted-publishes.ts";
 import { StartSignalGroup } from "./start-signal-group.ts";
 import { tryToApply } from "./try-to-apply.ts";
@@ -33,6 +34,7 @@ export class InterleavedCalls implements CommitPreparation {
   readonly #followsDelays: boolean;
   #alternations = 0;
   #groups: readonly SortedGroup[] = [];
+  #postponed: PostponedEvents | undefined;
 
   /** `earlier` has seen the transaction's calls before these. */
   constructor(deps: CallGroupDependencies, earlier: CallGrouper) {
@@ -65,6 +67,7 @@ export class InterleavedCalls implements CommitPreparation {
   apply(tx: Transaction, bytesMax = Infinity): void {
     if (this.#groups.length === 0) return;
     this.isApplied = tryToApply(tx, { bytesMax }, () => {
+      if (this.#postponed?.areUnchanged(tx) === false) return false;
       if (!this.calls.every((call) => isSelfContained(this.#deps.model, tx, call))) return false;
       for (const group of this.#groups) group.applyAll(tx);
       return true;
@@ -73,7 +76,8 @@ export class InterleavedCalls implements CommitPreparation {
   }
 
   *#sortIntoGroups(): Steps<SortedGroup[]> {
-    const lists = yield* sortCalls(this.calls);
+    const postponed = (this.#postponed = new PostponedEvents(this.#deps));
+    const lists = yield* sortCalls(this.calls, (call) => postponed.add(call));
     if (lists.length > this.#alternations) return [];
     const groups: SortedGroup[] = [];
     const publishes = new OpenPublishGroups();

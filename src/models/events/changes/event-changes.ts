@@ -24,7 +24,7 @@ import { searchEvents, searchRepeatedIds } from "./event-search.ts";
 import type { EventSearchGenerator, EventSearchRequest } from "./event-search.ts";
 import { EventCountsByState, isUnfinished } from "./event-state.ts";
 import type { EventState } from "./event-state.ts";
-import { eventStateAt } from "./fired-states.ts";
+import { eventStateAt, isPending } from "./fired-states.ts";
 import {
   findEventsById,
   dedupHashesOf,
@@ -327,6 +327,12 @@ export class CancelRescheduleService {
       }
       return locations;
     });
+  }
+
+  /** Returns undefined unless the id has exactly one event, which is pending. */
+  findOnlyPending(topic: Topic, id: string): EventLocation | undefined {
+    const [event, other] = this.locationsOf(topic, id);
+    return event && other === undefined && isPending(this.#shard.tip, event) ? event : undefined;
   }
 
   isUnfinishedAt(location: EventLocation): boolean {
