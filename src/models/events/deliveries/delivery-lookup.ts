@@ -7,13 +7,14 @@
 import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { NO_SEQUENCE } from "../groups/delivery-id.ts";
+import { DELIVERY_ID_ATTEMPT_MAX, NO_SEQUENCE, ROW_STAMP_END } from "../groups/delivery-id.ts";
 import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import type { Delivery, DeliveryContent, Group } from "../groups/group.ts";
+import type { Delivery, DeliveryContent, DequeuedRetry, Group } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
 import { readRetryRow } from "../groups/retry-queue.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
+import { readRetryKey } from "../topics/rows.ts";
 
 const noBytes = new Uint8Array(0);
 
@@ -63,6 +64,28 @@ export function findOrRecreateDelivery(
   if (taken !== undefined) return deps.unclaimed(group, taken);
   const holder = findOpenDelivery(deps.open, group, idFields);
   return holder?.events.length === 1 ? holder : undefined;
+}
+
+/** Returns whether the attempt number from a delivery id matches the delivery's attempt. */
+export function isAttempt(delivery: Delivery, attempt: number): boolean {
+  return Math.min(delivery.attempt, DELIVERY_ID_ATTEMPT_MAX) === attempt;
+}
+
+/**
+ * Returns whether the id's delivery still has no outcome, given the delivery that has its event
+ * now. Every failure and postponement moves the event to a new row.
+ */
+export function isUnanswered(idFields: DeliveryIdFields, now: Delivery): boolean {
+  const { attempt, sequence, rowStamp } = idFields;
+  const [retry] = now.retries;
+  if (!isAttempt(now, attempt)) return false;
+  if (retry === undefined) return sequence !== NO_SEQUENCE;
+  return sequence === NO_SEQUENCE && (rowStamp === undefined || rowStamp === rowStampOf(retry));
+}
+
+/** A retry row is identified by its time. The row of a parked event has none. */
+export function rowStampOf({ at, retry }: DequeuedRetry): number {
+  return retry.owner === at.retries ? readRetryKey(retry.key).retryAt % ROW_STAMP_END : 0;
 }
 
 /**

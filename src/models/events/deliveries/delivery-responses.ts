@@ -9,7 +9,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventResultStore } from "../results/event-results.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { DELIVERY_ID_ATTEMPT_MAX, topicIdOfDeliveryId } from "../groups/delivery-id.ts";
+import { topicIdOfDeliveryId } from "../groups/delivery-id.ts";
 import { deleteDeadLetterOnLateAck } from "../groups/dead-letters.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { Delivery } from "../groups/group.ts";
@@ -19,9 +19,16 @@ import {
   expiredDeliveryIdError,
   alreadyRedeliveredError,
 } from "./delivery-errors.ts";
-import { groupOfDelivery, findOpenDelivery, findOrRecreateDelivery } from "./delivery-lookup.ts";
+import {
+  groupOfDelivery,
+  findOpenDelivery,
+  findOrRecreateDelivery,
+  isAttempt,
+  isUnanswered,
+} from "./delivery-lookup.ts";
 import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
 import type { DeliveryOutcome, DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import type { Topic } from "../topics/topic.ts";
 
 export interface DeliveryResponseDependencies {
@@ -67,11 +74,11 @@ export class DeliveryResponseHandler {
 
   /**
    * Stores a delivery's outcome atomically with the other writes of a running operation. Throws
-   * NOT_FOUND unless the consumer still holds the event, because another consumer would repeat the
-   * work. The whole operation must then be undone.
+   * NOT_FOUND if the delivery has an outcome or another consumer has its event, because the work
+   * would then be done twice. The whole operation must then be undone.
    */
   settleIn(tx: Transaction, id: string, outcome: DeliveryOutcome): void {
-    const delivery = this.#findOpenOrLeased(id);
+    const delivery = this.#findForHandler(id);
     if (delivery !== undefined) {
       tx.onApplied(() => {
         this.#dispatcher.recordResponse(delivery);
@@ -116,13 +123,13 @@ export class DeliveryResponseHandler {
 
   /** Returns the delivery, if its consumer still has it and has given no outcome. */
   inProgress(id: string): Delivery | undefined {
-    const delivery = this.#findOpenOrLeased(id);
+    const delivery = this.#findForHandler(id);
     return delivery?.isOpen === true && !delivery.isSettling ? delivery : undefined;
   }
 
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
   reportProgress(tx: Transaction, id: string, progress: string): void {
-    const delivery = this.#findOpenOrLeased(id);
+    const delivery = this.#findForHandler(id);
     if (delivery === undefined || !delivery.isOpen || delivery.isSettledInTransaction)
       throw unknownDeliveryError();
     for (const { partition, offset } of delivery.events) {
@@ -150,30 +157,45 @@ export class DeliveryResponseHandler {
   }
 
   /**
-   * Returns the delivery that now has this id's event. If the event is queued, takes it out of the
-   * queue into a new delivery.
+   * Returns the delivery that now has this id's event, unless the id's own delivery has an outcome.
+   * If the event is queued, takes it out of the queue into a new delivery.
    */
   recover(id: string): Delivery | undefined {
-    return this.#recall(id)?.delivery;
+    const { place, delivery } = this.#recall(id) ?? {};
+    if (place === undefined || delivery === undefined) return undefined;
+    if (isUnanswered(place, delivery)) return delivery;
+    if (isRecalled(delivery)) this.#dispatcher.giveBack(delivery);
+    return undefined;
+  }
+
+  /**
+   * Works like #findOpenOrLeased() for a call that only a running handler makes, and leases the
+   * event if it is queued. A crash or a lost connection requeues the events that were not known to
+   * be in progress, and the handler's call can arrive before its consumer has resubscribed.
+   */
+  #findForHandler(id: string): Delivery | undefined {
+    return this.#findOpenOrLeased(id, (queued) => {
+      queued.isUnconfirmed = true;
+      this.#dispatcher.lease(queued);
+      this.#dispatcher.extend(queued, CONSUMER_RECONNECT_TIMEOUT_MS);
+    });
   }
 
   /**
    * Returns the outstanding delivery with this id, including one that was restored from a stored
    * lease. After a restart, a consumer may refer to such a delivery before it has subscribed again.
    */
-  #findOpenOrLeased(id: string): Delivery | undefined {
+  #findOpenOrLeased(
+    id: string,
+    onQueued = (queued: Delivery): void => this.#dispatcher.giveBack(queued),
+  ): Delivery | undefined {
     const { open } = this.#dispatcher;
     const known = open.find(id);
     if (known !== undefined) return known;
-    const { place, delivery } = this.#recall(id) ?? {};
-    if (place === undefined || delivery === undefined) return undefined;
-    if (delivery.member !== undefined) return undefined;
-    if (delivery.startedAt === undefined) {
-      // No consumer has the event. The lookup above took it out of the queue, so put it back.
-      this.#dispatcher.giveBack(delivery);
-      return undefined;
-    }
-    if (!isAttempt(delivery, place.attempt)) return undefined;
+    const delivery = this.recover(id);
+    if (delivery === undefined || delivery.member !== undefined) return undefined;
+    if (isRecalled(delivery)) onQueued(delivery);
+    if (!delivery.isOpen) return undefined;
     open.rename(delivery, id);
     return delivery;
   }
@@ -265,17 +287,13 @@ export class DeliveryResponseHandler {
       if (delivery.member !== undefined) throw alreadyRedeliveredError();
       return this.#outcomeWriter.settle(delivery, outcome);
     }
-    // If the delivery has neither a member nor a start time, the lookup of the id created it by
-    // taking its event out of the queue, so put the event back.
-    if (delivery !== undefined && delivery.member === undefined) {
-      if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
-    }
+    if (delivery !== undefined && isRecalled(delivery)) this.#dispatcher.giveBack(delivery);
     await this.#deps.shard.tipDurable();
     throw unknownDeliveryError({ isSettled: true });
   }
 }
 
-/** Returns whether the attempt number from a delivery id matches the delivery's attempt. */
-function isAttempt(delivery: Delivery, attempt: number): boolean {
-  return Math.min(delivery.attempt, DELIVERY_ID_ATTEMPT_MAX) === attempt;
+/** Returns whether the lookup of an id has just created the delivery, from a queued event. */
+function isRecalled({ member, startedAt }: Delivery): boolean {
+  return member === undefined && startedAt === undefined;
 }

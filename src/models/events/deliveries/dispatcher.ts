@@ -533,8 +533,8 @@ export class DeliveryDispatcher {
   #timedOut(delivery: Delivery): void {
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
-      // The delivery was restored from a lease written before sending, so it may never have reached
-      // a handler. Requeue the event without counting a failure.
+      // No handler may have the event, for example if its lease was written before sending. Requeue
+      // it without counting a failure.
       this.#listener.stopped(delivery);
       return this.giveBack(delivery);
     }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 
 const returning = { subscriptionId: "me", handlers: 1, heldIds: [] };
@@ -78,4 +79,52 @@ test("quick handlers cost no rows", async (t) => {
   const { head } = db.log;
   await db.advance(1000);
   assert.equal(db.log.head, head);
+});
+
+/** Crashes the server while a handler has the event "a", before its lease is written. */
+async function crashWithoutLease(t: TestContext) {
+  const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
+  const before = await db.subscribe(returning);
+  await db.publish("a");
+  await db.advance(1);
+  const id = before.received[0]?.deliveryId ?? "";
+  await db.kill();
+  const ack = () => db.engine.transact((tx) => [tx.keys().increment("runs"), tx.events.ack(id)]);
+  return { db, id, ack };
+}
+
+test("a handler without a lease acknowledges in a transaction once, before it resubscribes", async (t) => {
+  const { db, id, ack } = await crashWithoutLease(t);
+  await ack();
+  await assert.rejects(ack(), { code: "NOT_FOUND" });
+  const after = await db.subscribe({ ...returning, heldIds: [id] });
+  await db.advance(120_000);
+  assert.deepEqual([after.ids, String(await db.engine.keys.get("runs"))], [[], "1"]);
+});
+
+test("a transaction is refused if the event without a lease went to another consumer", async (t) => {
+  const { db, ack } = await crashWithoutLease(t);
+  assert.deepEqual((await db.subscribe()).ids, ["a"]);
+  await assert.rejects(ack(), { code: "NOT_FOUND" });
+});
+
+test("a progress report reserves an event without a lease until its consumer is overdue", async (t) => {
+  const { db, id } = await crashWithoutLease(t);
+  await db.events.reportProgress(id, "half");
+  const other = await db.subscribe();
+  await db.advance(9_999);
+  assert.deepEqual(other.ids, []);
+  await db.advance(1);
+  assert.deepEqual([other.ids, other.attempts], [["a"], [1]]);
+});
+
+test("a handler acknowledges an event that was requeued when its connection broke", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
+  const before = await db.subscribe(returning);
+  await db.publishRange(0, 2);
+  await db.advance(1);
+  const ids = before.received.map(({ deliveryId }) => deliveryId);
+  await before.close();
+  await db.engine.transact((tx) => ids.toReversed().forEach((id) => tx.events.ack(id)));
+  assert.deepEqual((await db.subscribe()).ids, []);
 });

@@ -13,6 +13,7 @@ import {
 import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Partition } from "../topics/partition.ts";
+import { rowStampOf } from "./delivery-lookup.ts";
 
 export class OpenDeliveryRegistry {
   /** The secret key that signs delivery ids. It is set when the model starts. */
@@ -94,6 +95,7 @@ export class OpenDeliveryRegistry {
       moves: group.moves,
       partition: at.partition.number,
       sequence: spans[0]?.span.sequence ?? NO_SEQUENCE,
+      rowStamp: retries[0] && rowStampOf(retries[0]),
       offset: event.offset,
       attempt: delivery.attempt,
       serial: this.#serial,

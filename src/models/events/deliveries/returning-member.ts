@@ -4,7 +4,10 @@ import type { DeliveryDispatcher } from "./dispatcher.ts";
 
 interface ReclaimDependencies {
   readonly dispatcher: DeliveryDispatcher;
-  /** Takes the event of a delivery id out of the queue, or finds the delivery that has it now. */
+  /**
+   * Takes the event of a delivery id out of the queue, or finds the delivery that has it now. An id
+   * that was answered while the subscription was in flight yields nothing.
+   */
   readonly recall: (id: string) => Delivery | undefined;
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
-import { decodeDeliveryId, encodeDeliveryId } from "./delivery-id.ts";
+import { decodeDeliveryId, encodeDeliveryId, NO_SEQUENCE, ROW_STAMP_END } from "./delivery-id.ts";
 
 const key = Buffer.alloc(16, 7);
 const place = {
@@ -9,7 +9,7 @@ const place = {
   groupId: 2,
   moves: 3,
   partition: 0xffff,
-  sequence: 2 ** 48 - 2,
+  sequence: 2 ** 47 - 1,
   offset: 5,
   attempt: 3,
   serial: 6,
@@ -20,6 +20,13 @@ test("a delivery id can be decoded only with the key that signed it", () => {
   assert.match(id, /^[\w-]{48}$/);
   assert.deepEqual(decodeDeliveryId(key, id), place);
   assert.equal(decodeDeliveryId(Buffer.alloc(16), id), undefined);
+});
+
+test("the id of a retry keeps its row stamp, if it has one", () => {
+  for (const stamp of [{}, { rowStamp: 0 }, { rowStamp: ROW_STAMP_END - 1 }]) {
+    const retry = { ...place, sequence: NO_SEQUENCE, ...stamp };
+    assert.deepEqual(decodeDeliveryId(key, encodeDeliveryId(key, retry)), retry);
+  }
 });
 
 test("a modified delivery id is never valid", () => {

@@ -7,7 +7,8 @@
  *   4   4   group id
  *   8   2   number of seeks of the group, modulo 65536; a seek invalidates earlier ids
  *   10  2   partition
- *   12  6   sequence number in the fired log, or NO_SEQUENCE for a retry
+ *   12  6   sequence number in the fired log; for a retry 2^47 + its row stamp, or NO_SEQUENCE in
+ *           the ids of release 0.2.0 and earlier
  *   18  6   offset
  *   24  2   attempt, 65535 at most
  *   26  2   serial number, so that two deliveries of an event have different ids
@@ -24,6 +25,9 @@ const ID_BYTES = FIELDS_BYTES + SIP_HASH_BYTES;
 export const BATCH_ID_RANDOM_BYTES = 12;
 const BATCH_FIELDS_BYTES = 4 + BATCH_ID_RANDOM_BYTES;
 export const NO_SEQUENCE = 0xffffffffffff;
+const ROW_STAMP_FLAG = 2 ** 47;
+/** Row stamps are less than this. */
+export const ROW_STAMP_END = 2 ** 46;
 /** The highest attempt number that fits in a delivery id. Higher attempts are capped. */
 export const DELIVERY_ID_ATTEMPT_MAX = 0xffff;
 
@@ -38,6 +42,11 @@ export interface DeliveryIdFields {
    * NO_SEQUENCE for a retry.
    */
   readonly sequence: number;
+  /**
+   * Identifies the row from which a retry was delivered. Postponing writes a new row for the same
+   * attempt, so the attempt number cannot show whether this delivery has an outcome.
+   */
+  readonly rowStamp?: number | undefined;
   readonly offset: number;
   readonly attempt: number;
   readonly serial: number;
@@ -53,7 +62,8 @@ export function encodeDeliveryId(key: Buffer, idFields: DeliveryIdFields): strin
   bytes.writeUInt32LE(idFields.groupId, 4);
   bytes.writeUInt16LE(idFields.moves & 0xffff, 8);
   bytes.writeUInt16LE(idFields.partition, 10);
-  bytes.writeUIntLE(idFields.sequence, 12, 6);
+  const { sequence, rowStamp } = idFields;
+  bytes.writeUIntLE(rowStamp === undefined ? sequence : ROW_STAMP_FLAG + rowStamp, 12, 6);
   bytes.writeUIntLE(idFields.offset, 18, 6);
   bytes.writeUInt16LE(Math.min(idFields.attempt, DELIVERY_ID_ATTEMPT_MAX), 24);
   bytes.writeUInt16LE(idFields.serial & 0xffff, 26);
@@ -65,12 +75,14 @@ export function encodeDeliveryId(key: Buffer, idFields: DeliveryIdFields): strin
 export function decodeDeliveryId(key: Buffer, id: string): DeliveryIdFields | undefined {
   const given = signedBytes(key, id, FIELDS_BYTES);
   if (given === undefined) return undefined;
+  const sequence = given.readUIntLE(12, 6);
+  const isStamp = sequence >= ROW_STAMP_FLAG && sequence !== NO_SEQUENCE;
   return {
     topicId: given.readUInt32LE(0),
     groupId: given.readUInt32LE(4),
     moves: given.readUInt16LE(8),
     partition: given.readUInt16LE(10),
-    sequence: given.readUIntLE(12, 6),
+    ...(isStamp ? { sequence: NO_SEQUENCE, rowStamp: sequence - ROW_STAMP_FLAG } : { sequence }),
     offset: given.readUIntLE(18, 6),
     attempt: given.readUInt16LE(24),
     serial: given.readUInt16LE(26),

@@ -519,8 +519,8 @@ export class Delivery implements AlarmTarget {
    */
   heldBackEvents = 0;
   /**
-   * Whether the delivery was restored from a lease that was stored before sending, so that it may
-   * never have reached its consumer.
+   * Whether no stored lease shows that a handler has the event, so that it returns to the queue
+   * without a failure if no consumer claims it.
    */
   isUnconfirmed = false;
   /** Whether the handler has extended the lease. */
