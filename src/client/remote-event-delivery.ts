@@ -33,6 +33,8 @@ interface RemoteDeliveryDependencies {
   readonly onSettled: () => void;
   /** Called when the server refuses to extend the lease, because the delivery has ended. */
   readonly onLost: () => void;
+  /** While the subscription is disconnected, returns a promise for its return or its end. */
+  readonly resubscribed?: () => Promise<void> | undefined;
   /** Whether the subscription resumes after a lost connection. */
   readonly isReturning: boolean;
   /**
@@ -173,7 +175,16 @@ export class RemoteEventDelivery implements InProgressDelivery {
 
   async extend(ms?: number): Promise<void> {
     if (ms !== undefined) checkDelay("Extend ms", ms);
-    if (!this.#hasGroupEnded) await this.#deps.acks.send(this.deliveryId, { extendMs: ms ?? 0 });
+    if (this.#hasGroupEnded) return;
+    const resubscribed = this.#deps.resubscribed?.();
+    try {
+      await this.#deps.acks.send(this.deliveryId, { extendMs: ms ?? 0 });
+    } catch (error) {
+      // A restarted server may learn only from the subscription that a handler has the event.
+      if (resubscribed === undefined || !isCronosError(error, "NOT_FOUND")) throw error;
+      await resubscribed;
+      await this.extend(ms);
+    }
   }
 
   /** Extends the lease periodically, until the returned function is called. */

@@ -245,3 +245,34 @@ test("RemoteSubscription keeps the order of arrival for an older server", async 
     ],
   );
 });
+
+test("an extension that overtakes the subscription after a restart is sent again", async () => {
+  const streams: EventEmitter[] = [];
+  const stream = () => {
+    streams.push(Object.assign(new EventEmitter(), { write() {}, cancel() {} }));
+    return streams.at(-1);
+  };
+  let isKnown = false;
+  const send = async (): Promise<void> => {
+    if (!isKnown) throw new CronosError("NOT_FOUND", "Delivery is unknown");
+  };
+  const calls = { stream, ownerOf() {} } as unknown as RpcClient;
+  const clock = new SimulatedClock();
+  const parts = { calls, acks: { send }, clock, handlers: 1, warn() {}, ended() {} };
+  const subscription = new RemoteSubscription({ topic: "t", group: "g" }, parts);
+  const encoder = new EventEncoder();
+  encoder.add({ topic: "t", id: "a", at: 1, payload: "p" });
+  const bytes = encoder.bytes.subarray(0, encoder.length);
+  const events = [{ bytes, partition: 0, offset: 0, createdAt: 1 }];
+  const delivery = { deliveryId: "a", attempt: 1, ackTimeoutMs: 1000, events };
+  must(streams[0]).emit("data", encodeDelivery(delivery));
+  const event = must(await subscription.take());
+  must(streams[0]).emit("end");
+  const extended = event.extend();
+  await clock.advance(100);
+  isKnown = true;
+  must(streams[1]).emit("metadata", new Metadata());
+  await extended;
+  isKnown = false;
+  await assert.rejects(event.extend(), { code: "NOT_FOUND" });
+});

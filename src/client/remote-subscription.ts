@@ -90,6 +90,9 @@ export class RemoteSubscription implements PullSubscription {
   #group = { hasEnded: false };
   /** The monotonic time at which the connection was lost, or undefined while connected. */
   #lostAt: number | undefined;
+  /** Resolves when the lost connection is back, or the subscription has ended. */
+  #resubscribed: Promise<void> | undefined;
+  #onResubscribed: (() => void) | undefined;
   readonly #fetched = new PrefetchBuffer<RemoteEventDelivery>();
   /** Whether the current server allows buffered events to be handled in priority order. */
   #isByPriority = false;
@@ -295,6 +298,7 @@ export class RemoteSubscription implements PullSubscription {
       if (warning !== undefined && !this.#wasOpen) this.#deps.warn(warning.toString());
       this.#wasOpen = true;
       this.#lostAt = undefined;
+      this.#endOutage();
       this.#deps.connection?.connected();
       this.#retries = 0;
       // Leases may have expired while disconnected. Extending them detects that and notifies the
@@ -337,7 +341,7 @@ export class RemoteSubscription implements PullSubscription {
     };
     const onLost = (): void => this.#revoked(deliveryId, lostReason(event));
     const onSettled = (): boolean => this.#acksInFlight.delete(deliveryId);
-    const listener = { onAnswered, onSettled, onLost };
+    const listener = { onAnswered, onSettled, onLost, resubscribed: () => this.#resubscribed };
     const receivedAt = this.#blockedSince ?? clock.monotonic();
     const parts = { acks, clock, ...listener, isReturning: this.#canResume, receivedAt };
     const event = new RemoteEventDelivery(delivery, { ...parts, group: this.#group });
@@ -374,8 +378,14 @@ export class RemoteSubscription implements PullSubscription {
       this.#group = { hasEnded: false };
     }
     this.#deps.connection?.failed(error);
+    this.#resubscribed ??= new Promise((resolve) => (this.#onResubscribed = resolve));
     const delayMs = backoffMs(backoff, this.#retries++);
     this.#retry = this.#deps.clock.after(delayMs, () => this.#connect());
+  }
+
+  #endOutage(): void {
+    this.#resubscribed = undefined;
+    this.#onResubscribed?.();
   }
 
   get #retryMs(): number {
@@ -400,6 +410,7 @@ export class RemoteSubscription implements PullSubscription {
   #finish(end: { readonly error?: CronosError }): void {
     if (this.#end !== undefined) return;
     this.#end = end;
+    this.#endOutage();
     this.#retry?.cancel();
     this.#keepAliveTimer.cancel();
     this.#fetched.clear();
