@@ -182,6 +182,10 @@ class Consumers {
     for (const subscription of this.#subscriptions) subscription.markSettled(deliveryIds);
   }
 
+  reroute(): void {
+    for (const subscription of this.#subscriptions) subscription.reroute();
+  }
+
   /** Closes all workers and subscriptions. Returns false if the server did not respond in time. */
   async close(timeoutMs: number): Promise<boolean> {
     const closed = this.#closeAll(timeoutMs).then(() => true);
@@ -237,6 +241,9 @@ export async function connect(
   };
   const streams = new TransactionStreamPool(calls);
   const watches: OpenChangeStreamSet = new Set();
+  calls.onRoutesRefreshed(() => {
+    for (const each of [consumers, ...watches]) each.reroute();
+  });
   const bucketsOver = (name: string) => {
     const source = new RemoteDocumentSource(calls, name, watches);
     return <T extends object>(bucket: string): BucketApi<T> => createBucketApi<T>(source, bucket);

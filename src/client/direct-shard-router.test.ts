@@ -136,3 +136,21 @@ test("a client connects to a restarted shard at once, however long it was down",
     assert.equal(processOf(topic), "b");
   }
 });
+
+test("an idle stream learns of a new owner without any call", async () => {
+  const { routes, server, processOf, pass, connected } = routed();
+  let process: string | undefined;
+  routes.onRefreshed = () => void (process = processOf(topic));
+  await pass(60_000);
+  assert.deepEqual([process, connected()], ["b", ["a", "b"]]);
+  server.owner = 2;
+  await pass(10_000);
+  assert.equal(process, "c");
+});
+
+test("the lookups of idle streams do not make a client busy", async () => {
+  const { routes, processOf, pass, connected } = routed("server");
+  routes.onRefreshed = () => void processOf(topic);
+  await pass(60_000);
+  assert.deepEqual(connected(), ["a"]);
+});

@@ -70,6 +70,11 @@ interface RoutingTable {
 
 export class DirectShardRouter {
   readonly order: RouteSwitch;
+  /**
+   * Lets long-lived streams move to their routes after each refresh. A stream that was opened
+   * during a restart is on the first connection, and would depend on its process from then on.
+   */
+  onRefreshed: () => void = () => {};
   readonly #deps: DirectShardRouterDependencies;
   readonly #connections: ShardConnectionPool;
   readonly #closing = new AbortController();
@@ -79,6 +84,8 @@ export class DirectShardRouter {
   /** The number of calls since the last refresh. */
   #calls = 0;
   #callsUntilBusy = CALLS_BEFORE_DIRECT_ROUTING;
+  /** Whether onRefreshed() is running. Its lookups keep the refreshes going, but are no load. */
+  #isNotifying = false;
   #refreshes = 0;
   #refreshing: Promise<void> | undefined;
   /** The refresh timer. It stays set during a refresh, and is cleared when the client is idle. */
@@ -109,7 +116,7 @@ export class DirectShardRouter {
     const shard = this.#shardFor(target, rpc);
     const client = shard === undefined ? undefined : this.#table?.clients[shard];
     this.#calls++;
-    if (--this.#callsUntilBusy === 0) {
+    if (!this.#isNotifying && --this.#callsUntilBusy === 0) {
       this.#refreshes = 0;
       this.#refreshAfter(0);
     } else if (this.#timer === undefined) this.#refreshAfter(this.#isBusy ? 0 : QUIET_DELAY_MS);
@@ -183,6 +190,9 @@ export class DirectShardRouter {
       if (this.#closing.signal.aborted) return;
       const delayMs = backoffMs(REFRESH, this.#refreshes++);
       this.#refreshAfter(this.#lacksOwner ? REFRESH.firstMs : delayMs);
+      this.#isNotifying = true;
+      this.onRefreshed();
+      this.#isNotifying = false;
     };
     this.#timer?.cancel();
     this.#timer = this.#deps.clock.after(ms, () => void refresh());

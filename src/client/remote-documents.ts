@@ -21,9 +21,13 @@ import type {
 import type { RpcClient } from "./rpc-client.ts";
 import { createResumableStream } from "./resumable-stream.ts";
 import { readField } from "../bson/read.ts";
+import { wallTime } from "../ports/machine-time.ts";
+
+/** A watch changes its route only this soon after a response, because an old token may have expired. */
+const FRESH_TOKEN_MS = 60_000;
 
 /** The open watches of a connection, which are ended when the connection closes. */
-export type OpenChangeStreamSet = Set<{ return(): Promise<unknown> }>;
+export type OpenChangeStreamSet = Set<{ return(): Promise<unknown>; reroute(): void }>;
 
 export class RemoteDocumentSource implements BucketCallExecutor {
   readonly #calls: RpcClient;
@@ -61,7 +65,8 @@ export class RemoteDocumentSource implements BucketCallExecutor {
     let token = after;
     const currentRoute = () => this.#calls.routeOf(["bucket", this.#namespace, bucket]);
     let route: object | undefined;
-    let maySwitch = false;
+    let isEnding = false;
+    let maySwitchUntil = 0;
     const watch = createResumableStream<ChangeBatch>({
       retries,
       open: () => {
@@ -78,10 +83,11 @@ export class RemoteDocumentSource implements BucketCallExecutor {
         const changes = message.documents.map(bufferOf);
         const last = changes.at(-1);
         // A call that resumed after a drop or a rename would not end.
-        maySwitch = last !== undefined && readField(last, "id") !== undefined;
+        if (last !== undefined) isEnding = readField(last, "id") === undefined;
+        maySwitchUntil = isEnding ? 0 : wallTime() + FRESH_TOKEN_MS;
         return { token, changes };
       },
-      isOutdated: () => maySwitch && (currentRoute() ?? route) !== route,
+      isOutdated: () => wallTime() < maySwitchUntil && (currentRoute() ?? route) !== route,
       canFallBack: (error) =>
         isCronosError(error, "UNAVAILABLE") && route !== undefined && currentRoute() !== route,
       onEnd: (): void => void this.#watches.delete(watch),

@@ -276,3 +276,22 @@ test("an extension that overtakes the subscription after a restart is sent again
   isKnown = false;
   await assert.rejects(event.extend(), { code: "NOT_FOUND" });
 });
+
+test("reroute() moves an idle subscription, but not before the server has accepted it", () => {
+  const opened: { owner: string | undefined; stream: EventEmitter }[] = [];
+  const stream = (_service: string, _name: string, owner?: string) => {
+    opened.push({ owner, stream: Object.assign(new EventEmitter(), { write() {}, cancel() {} }) });
+    return opened.at(-1)?.stream;
+  };
+  const routes: { owner?: string } = {};
+  const calls = { stream, ownerOf: () => routes.owner } as unknown as RpcClient;
+  const parts = { calls, acks: new AckStream(calls), clock: new SimulatedClock(), handlers: 1 };
+  const options = { topic: "t", group: "g" };
+  const subscription = new RemoteSubscription(options, { ...parts, warn() {}, ended() {} });
+  routes.owner = "shard 0";
+  subscription.reroute();
+  assert.equal(opened.length, 1);
+  must(opened[0]).stream.emit("metadata", new Metadata());
+  subscription.reroute();
+  assert.equal(opened[1]?.owner, "shard 0");
+});

@@ -73,7 +73,9 @@ export class RemoteSubscription implements PullSubscription {
   readonly #request: SubscribeRequest;
   readonly #isPrivate: boolean;
   #stream: Stream | undefined;
-  /** The stream's direct connection to the topic's shard, or undefined for the main connection. */
+  /** The latest stream that the server has accepted. */
+  #accepted: Stream | undefined;
+  /** The stream's direct connection, or undefined for the first connection. */
   #owner: Client | undefined;
   /** The number of events that have left the buffer and whose lease is being checked. */
   #checking = 0;
@@ -268,25 +270,23 @@ export class RemoteSubscription implements PullSubscription {
   }
 
   /**
-   * Returns the direct connection to the topic's shard, if any. A private subscription stays on the
-   * connection on which it began, because switching would end it.
-   */
-  #currentOwner(): Client | undefined {
-    return this.#deps.calls.ownerOf(this.#request.topic);
-  }
-
-  /**
    * Moves the subscription to the topic's current shard. The old stream stays open until the new
    * stream has replaced it, or the server could reassign events that handlers have just started.
+   * A private subscription stays where it began, because switching would end it.
    */
-  #followTopic(old: Stream): void {
+  reroute(): void {
+    const old = this.#stream;
+    // A request that is still in flight could arrive after the new one, and replace it.
+    if (old === undefined || old !== this.#accepted) return;
+    if (this.#end !== undefined || this.#isPrivate) return;
+    if (this.#checking > 0 || this.#deps.calls.ownerOf(this.#request.topic) === this.#owner) return;
     this.#fetched.clear();
     const cancel = (): void => old.cancel();
     this.#connect().once("metadata", cancel).once("status", cancel);
   }
 
   #connect(): Stream {
-    this.#owner = this.#currentOwner();
+    this.#owner = this.#deps.calls.ownerOf(this.#request.topic);
     this.#retry = undefined;
     const stream = this.#deps.calls.stream("EventService", "Subscribe", this.#owner);
     this.#stream = stream;
@@ -297,6 +297,7 @@ export class RemoteSubscription implements PullSubscription {
       const [warning] = metadata.get(warningHeader);
       if (warning !== undefined && !this.#wasOpen) this.#deps.warn(warning.toString());
       this.#wasOpen = true;
+      this.#accepted = stream;
       this.#lostAt = undefined;
       this.#endOutage();
       this.#deps.connection?.connected();
@@ -308,8 +309,7 @@ export class RemoteSubscription implements PullSubscription {
     stream.on("data", (message: Buffer) => {
       if (this.#stream !== stream || this.#end !== undefined) return;
       this.#received(message);
-      const maySwitch = this.#checking === 0 && !this.#isPrivate;
-      if (maySwitch && this.#currentOwner() !== this.#owner) this.#followTopic(stream);
+      this.reroute();
     });
     stream.on("error", (failure: ServiceError) => this.#lost(stream, errorFromStatus(failure)));
     stream.on("end", () => {

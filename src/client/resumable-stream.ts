@@ -14,7 +14,7 @@ interface Resumption<Item> {
   readonly open: () => StreamCall;
   readonly decode: (part: object) => Item;
   readonly canResume?: () => boolean;
-  /** Whether to replace the call before the next response, because it has a better route. */
+  /** Whether to replace the call, because it has a better route. */
   readonly isOutdated?: () => boolean;
   /** Whether to reopen at once after this error, because the next call takes another route. */
   readonly canFallBack?: (error: unknown) => boolean;
@@ -23,7 +23,7 @@ interface Resumption<Item> {
 
 /**
  * Returns an iterator over the decoded responses. If `first` is omitted, the first next() opens the
- * call. return() also ends a pending next().
+ * call. return() also ends a pending next(), and reroute() moves it to a better route.
  */
 export function createResumableStream<Item>(resumption: Resumption<Item>, first?: StreamCall) {
   const { retries, open, decode, canResume, isOutdated, canFallBack, onEnd } = resumption;
@@ -35,19 +35,25 @@ export function createResumableStream<Item>(resumption: Resumption<Item>, first?
     call?.cancel();
     return { done: true, value: undefined };
   };
+  const replaced = new WeakSet<StreamCall>();
+  const reroute = (): void => {
+    if (call === undefined || hasEnded || isOutdated?.() !== true) return;
+    replaced.add(call);
+    call.cancel();
+    call = undefined;
+  };
   const next = async (): Promise<IteratorResult<Item, undefined>> => {
-    if (call !== undefined && !hasEnded && isOutdated?.() === true) {
-      call.cancel();
-      call = undefined;
-    }
+    reroute();
     for (;;) {
       if (hasEnded) return end();
       const currentCall = (call ??= open());
       try {
         const { done, value } = await currentCall.next();
+        if (replaced.has(currentCall)) continue;
         return done === true || hasEnded ? end() : { done: false, value: decode(value) };
       } catch (failure) {
         if (hasEnded) return end();
+        if (replaced.has(currentCall)) continue;
         const error = grpcErrorToCronosError(failure);
         if (
           canResume?.() === false ||
@@ -61,6 +67,6 @@ export function createResumableStream<Item>(resumption: Resumption<Item>, first?
       }
     }
   };
-  const stream = { next, return: end, [Symbol.asyncIterator]: () => stream };
+  const stream = { next, return: end, reroute, [Symbol.asyncIterator]: () => stream };
   return stream;
 }

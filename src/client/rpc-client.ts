@@ -280,12 +280,20 @@ export class RpcClient {
     return !multiplexingChannelOf(client).isReady;
   }
 
-  /** Returns the direct connection to a topic's shard, or undefined to use the main connection. */
+  /**
+   * Returns the connection to a topic's shard, or else to the meta shard. Undefined stands for the
+   * first connection only, so that a stream can tell when it has a better route.
+   */
   ownerOf(topic: string): Client | undefined {
-    const owner = this.#routes?.clientFor(["topic", this.namespace, topic]);
-    return owner === (this.#routes?.metaClient ?? this.#connection.channel.current)
-      ? undefined
-      : owner;
+    const first = this.#connection.channel.current;
+    const usual = this.#routes?.metaClient ?? first;
+    const owner = this.#routes?.clientFor(["topic", this.namespace, topic]) ?? usual;
+    return owner === first && usual === first ? undefined : owner;
+  }
+
+  /** Sets the function that moves open streams to their current routes. */
+  onRoutesRefreshed(reroute: () => void): void {
+    if (this.#connection.routes !== undefined) this.#connection.routes.onRefreshed = reroute;
   }
 
   /**

@@ -123,3 +123,35 @@ test("a tenant works while another shard is frozen or killed, even shard 0", asy
     await Promise.all(clients.map((db) => db.close()));
   }
 });
+
+test("workers and watches return to shard 0 after its restart", async (t) => {
+  const server = await shardedServers(t).start(["--processes", "2"]);
+  await server.logged("All keys are on their shards", "ever");
+  const db = await connect(must(server.ready.grpc), { retryMs: 60_000 });
+  t.after(() => db.close());
+  db.jobs.work(ship, {}, (id) => id);
+  const changes = db.bucket("orders").watch();
+  await changes.opened;
+  let count = 0;
+  const round = async (): Promise<true> => {
+    const id = `${count++}`;
+    await db.bucket("orders").insert({ _id: id });
+    assert.equal((await changes.next()).value?.id, id);
+    assert.equal(await (await db.jobs.add(ship, id)).result(), id);
+    return true;
+  };
+  await round();
+
+  // While shard 0 restarts, the client can reconnect only to the other process.
+  const restarted = server.logged('"shard":0,"process"');
+  process.kill(must(server.shards[0]).pid, "SIGKILL");
+  await restarted;
+  const other = must(server.shards[1]).pid;
+  await until(async () => {
+    process.kill(other, "SIGSTOP");
+    const done = round();
+    const answered = awaitWithTimeout(new RealClock(), 1_000, done);
+    await answered.finally(() => process.kill(other, "SIGCONT"));
+    return (await done) && answered;
+  });
+});
