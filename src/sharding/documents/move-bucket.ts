@@ -205,6 +205,8 @@ class BucketMoveSteps implements DataMoveSteps<readonly Bucket[]> {
     await this.#enter("copying");
     this.#endPause?.();
     this.#endPause = undefined;
+    // The next attempt to hold the calls would fail too if a process has frozen meanwhile.
+    await this.#host.feed.whenNoneSilent();
   }
 
   get #shards(): readonly number[] {

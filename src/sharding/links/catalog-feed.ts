@@ -103,6 +103,25 @@ export class CatalogFeed {
     return this.isOnLease || this.#replies.has(META_SHARD);
   }
 
+  /**
+   * Returns a linked shard that does not reply in time, if there is one. Like a change, this waits
+   * once for a frozen shard, and closes its link if it stays silent.
+   */
+  async findSilentShard(): Promise<number | undefined> {
+    const checks = this.#deps.links.others.map(async (shard) => {
+      if (!this.#replies.has(shard))
+        void this.#isConfirmed(shard, this.#service.call(shard, "confirm"));
+      const hasReplied = await this.#replies.arriveWithin(shard, UNCONCERNED_WAIT_MS_MAX);
+      return hasReplied || !this.#replies.has(shard) ? [] : [shard];
+    });
+    return (await Promise.all(checks)).flat()[0];
+  }
+
+  /** Resolves when every shard has replied or lost its link. */
+  async whenNoneSilent(): Promise<void> {
+    while ((await this.findSilentShard()) !== undefined) await sleep(this.#deps.clock, POLL_MS);
+  }
+
   endLease(): void {
     this.#leasedUntil = -Infinity;
   }

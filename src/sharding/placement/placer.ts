@@ -144,6 +144,7 @@ export class Placer {
 
   async #attempt(model: PlacedModel, request: MoveRequest, backlog: number): Promise<void> {
     const { to, isNeeded } = request;
+    await this.#checkShardsRespond(isNeeded);
     const item = model.find(request.item);
     if (item === undefined) return;
     const options = { isNeeded, backlog, pausesTransactions: to === "home" };
@@ -154,6 +155,18 @@ export class Placer {
     // The plan may have changed meanwhile, when the item was not yet at the former home.
     if (shard !== this.#homeOf(item.namespaceId) && item.canLeaveMeta())
       throw new CronosError("UNAVAILABLE", "The home of its namespace has changed");
+  }
+
+  /**
+   * A move holds the calls of its clients until all linked processes have replied. With a frozen
+   * process, every attempt would hold them until its timeout.
+   */
+  async #checkShardsRespond(mayWait: boolean): Promise<void> {
+    const { feed } = this.#deps;
+    if (mayWait) return feed.whenNoneSilent();
+    const silent = await feed.findSilentShard();
+    if (silent !== undefined)
+      throw new CronosError("UNAVAILABLE", `Shard ${silent} does not answer`);
   }
 
   #report({ item, to, isNeeded }: MoveRequest, { message, details }: CronosError): void {

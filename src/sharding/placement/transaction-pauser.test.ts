@@ -5,7 +5,9 @@ import { keyedDocuments, retryableWriteFields } from "../../../test/support/shar
 import type { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { startTenants } from "../../../test/support/sharded-tenants.ts";
 import { seeds } from "../../../test/support/torture.ts";
+import { must } from "../../base/assert.ts";
 import { sleep } from "../../ports/sleep.ts";
+import { CATALOG_LEASE_MS, UNCONCERNED_WAIT_MS_MAX } from "../links/catalog-feed.ts";
 
 /** Inserts a document in each of `count` MongoDB transactions, and does not retry. */
 async function insertInTransactions(
@@ -121,3 +123,52 @@ for (const homes of [[2], [2, 1]]) {
     assert.equal(await all.until((await connect("t2")).call("ZGET k")), "v");
   });
 }
+
+/** Runs transactions of t2 for 20 s while shard 2 is frozen, and returns their total delay. */
+async function delayWhileFrozen(
+  { all, connect }: Awaited<ReturnType<typeof startTenants>>,
+  names: readonly string[],
+  replies = /^OK$/,
+): Promise<number> {
+  const client = await connect("t2", 1);
+  let delayMs = 0;
+  for (
+    let count = 0, end = all.time.monotonic() + 2 * CATALOG_LEASE_MS;
+    all.time.monotonic() < end;
+  ) {
+    const name = must(names[count++ % names.length]);
+    const since = all.time.monotonic();
+    const writes = [`BUCKET.INSERT ${name} DOCS {}`, `EVENT.PUBLISH ${name} ${count} IN 0 x`];
+    const [, , , reply] = await all.until(client.pipeline("BEGIN", ...writes, "COMMIT"));
+    assert.match(String(reply), replies);
+    const ms = all.time.monotonic() - since;
+    if (ms > 100) delayMs += ms;
+    await all.time.advance(200);
+  }
+  return delayMs;
+}
+
+test("new buckets and topics go home past a frozen shard, and their tenant waits only once", async (t) => {
+  const world = await startTenants(t, 2);
+  must(world.all.processes[2]).clock.pause();
+  const delayMs = await delayWhileFrozen(world, ["x", "a", "b", "c"]);
+  assert.ok(delayMs < 1.1 * UNCONCERNED_WAIT_MS_MAX, `Transactions waited for ${delayMs} ms`);
+  assert.deepEqual(
+    ["a", "b", "c"].map((name) => world.shardsOf("t2", name)),
+    ["1111", "1111", "1111"],
+  );
+});
+
+test("a requested move waits for a frozen shard without holding its tenant's calls", async (t) => {
+  const world = await startTenants(t, 2);
+  must(world.all.processes[2]).clock.pause();
+  for (const kind of ["bucket", "topic"] as const) {
+    const model = must(world.all.shards(0).placer.models.find((each) => each.kind === kind));
+    const item = must(model.list().find(({ shards }) => shards[0] === 1));
+    void world.all.shards(0).placer.move(item, { shard: 0 });
+  }
+  // A move to a given shard does not wait for the end of transactions.
+  const delayMs = await delayWhileFrozen(world, ["x"], /^OK$|^-NOT_COMMITTED .* moved/);
+  assert.ok(delayMs < 1.1 * UNCONCERNED_WAIT_MS_MAX, `Transactions waited for ${delayMs} ms`);
+  assert.equal(world.shardsOf("t2"), "1100");
+});
