@@ -7,7 +7,9 @@ import { until } from "../../test/support/until.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Database } from "../engine/library/database-api.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
+import { defineWorkflow } from "../jobs/workflows/define-workflow.ts";
 import { connect } from "./connect.ts";
+import { RemoteDocumentSource } from "./remote-documents.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
 import { createLibraryDatabase } from "../jobs/with-jobs.ts";
 
@@ -349,3 +351,22 @@ test("remote transact() applies nothing of an attempt whose early begin was refu
   await assert.rejects(ignoring, { code: "PERMISSION_DENIED" });
   assert.equal(await remote.keys.get("a"), undefined);
 });
+
+for (const form of ["transact", "an unawaited call", "atomic"] as const) {
+  test(`${form} starts a workflow although its shard was down while the connection was up`, async (t) => {
+    const { remote } = await serveDatabase(t);
+    const workflow = defineWorkflow("w", async (_flow, input: number) => input);
+    const { mock } = t.mock.method(RemoteDocumentSource.prototype, "call");
+    const down = new CronosError("UNAVAILABLE", "The process of shard 0 is down");
+    for (const call of [0, 1, 2]) mock.mockImplementationOnce(() => Promise.reject(down), call);
+    if (form === "atomic") await remote.atomic((tx) => [tx.workflows.start(workflow, "a", 0)]);
+    else {
+      await remote.transact(async (tx) => {
+        const started = tx.workflows.start(workflow, "a", 0);
+        if (form === "transact") await started;
+      });
+    }
+    assert.equal(mock.callCount(), 4);
+    assert.notEqual(await remote.workflows.get(workflow, "a"), undefined);
+  });
+}

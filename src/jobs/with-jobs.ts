@@ -28,6 +28,7 @@ import { createTransactDispatcher } from "../engine/library/transact-dispatcher.
 import type { AtomicOptions } from "../engine/library/atomic/atomic-api.ts";
 import type { BoundCall } from "../engine/library/atomic/bound-call.ts";
 import { checkAtomicArguments, checkNamespace } from "../engine/library/transact-arguments.ts";
+import { markOutage } from "../engine/library/run-transaction.ts";
 import type { ScopedTransactOptions } from "../engine/library/run-transaction.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-limiter.ts";
 import { addJobBatch, addJob } from "./add-job.ts";
@@ -224,7 +225,7 @@ function extend(
       const store = storeOf(namespace);
       const scope = { clock: store.clock, namespace, isSync: calls === undefined };
       const run = (): unknown => write(store, writerOf(tx, scope), ...args);
-      return calls === undefined ? run() : calls.watch(name, (async () => run())());
+      return calls === undefined ? run() : calls.watch(name, markingOutages(run));
     };
   };
   const jobsIn = (namespace?: string) => ({
@@ -249,6 +250,14 @@ function extend(
       transactionInNamespace(tx as RemoteTransaction, () => name),
     ),
   });
+}
+
+async function markingOutages(call: () => unknown): Promise<unknown> {
+  try {
+    return await call();
+  } catch (error) {
+    throw markOutage(error);
+  }
 }
 
 function writerOf(

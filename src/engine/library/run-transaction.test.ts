@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { runTransaction } from "./run-transaction.ts";
+import { markOutage, runTransaction } from "./run-transaction.ts";
 import type { ConnectionProvider, TransactionConnection } from "./run-transaction.ts";
 
 /** The fate of one commit: "lost" drops the response, and "gone" drops the request. */
@@ -180,3 +180,31 @@ for (const denial of [
     assert.deepEqual([failure.cause, failure.details["outcome"]], [denial, "unknown"]);
   });
 }
+
+const down = new CronosError("UNAVAILABLE", "The process of shard 0 is down");
+
+for (const [downMs, options, isApplied] of [
+  [25_000, { tries: 2 }, true],
+  [35_000, {}, false],
+  [2_500, { retryMs: 1_000 }, false],
+  [1, { tries: 1 }, false],
+] as const) {
+  test(`runTransaction() ${isApplied ? "outlasts" : "fails in"} an outage of ${downMs} ms with ${JSON.stringify(options)}`, async () => {
+    const { lane, done } = serverWith(["conflict"]);
+    const clock = new SimulatedClock();
+    const since = clock.monotonic();
+    const read = async (): Promise<void> => {
+      if (clock.monotonic() - since < downMs) throw markOutage(down);
+    };
+    const ended = runTransaction({ ...lane, clock }, read, options);
+    const checked = isApplied ? ended : assert.rejects(ended, { message: down.message });
+    for (let second = 0; second < 40; second++) await clock.advance(1_000);
+    await checked;
+    assert.equal(done.length, Number(isApplied));
+  });
+}
+
+test("runTransaction() rethrows an UNAVAILABLE of the function's own", async () => {
+  const failed = runTransaction(serverWith([]).lane, () => Promise.reject(down), {});
+  await assert.rejects(failed, (error) => error === down);
+});

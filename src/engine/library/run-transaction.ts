@@ -112,8 +112,10 @@ export interface ConnectionProvider<Tx> {
   readonly clock?: Clock;
 }
 
-/** The function's result, or the error that calls for a retry. */
-type Try<Result> = { readonly result: Result } | { readonly failure: unknown };
+/** The function's result, or the error that calls for a retry. See markOutage() for `isOutage`. */
+type Try<Result> =
+  | { readonly result: Result }
+  | { readonly failure: unknown; readonly isOutage?: boolean };
 
 export async function runTransaction<Tx, Result>(
   provider: ConnectionProvider<Tx>,
@@ -129,10 +131,17 @@ export async function runTransaction<Tx, Result>(
   // A function may rely on running only once, or on other writers being blocked when it starts.
   const eager = exclusive || tries === 1 ? undefined : provider.pipelining?.();
   let done = eager && (await tryOnce(eager, eager.begin(false)));
+  const { clock = realClock } = provider;
+  let outages = 0;
+  let outageEnd: number | undefined;
   for (let count = 1; ; count++) {
     done ??= must(await tryOnce(await beginOn(provider, exclusive, retryMs)));
     if ("result" in done) return done.result;
-    if (count >= tries && !isUncounted(done.failure))
+    if (done.isOutage === true) {
+      outages++;
+      outageEnd ??= clock.monotonic() + retryMs;
+      if (tries === 1 || clock.monotonic() >= outageEnd) throw done.failure;
+    } else if (count - outages >= tries && !isUncounted(done.failure))
       throw exhaustedTriesError(tries, done.failure);
     done = undefined;
     await pause(provider, count);
@@ -159,6 +168,7 @@ export async function runTransaction<Tx, Result>(
       // before it reports the loss.
       const wasLost = !(await connection.rollback());
       if (wasLost || isNotCommitted(error) || isNotLeaderReply(error)) return { failure: error };
+      if (isOutage(error)) return { failure: error, isOutage: true };
       throw error;
     }
     transactionAttempt.end();
@@ -291,6 +301,21 @@ function isUncounted(error: unknown): boolean {
 export function needsOtherFormError(message = "Calls cannot be sent in one request"): CronosError {
   const details = { needsOtherForm: true };
   return new CronosError("CONFLICT", message, { details });
+}
+
+/**
+ * Marks the error of a call on `tx` if a server was unreachable. Such a call may read outside of the
+ * transaction, whose own connection then shows no failure. Like a failed begin(), it is retried for
+ * `retryMs`, and does not count as a try.
+ */
+export function markOutage(error: unknown): unknown {
+  if (!isCronosError(error, "UNAVAILABLE")) return error;
+  const { code, message, details, cause } = error;
+  return new CronosError(code, message, { cause, details: { ...details, isOutage: true } });
+}
+
+function isOutage(error: unknown): boolean {
+  return isCronosError(error) && error.details["isOutage"] === true;
 }
 
 function hasNotBegun(error: unknown): boolean {
