@@ -5,6 +5,7 @@ import { keyedDocuments, retryableWriteFields } from "../../../test/support/shar
 import type { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { startTenants } from "../../../test/support/sharded-tenants.ts";
 import { seeds } from "../../../test/support/torture.ts";
+import { until } from "../../../test/support/until.ts";
 import { must } from "../../base/assert.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { CATALOG_LEASE_MS, UNCONCERNED_WAIT_MS_MAX } from "../links/catalog-feed.ts";
@@ -171,4 +172,25 @@ test("a requested move waits for a frozen shard without holding its tenant's cal
   const delayMs = await delayWhileFrozen(world, ["x"], /^OK$|^-NOT_COMMITTED .* moved/);
   assert.ok(delayMs < 1.1 * UNCONCERNED_WAIT_MS_MAX, `Transactions waited for ${delayMs} ms`);
   assert.equal(world.shardsOf("t2"), "1100");
+});
+
+test("a shard that freezes while a bucket is copied does not stall its tenant repeatedly", async (t) => {
+  const world = await startTenants(t, 2, { delayMsMax: 2 });
+  const { db, all } = world;
+  await db.run({ insert: "x", documents: keyedDocuments(3_100, 1), $db: "t2" });
+  const { placer } = all.shards(0);
+  const model = must(placer.models.find(({ kind }) => kind === "bucket"));
+  const item = must(model.list().find(({ shards }) => shards[0] === 1));
+  await all.until(placer.move(item, { shard: 0 }));
+  const moving = t.mock.method(model, "move");
+  void placer.moveNew(item, 1);
+  await until(() => all.time.advance(1).then(() => moving.mock.callCount() > 0), {
+    everyTurn: true,
+  });
+  // The first pause needs one round trip.
+  await all.time.advance(6);
+  must(all.processes[2]).clock.pause();
+  const delayMs = await delayWhileFrozen(world, ["x"]);
+  assert.ok(delayMs < 1.1 * UNCONCERNED_WAIT_MS_MAX, `Transactions waited for ${delayMs} ms`);
+  assert.equal(world.shardsOf("t2"), "1111");
 });
