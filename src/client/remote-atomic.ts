@@ -91,6 +91,7 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
   #hasMissedServer = false;
   /** The call that is being recorded. */
   #current: Pick<RecordedRequest, "call" | "position"> | undefined;
+  #onPending: (() => void) | undefined;
 
   constructor(lease: StreamLease, progress: Progress, deps: RemoteTransactionDependencies) {
     this.#lease = lease;
@@ -142,8 +143,9 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
       try {
         const result = call.run(known);
         results.push(result);
-        const isPending = !call.isDeferred && requests.at(-1)?.position === position;
-        known.push(isPending ? null : await result);
+        const last = requests.at(-1);
+        const isPending = last?.position === position && last.resolve !== undefined;
+        known.push(isPending ? null : await this.#unlessPending(result));
       } catch (error) {
         this.#hasMissedServer = isCronosError(error) && isUnavailableError(error);
         throw errorOfCall(position, error);
@@ -152,16 +154,26 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
     return () => Promise.all(results);
   }
 
+  /** A call on a workflow records its request later. Returns null if its result needs the reply. */
+  #unlessPending(result: Promise<unknown>): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#onPending = () => resolve(null);
+      result.then(resolve, reject);
+    });
+  }
+
   readonly #record: SendRequest = (request) => {
     const { call, position } = must(this.#current);
     const { requests } = this.#progress;
     const bytes = encodeTransactionRequest(request);
     this.#lease.namespace ??= request.namespace;
-    if (isDeferredOperation(request.operation)) {
+    const hasResult = request.hasResult === true;
+    if (isDeferredOperation(request.operation) && !hasResult) {
       requests.push({ bytes, call, position });
       return Promise.resolve({});
     }
-    if (!call.isDeferred)
+    if (hasResult) this.#onPending?.();
+    if (hasResult || !call.isDeferred)
       return new Promise((resolve) => void requests.push({ bytes, call, position, resolve }));
     // A change of a run that 0.2.0 has stored reads its document first.
     this.#progress.runStepwise(false);
@@ -217,7 +229,7 @@ class OneRequestConnection implements TransactionConnection<AtomicAttempt> {
     for (const [at, { resolve }] of waiting.entries()) resolve?.(must(values[at]));
   }
 
-  /** Nothing has been sent, but calls on workflows read their run first, and can meet an outage. */
+  /** Nothing has been sent, but calls on workflows look for a document first, and can meet an outage. */
   async rollback(): Promise<boolean> {
     if (!this.#hasMissedServer) return true;
     const isRepeated = this.#progress.hasLostStream;

@@ -23,6 +23,8 @@ export interface TransactionRequest {
   readonly operation: string;
   readonly namespace: string;
   readonly arguments: readonly DataValueMessage[];
+  /** Marks an event operation that has a result. It is not sent. */
+  readonly hasResult?: boolean;
 }
 
 /** `isChecked` marks an event operation whose arguments the server is certain to accept. */
@@ -30,6 +32,8 @@ export type SendRequest = (
   request: TransactionRequest,
   isChecked?: boolean,
 ) => Promise<DataValueMessage>;
+
+type AskForReply = (operation: string, args: readonly DataValue[]) => Promise<DataValueMessage>;
 
 type ChangeEvents = (
   operation: string,
@@ -65,7 +69,10 @@ export function createRemoteTransactionApi(
       const change: ChangeEvents = async (operation, args, isChecked) => {
         await ask(requestOf(`events.${operation}`, args, namespace), isChecked);
       };
-      return eventsOver(change, answered);
+      const askForReply: AskForReply = (operation, args) => {
+        return ask({ ...requestOf(`events.${operation}`, args, namespace), hasResult: true });
+      };
+      return eventsOver(change, askForReply, answered);
     },
     keys: (namespace = USER_DEFAULT_NAMESPACE) =>
       createRemoteKeysAndZMapApis(calls, namespace).keys,
@@ -83,7 +90,11 @@ function tagsOf({ meta }: { readonly meta?: AnyEventInput["meta"] | undefined })
   return meta === undefined ? undefined : stringifyNumberValues(meta);
 }
 
-function eventsOver(change: ChangeEvents, answered: string[]): RemoteTransactionEvents {
+function eventsOver(
+  change: ChangeEvents,
+  askForReply: AskForReply,
+  answered: string[],
+): RemoteTransactionEvents {
   const answer = async (
     operation: string,
     [delivery, ...args]: readonly [DeliveryRef, ...DataValue[]],
@@ -131,11 +142,13 @@ function eventsOver(change: ChangeEvents, answered: string[]): RemoteTransaction
     postpone: (delivery, delayMs) => answer("postpone", [delivery, delayMs]),
     changeRun: async (command) => {
       checkRunCommand(command);
+      const args = [JSON.stringify(withCallerTrace(command))];
+      if (command.wantsReply === true)
+        return (await askForReply("changeRun", args).catch(explainOlderServer)).boolean === true;
       const ended = deliveryEndedBy(command);
-      await change("changeRun", [JSON.stringify(withCallerTrace(command))], true).catch(
-        explainOlderServer,
-      );
+      await change("changeRun", args, true).catch(explainOlderServer);
       if (ended !== undefined) answered.push(ended);
+      return undefined;
     },
   };
 }

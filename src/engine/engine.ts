@@ -243,6 +243,7 @@ export class Engine implements SliceableDatabase, StatsSource {
       documents: this.documents,
       series: this.seriesWrites,
       checkEvent: (event) => this.checkEvent(event),
+      runsIn: (namespace) => this.eventsOf(namespace),
       model: this.#model,
       capabilities: this.#deps.leading?.capabilities,
       now: () => this.#deps.clock.now(),

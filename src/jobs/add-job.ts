@@ -13,7 +13,7 @@ import { RETRY_TAG } from "../models/events/messages/retry-policy.ts";
 import { addJobOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./job-arguments.ts";
 import { JobHandle } from "./job-handle.ts";
 import type { Awaitable, JobStore, JobTransaction } from "./job-store.ts";
-import { resolveAwaitables, chainAwaitable } from "./job-store.ts";
+import { chainAwaitable, resolveAwaitables, sendInOrder } from "./job-store.ts";
 import { checkJsonAgainstSchema, toSizeLimitedJson } from "./json-values.ts";
 import { newId } from "./new-id.ts";
 import type { BatchInput } from "../engine/events/results-api.ts";
@@ -25,13 +25,13 @@ export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
 
 const JOBS_PER_SLICE = 1024;
 
-interface Publisher extends Pick<JobTransaction, "isSync"> {
+interface Publisher extends Pick<JobTransaction, "isSync" | "order"> {
   readonly events: { publish(event: AnyEventInput, options: PublishOptions): unknown };
 }
 
 export function addJob(
   store: JobStore,
-  { events, isSync }: Publisher,
+  tx: Publisher,
   ...[job, data, options = {}]: Parameters<JobsScope["add"]>
 ): Awaitable<Handle<unknown>> {
   checkShape(jobShape, job, "jobs.add() job");
@@ -41,9 +41,9 @@ export function addJob(
     throw invalidArgumentError("jobs.add() options.id", undefined, "the id of the job to replace");
   }
   const how = { replace, maxWaitMs, keepTime } as PublishOptions;
-  return chainAwaitable(eventOfJob({ job, data, options }, isSync), (event) => {
+  return sendInOrder(tx, eventOfJob({ job, data, options }, tx.isSync), (event) => {
     return chainAwaitable(
-      events.publish(event, how),
+      tx.events.publish(event, how),
       () => new JobHandle(store, job.topic, event.id),
     );
   });
@@ -54,7 +54,7 @@ export function addJobBatch(
   tx: JobTransaction,
   ...args: Parameters<JobsScope["batch"]>
 ): Awaitable<Handle<unknown>> {
-  return chainAwaitable(batchOfJobs(store, args, tx.isSync), (batch) =>
+  return sendInOrder(tx, batchOfJobs(store, args, tx.isSync), (batch) =>
     startJobBatch(store, tx, batch),
   );
 }

@@ -8,6 +8,7 @@ import type {
 import type { DatabaseClock, Namespace } from "../engine/library/database-api.ts";
 import { isThenable } from "../engine/library/transact.ts";
 import type { DescribeCalls } from "./atomic/described-calls.ts";
+import type { TransactionCallOrder } from "./transaction-call-order.ts";
 
 export type Awaitable<T> = T | Promise<T>;
 
@@ -57,8 +58,8 @@ export interface JobStore {
 export interface JobTransaction {
   readonly now: number;
   readonly isSync: boolean;
-  /** An object that is the same for all calls in one attempt of the transaction. */
-  readonly attempt: object;
+  /** It is set if the caller may make further calls before this one has finished. */
+  readonly order?: TransactionCallOrder | undefined;
   readonly events: EventsScope | RemoteTransactionEvents;
   bucket<T extends object>(name: string): BucketScope<T> | Omit<BucketApi<T>, "watch">;
 }
@@ -69,6 +70,14 @@ export function chainAwaitable<T, U>(
   next: (value: T) => Awaitable<U>,
 ): Awaitable<U> {
   return isThenable(value) ? (value as Promise<T>).then(next) : next(value);
+}
+
+/** Works like chainAwaitable(), and keeps the order of the transaction's calls. */
+export function sendInOrder<T, U>(
+  { order }: Pick<JobTransaction, "order">,
+  ...args: Parameters<typeof TransactionCallOrder.prototype.send<T, U>>
+): Awaitable<U> {
+  return order === undefined ? chainAwaitable(args[0], args[1]) : order.send(...args);
 }
 
 export function resolveAwaitables<T>(values: readonly Awaitable<T>[]): Awaitable<readonly T[]> {

@@ -36,6 +36,7 @@ import { DescribedCalls } from "./atomic/described-calls.ts";
 import type { DescribeCalls } from "./atomic/described-calls.ts";
 import type { JobStore, JobTransaction } from "./job-store.ts";
 import { createJobsApi } from "./jobs.ts";
+import { TransactionCallOrder } from "./transaction-call-order.ts";
 import { transactionInNamespace } from "./transaction-in-namespace.ts";
 import { workflowWriteOperations } from "./workflows/transaction-workflows.ts";
 import { createWorkflowsApi } from "./workflows/workflows.ts";
@@ -125,7 +126,7 @@ export function withJobAndWorkflowApis(
     last?: (tx: AsyncTransactionWithoutJobs) => BoundCall,
   ): Promise<unknown[]> => {
     const bind = (tx: AsyncTransactionWithoutJobs): BoundCall[] => {
-      const bound = calls.bind(extend(tx, storeOf, untracked) as RemoteTransaction);
+      const bound = calls.bind(extend(tx, storeOf, { calls: untracked }) as RemoteTransaction);
       return last === undefined ? bound : [...bound, last(tx)];
     };
     return explained(core.atomic(bind, options), calls);
@@ -200,12 +201,18 @@ function transactWithJobs(
         // Track the job and workflow calls, because each makes several database calls that must all
         // finish before the commit.
         const calls = new TransactionCallTracker();
-        const result = await operation(extend(tx, storeOf, calls) as RemoteTransaction);
+        const extended = extend(tx, storeOf, { calls, order: new TransactionCallOrder() });
+        const result = await operation(extended as RemoteTransaction);
         await calls.allDone();
         return result;
       }, options);
     },
   };
+}
+
+interface AsyncCalls {
+  readonly calls?: Pick<TransactionCallTracker, "watch">;
+  readonly order?: TransactionCallOrder;
 }
 
 /**
@@ -214,8 +221,17 @@ function transactWithJobs(
 function extend(
   tx: SyncTransactionWithoutJobs | AsyncTransactionWithoutJobs,
   storeOf: StoreOf,
-  calls?: Pick<TransactionCallTracker, "watch">,
+  { calls, order }: AsyncCalls = {},
 ): unknown {
+  // A call on jobs or workflows waits for its turn once, and then uses the original operations.
+  const unordered = order === undefined ? tx : { ...tx };
+  if (calls !== undefined && order !== undefined) {
+    const { events, eventsIn } = unordered as AsyncTransactionWithoutJobs;
+    Object.assign(tx, {
+      events: order.ordered(events, calls),
+      eventsIn: (namespace: string) => order.ordered(eventsIn(namespace), calls),
+    });
+  }
   const bind = <Args extends unknown[]>(
     name: string,
     namespace: string | undefined,
@@ -223,8 +239,8 @@ function extend(
   ) => {
     return (...args: Args): unknown => {
       const store = storeOf(namespace);
-      const scope = { clock: store.clock, namespace, isSync: calls === undefined };
-      const run = (): unknown => write(store, writerOf(tx, scope), ...args);
+      const scope = { clock: store.clock, namespace, isSync: calls === undefined, order };
+      const run = (): unknown => write(store, writerOf(unordered, scope), ...args);
       return calls === undefined ? run() : calls.watch(name, markingOutages(run));
     };
   };
@@ -262,13 +278,16 @@ async function markingOutages(call: () => unknown): Promise<unknown> {
 
 function writerOf(
   tx: SyncTransactionWithoutJobs | AsyncTransactionWithoutJobs,
-  scope: { clock: DatabaseClock; namespace: string | undefined; isSync: boolean },
+  scope: { clock: DatabaseClock; namespace: string | undefined } & Pick<
+    JobTransaction,
+    "isSync" | "order"
+  >,
 ): JobTransaction {
-  const { clock, namespace, isSync } = scope;
+  const { clock, namespace, isSync, order } = scope;
   return {
     now: clock.now(),
     isSync,
-    attempt: tx,
+    order,
     events: namespace === undefined ? tx.events : tx.eventsIn(namespace),
     bucket: <T extends object>(name: string) => tx.bucket<T>(name, namespace),
   };

@@ -98,6 +98,7 @@ const events: Readonly<Record<string, Cases>> = {
   saveRun: [[[{ waits: "a" }], 'request.waits "a": expected']],
   writeOutput: [[[{ chunks: "a" }], 'request.chunks "a": expected']],
   getRun: [[[{ topic: "t" }], 'request.topic "t": expected']],
+  getRunStatus: [[[{ topic: "t" }], 'request.topic "t": expected']],
   listRunSteps: [[[{ limit: 0 }], "request.limit 0: expected"]],
   listRunSignals: [[[{ after: 5 }], "request.after 5: expected"]],
   listRuns: [[[{ state: "done" }], 'request.state "done": expected']],

@@ -27,6 +27,7 @@ export const runOperations: readonly PermissionRow[] = [
     ],
     grpc: [
       callRequest("events.getRun", run),
+      callRequest("events.getRunStatus", run),
       callRequest("events.listRunSteps", run),
       callRequest("events.listRunSignals", run),
       callRequest("events.listRuns", { topic }),
@@ -37,7 +38,7 @@ export const runOperations: readonly PermissionRow[] = [
       "WORKFLOW.STEPS {workflow} {id}",
       "WORKFLOW.LIST {workflow}",
     ],
-    events: ["getRun", "listRunSteps", "listRunSignals", "listRuns", "countRuns"],
+    events: ["getRun", "getRunStatus", "listRunSteps", "listRunSignals", "listRuns", "countRuns"],
   },
   {
     does: "control runs",

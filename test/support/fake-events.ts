@@ -134,6 +134,7 @@ export class FakeEvents
   readonly listRunSteps = async () => [];
   readonly listRunSignals = async () => ({ items: [] });
   readonly listRuns = async () => ({ items: [] });
+  readonly getRunStatus = async () => undefined;
   readonly countRuns = async () => ({});
   readonly readOutput = async () => ({ chunks: [], isFinished: true });
 

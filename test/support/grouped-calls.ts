@@ -10,7 +10,7 @@ export const groupedTopics = ["workflow.a", "workflow.b"];
 const ids = Array.from({ length: 50 }, (_, n) => `r${n}`);
 const FAR_TIME = Date.UTC(2100, 0);
 
-type Call = (tx: RemoteTransactionEvents, topic: string, id: string) => Promise<void>;
+type Call = (tx: RemoteTransactionEvents, topic: string, id: string) => Promise<unknown>;
 
 /** Each call, and what summaryOfRuns() returns after the commit. */
 export const groupedCalls = {

@@ -1,6 +1,7 @@
 /** Validates the requests about workflow runs, for all protocols. The model trusts them. */
 import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import type { ListRunsRequest } from "../../models/events/runs/list-runs.ts";
+import type { RunStatusRequest } from "../../models/events/runs/run-status.ts";
 import type * as reads from "../../models/events/runs/run-reader.ts";
 import type * as writes from "../../models/events/run-data/run-requests.ts";
 import { runStates, stepKinds, stepStates } from "../../models/events/run-data/run-types.ts";
@@ -259,7 +260,11 @@ export const runRequestShapes: Readonly<Record<keyof RunsApi, Shape>> = {
   getRun: objectWithFields<reads.GetRunRequest>({
     ...address,
     isBrief: optional(flag),
+  }),
+  getRunStatus: objectWithFields<RunStatusRequest>({
+    ...address,
     signalId: optional(name),
+    child: optional(objectWithFields(address)),
   }),
   listRunSteps: objectWithFields<reads.ListRunStepsRequest>({
     ...address,
@@ -297,6 +302,8 @@ export const runCommandShape = objectWithFields<Record<keyof writes.RunCommand, 
   operation: oneOf(Object.keys(writeShapes)),
   request: objectShape,
   expected: optional(flag),
+  wantsReply: optional(flag),
+  seenStatus: optional(token),
   isDeferred: optional(flag),
 });
 

@@ -85,6 +85,14 @@ export class RunsService implements RunsApi {
     return this.#read("getRun", request, (reader) => reader.getRun(request));
   }
 
+  /** A commit verifies the status, so the reply does not wait for the disk. */
+  async getRunStatus(request: RequestOf<"getRunStatus">) {
+    checkRunRequest("getRunStatus", request);
+    const publishing = this.#whenPublished(request.topic);
+    if (publishing !== undefined) await publishing;
+    return this.#reader(request.topic).getRunStatus(request);
+  }
+
   listRunSteps(request: RequestOf<"listRunSteps">) {
     return this.#read("listRunSteps", request, (reader) => reader.listRunSteps(request));
   }
@@ -141,12 +149,16 @@ export class RunsService implements RunsApi {
     read: (reader: RunReads) => Reply,
   ): Promise<Reply> {
     checkRunRequest(operation, request);
-    const { backlog } = this.#parts.options.model.largeBatches;
-    const publishing = backlog.whenPublished(topicRef(this.#namespaceId(), request.topic));
+    const publishing = this.#whenPublished(request.topic);
     if (publishing !== undefined) await publishing;
     const reply = read(this.#reader(request.topic));
     await this.#parts.options.shard.tipDurable();
     return reply;
+  }
+
+  #whenPublished(topic: string): Promise<void> | undefined {
+    const { backlog } = this.#parts.options.model.largeBatches;
+    return backlog.whenPublished(topicRef(this.#namespaceId(), topic));
   }
 
   #reader(topic: string): RunReads {

@@ -38,8 +38,11 @@ export interface RemoteTransactionEvents {
   nack(delivery: DeliveryRef, error?: string, options?: NackOptions): Promise<void>;
   /** Like EventDelivery.postpone(), but takes effect only if the transaction commits. */
   postpone(delivery: DeliveryRef, delayMs: number): Promise<void>;
-  /** Changes a workflow run. This is a low-level operation: applications use `tx.workflows`. */
-  changeRun(command: RunCommand): Promise<void>;
+  /**
+   * Changes a workflow run, and has a result only with `wantsReply`. This is a low-level operation:
+   * applications use `tx.workflows`.
+   */
+  changeRun(command: RunCommand): Promise<boolean | undefined>;
 }
 
 /** A time series database in an async transaction. */

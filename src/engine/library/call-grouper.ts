@@ -74,7 +74,7 @@ export function groupedCallOf(
     if (typeof id !== "string" || typeof topic !== "string") return undefined;
     return { kind, namespaceId, topic, id, operation };
   }
-  if (operation.kind !== "run") return undefined;
+  if (operation.kind !== "run" || operation.command.seenStatus !== undefined) return undefined;
   const { operation: name, request } = operation.command;
   if (name === "startRun" || name === "signalRun")
     return { kind: "startOrSignal", namespaceId, topic: request.topic, id: request.id, operation };

@@ -21,6 +21,14 @@ export interface ReservedBatchOperation {
   readonly batch: ReservedBatch;
 }
 
+/** Whether the operation only checks a run. It must be applied before all others. */
+export function isRunCheck(operation: {
+  readonly kind: string;
+  readonly command?: RunCommand;
+}): operation is { readonly kind: "run"; readonly command: RunCommand & { seenStatus: string } } {
+  return operation.command?.seenStatus !== undefined;
+}
+
 export function applyDeferredEventOperation(
   events: EventsScope,
   change: DeferredEventOperation,

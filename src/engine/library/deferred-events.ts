@@ -16,6 +16,8 @@ import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
 import { checkRunCommand } from "../events/run-request-shapes.ts";
 import { withCallerTrace } from "../events/run-trace.ts";
 import type { BatchInput } from "../events/results-api.ts";
+import { invalidArgumentError } from "../../base/invalid-argument.ts";
+import type { SignalOrCancel } from "./run-reply-predictor.ts";
 import { SMALL_BATCH_CHILDREN_MAX } from "./reserved-batch.ts";
 
 /** The approximate storage overhead of an event, excluding its payload. */
@@ -26,6 +28,8 @@ export interface DeferredEventsDependencies {
   checkEvent(event: AnyEventInput): void;
   /** Queues a change for commit. `heldBytes` estimates how much it will write. */
   atCommit(change: DeferredEventOperation, heldBytes: number): void;
+  /** Queues a command like atCommit(), and returns the reply that it will have. */
+  predictReply(command: SignalOrCancel, heldBytes: number): Promise<boolean>;
   /** Queues a large batch in time slices. Returns undefined if that is not possible. */
   startLargeBatch?(batch: BatchInput): Promise<void> | undefined;
 }
@@ -71,11 +75,18 @@ export function createDeferredEventsApi(deps: DeferredEventsDependencies): Remot
     },
     changeRun: async (given) => {
       checkRunCommand(given);
-      const json = JSON.stringify({ ...withCallerTrace(given), isDeferred: true });
-      await defer(
-        { kind: "run", command: JSON.parse(json) as RunCommand },
-        Buffer.byteLength(json),
-      );
+      const { wantsReply = false, ...rest } = withCallerTrace(given);
+      const json = JSON.stringify({ ...rest, isDeferred: true });
+      const command = JSON.parse(json) as RunCommand;
+      const bytes = Buffer.byteLength(json);
+      if (!wantsReply) return void (await defer({ kind: "run", command }, bytes));
+      if (command.operation !== "signalRun" && command.operation !== "cancelRun")
+        throw invalidArgumentError(
+          "command.operation",
+          command.operation,
+          "signalRun or cancelRun",
+        );
+      return deps.predictReply(command, EVENT_ROWS_BYTES + bytes);
     },
   };
 }

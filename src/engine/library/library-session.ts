@@ -10,6 +10,7 @@
 import { must } from "../../base/assert.ts";
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import type { Key } from "../../base/key.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
@@ -33,6 +34,8 @@ import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { createNamespaceZMapApi } from "./namespace-zmap.ts";
 import type { NamespaceZMapOptions } from "./namespace-zmap.ts";
+import { RunReplyPredictor } from "./run-reply-predictor.ts";
+import type { RunsApi } from "../events/runs-api.ts";
 import { BatchReserver, localReservations } from "./reserved-batch.ts";
 import type { ChildReservationCalls } from "./reserved-batch.ts";
 import { checkIdFormat } from "../events/batch-queries.ts";
@@ -75,6 +78,8 @@ export interface LibrarySessionDependencies {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   readonly checkEvent: (event: AnyEventInput) => void;
   readonly model: EventsModel;
+  /** Returns the runs of a namespace, on whichever shard they are. */
+  readonly runsIn: (namespace: string) => Pick<RunsApi, "getRunStatus">;
   readonly capabilities?: ClusterCapabilities | undefined;
   readonly now: () => number;
 }
@@ -84,6 +89,7 @@ export class LibrarySession {
   readonly #transactions: TransactionControl;
   readonly #reservers: BatchReserver[] = [];
   readonly #eventChanges = new WeakMap<InteractiveTransaction, LocalEventChanges>();
+  readonly #predictors = new WeakMap<InteractiveTransaction, Map<number, RunReplyPredictor>>();
 
   constructor(deps: LibrarySessionDependencies) {
     this.#deps = deps;
@@ -228,13 +234,16 @@ export class LibrarySession {
     const { checkEvent, spread } = this.#deps;
     return createDeferredEventsApi({
       checkEvent,
-      atCommit: (change, heldBytes) => {
-        const session = this.#sessionIn(name);
-        const { id } = session.namespace;
-        if (spread?.changeEvents === undefined)
-          return this.#localEvents().add(id, change, heldBytes);
-        session.writeAtCommit(() => {}, heldBytes);
-        return spread.changeEvents(id, change);
+      atCommit: (change, heldBytes) => this.#queueEventChange(name, change, heldBytes),
+      predictReply: async (command, heldBytes) => {
+        const { transaction } = this;
+        return this.#predictorOf(this.#sessionIn(name).namespace.id).apply(command, {
+          read: (request) => this.#deps.runsIn(name).getRunStatus(request),
+          queue: (queued) => {
+            this.#checkCurrent(transaction);
+            this.#queueEventChange(name, { kind: "run", command: queued }, heldBytes);
+          },
+        });
       },
       startLargeBatch: (batch) => {
         const calls = spread ? spread.reservations : localReservations(this.#deps.model);
@@ -244,6 +253,25 @@ export class LibrarySession {
         return this.#startLargeBatch(name, batch, calls);
       },
     });
+  }
+
+  #queueEventChange(namespace: string, change: DeferredEventOperation, heldBytes: number): void {
+    const { spread } = this.#deps;
+    const session = this.#sessionIn(namespace);
+    const { id } = session.namespace;
+    if (spread?.changeEvents === undefined) this.#localEvents().add(id, change, heldBytes);
+    else {
+      session.writeAtCommit(() => {}, heldBytes);
+      spread.changeEvents(id, change);
+    }
+    this.#predictorOf(id).note(change);
+  }
+
+  #predictorOf(namespaceId: number): RunReplyPredictor {
+    const transaction = must(this.transaction);
+    const predictors = this.#predictors.get(transaction) ?? new Map<number, RunReplyPredictor>();
+    this.#predictors.set(transaction, predictors);
+    return getOrCreate(predictors, namespaceId, () => new RunReplyPredictor());
   }
 
   #localEvents(): LocalEventChanges {
@@ -264,8 +292,8 @@ export class LibrarySession {
     const namespaceId = this.#sessionIn(name).namespace.id;
     const reserver = new BatchReserver({ calls, now, pause: this.slices() });
     let operation: ReservedBatchOperation | undefined;
+    const events = [...given.children];
     try {
-      const events = [...given.children];
       const { reserved, bytes } = await reserver.reserve(namespaceId, events);
       const batch = { namespaceId, id, join, cancelsRest: onFailure === "cancel-rest", reserved };
       const names = spread
@@ -285,6 +313,7 @@ export class LibrarySession {
       throw error;
     }
     this.#reservers.push(reserver);
+    this.#predictorOf(namespaceId).note({ kind: "batch", batch: { ...given, children: events } });
     if (operation !== undefined) spread?.changeEvents?.(namespaceId, operation);
   }
 

@@ -8,7 +8,7 @@ import type { CallGroup, GroupedCall } from "./call-group.ts";
 import { CallGrouper } from "./call-grouper.ts";
 import { sortableCallOf } from "./call-order.ts";
 import type { SortableCall } from "./call-order.ts";
-import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
+import { applyDeferredEventOperation, isRunCheck } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
 import { InterleavedCalls } from "./interleaved-calls.ts";
 import { LocalPublishes } from "./local-publishes.ts";
@@ -18,6 +18,8 @@ export class LocalEventChanges {
   readonly #transaction: InteractiveTransaction;
   readonly #publishes: LocalPublishes;
   readonly #groups: CallGrouper;
+  /** The checks of runs, which precede all changes. */
+  readonly #checks: ((tx: Transaction) => void)[] = [];
   #interleaved: InterleavedCalls | undefined;
 
   constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
@@ -25,11 +27,18 @@ export class LocalEventChanges {
     this.#transaction = transaction;
     this.#publishes = new LocalPublishes(deps, transaction);
     this.#groups = new CallGrouper(deps);
+    transaction.atCommit((tx) => {
+      for (const check of this.#checks) check(tx);
+    }, 0);
   }
 
   add(namespaceId: number, change: DeferredEventOperation, heldBytes: number): void {
     const { model, clock } = this.#deps;
     const transaction = this.#transaction;
+    if (isRunCheck(change)) {
+      transaction.atCommit(() => {}, heldBytes);
+      return void this.#checks.push((tx) => model.runs.apply(tx, namespaceId, change.command));
+    }
     const call = sortableCallOf(namespaceId, change);
     if (call !== undefined) return this.#addSortable(call, heldBytes);
     this.#endGroups();

@@ -185,8 +185,8 @@ function queuedEvents({ conversation, namespace, enqueue }: Target): RemoteTrans
   const events = conversation.eventsIn(namespace);
   const queue = <Name extends keyof RemoteTransactionEvents>(name: Name) => {
     return async (...given: Parameters<RemoteTransactionEvents[Name]>): Promise<void> => {
-      // The arguments of the other calls are built by the library itself.
-      const args = name === "startBatch" || name === "changeRun" ? given : copyArguments(given);
+      // The arguments of a batch, like a run's command, are built by the library itself.
+      const args = name === "startBatch" ? given : copyArguments(given);
       await enqueue(`events.${name}`, () => Reflect.apply(events[name], events, args));
     };
   };
@@ -198,6 +198,6 @@ function queuedEvents({ conversation, namespace, enqueue }: Target): RemoteTrans
     ack: queue("ack"),
     nack: queue("nack"),
     postpone: queue("postpone"),
-    changeRun: queue("changeRun"),
+    changeRun: (command) => enqueue("events.changeRun", () => events.changeRun(command)),
   };
 }

@@ -26,7 +26,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     namespaces: "create exists setCache getCache",
     bucket: "insertOne listIndexes watch create describe put createView",
     events: `publish subscribe work result reportProgress setFailurePolicy getBatch listBatches
-      listBatchChildren startRun signalRun importRun claimRun writeOutput getRun
+      listBatchChildren startRun signalRun importRun claimRun writeOutput getRun getRunStatus
       listRunSteps listRunSignals listRuns countRuns readOutput schedule pauseSchedule
       runSchedule deleteSchedule previewSchedule configureTopic pauseTopic createGroup pauseGroup
       limitGroup listBlockedKeys publishEncoded subscribeEncoded takeEncoded settleEncoded

@@ -157,6 +157,7 @@ const anyShard = { at: "run", merge: "first" } as const;
 export const runOperations = {
   ...runWriteOperations,
   getRun: define("getRun", get, { at: "run", merge: "custom" }),
+  getRunStatus: define("getRunStatus", get, { at: "run", merge: "custom" }),
   listRunSteps: define("listRunSteps", get, anyShard),
   listRunSignals: define("listRunSignals", get, anyShard),
   listRuns: define("listRuns", list, anyShard),

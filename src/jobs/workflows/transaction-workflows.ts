@@ -1,19 +1,12 @@
 /**
  * Implements `tx.workflows`. An async transaction applies its commands at commit, but signal() and
- * cancel() reply at once. They read the run and predict the reply; if the commit gives another, the
- * transaction has a conflict and runs again.
+ * cancel() reply at once: see engine/library/run-reply-predictor.ts.
  */
 import { checkShape } from "../../engine/common/shape.ts";
 import type { Handle } from "../../engine/library/jobs-api.ts";
 import type { SignalArguments, WorkflowsScope } from "../../engine/library/workflows-api.ts";
-import { unknownRunError } from "../../models/events/runs/run-errors.ts";
-import type {
-  CancelRunRequest,
-  RunAddress,
-  RunCommand,
-} from "../../models/events/run-data/run-requests.ts";
-import { acceptsCancel, acceptsSignals } from "../../models/events/run-data/run-types.ts";
-import { chainAwaitable } from "../job-store.ts";
+import type { CancelRunRequest, RunCommand } from "../../models/events/run-data/run-requests.ts";
+import { chainAwaitable, sendInOrder } from "../job-store.ts";
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
 import { cancelDocument, signalDocument } from "./documents/document-changes.ts";
 import { isDocumentRun, isDocumentRunIn } from "./documents/run-document.ts";
@@ -30,15 +23,6 @@ interface Change {
   inDocument(): Awaitable<boolean>;
 }
 
-/** What an async transaction has done to a run so far. */
-interface PendingRun {
-  lastCall: Promise<unknown>;
-  isStarted?: boolean;
-  isCancelled?: boolean;
-}
-
-const pendingRuns = new WeakMap<object, Map<string, PendingRun>>();
-
 export function cancelRequest(
   ...[workflow, id, options = {}]: Parameters<WorkflowsScope["cancel"]>
 ): CancelRunRequest {
@@ -49,22 +33,20 @@ export function cancelRequest(
 
 export const workflowWriteOperations = {
   start(store: JobStore, tx: JobTransaction, ...args: StartArguments): Awaitable<Handle<never>> {
-    return chainAwaitable(startRequest(args, tx.isSync), (request) => {
-      const change: Change = {
-        command: { operation: "startRun", request },
-        inDocument: () => false,
-      };
-      return chainAwaitable(
-        apply(store, tx, change),
-        () => new WorkflowRunHandle<never>(store, request),
-      );
+    const request = startRequest(args, tx.isSync);
+    const change = chainAwaitable(request, (each): Change => {
+      return { command: { operation: "startRun", request: each }, inDocument: () => false };
     });
+    return chainAwaitable(apply(store, tx, change), () =>
+      chainAwaitable(request, (run) => new WorkflowRunHandle<never>(store, run)),
+    );
   },
   signal(store: JobStore, tx: JobTransaction, ...args: SignalArguments): Awaitable<boolean> {
-    return chainAwaitable(prepareSignal(args, tx.isSync), (signal) => {
+    const change = chainAwaitable(prepareSignal(args, tx.isSync), (signal): Change => {
       const command = { operation: "signalRun", request: signal.request } as const;
-      return apply(store, tx, { command, inDocument: () => signalDocument(tx, signal) });
+      return { command, inDocument: () => signalDocument(tx, signal) };
     });
+    return apply(store, tx, change);
   },
   cancel(store: JobStore, tx: JobTransaction, ...args: Parameters<WorkflowsScope["cancel"]>) {
     const command = { operation: "cancelRun", request: cancelRequest(...args) } as const;
@@ -72,54 +54,19 @@ export const workflowWriteOperations = {
   },
 };
 
-function apply(
-  store: JobStore,
-  tx: JobTransaction,
-  { command, inDocument }: Change,
-): Awaitable<boolean> {
-  const { request } = command;
-  if (tx.isSync)
-    return isDocumentRunIn(tx, request) === true
-      ? inDocument()
-      : tx.events.changeRun(command) === true;
-  const pending = pendingRun(store, tx, request);
-  // Calls on one run keep their order, even if they are not awaited.
-  const reply = pending.lastCall.then(async () => {
-    if (await waitForRequestRate(store, () => isDocumentRun(store, request))) return inDocument();
-    if (pending.isCancelled === true) return false;
-    const expected = await waitForRequestRate(store, () => predictReply(store, command, pending));
-    await tx.events.changeRun({ ...command, expected });
-    if (command.operation === "startRun") pending.isStarted = true;
-    if (command.operation === "cancelRun" && expected === true) pending.isCancelled = true;
-    return expected ?? true;
+function apply(store: JobStore, tx: JobTransaction, given: Awaitable<Change>): Awaitable<boolean> {
+  const prepared = chainAwaitable(given, (change) => {
+    const { request } = change.command;
+    const found = tx.isSync
+      ? isDocumentRunIn(tx, request)
+      : waitForRequestRate(store, () => isDocumentRun(store, request));
+    return chainAwaitable(found, (isDocument) => ({ ...change, isDocument }));
   });
-  pending.lastCall = reply.catch(() => {});
-  return reply;
-}
-
-function pendingRun(
-  { namespace }: JobStore,
-  { attempt }: JobTransaction,
-  { topic, id }: RunAddress,
-): PendingRun {
-  const runs = pendingRuns.get(attempt) ?? new Map<string, PendingRun>();
-  const key = JSON.stringify([namespace, topic, id]);
-  const run = runs.get(key) ?? { lastCall: Promise.resolve() };
-  pendingRuns.set(attempt, runs.set(key, run));
-  return run;
-}
-
-async function predictReply(
-  store: JobStore,
-  { operation, request }: Change["command"],
-  { isStarted = false }: PendingRun,
-): Promise<boolean | undefined> {
-  if (operation === "startRun") return undefined;
-  const { topic, id } = request;
-  const signalId = operation === "signalRun" ? request.signalId : undefined;
-  const run = await store.data().events.getRun({ topic, id, signalId, isBrief: true });
-  if (run === undefined && isStarted) return true;
-  if (operation === "cancelRun") return run !== undefined && acceptsCancel(run, request.undo);
-  if (run === undefined) throw unknownRunError(request);
-  return run.isSignalKnown === true || acceptsSignals(run);
+  const send = ({ command, inDocument, isDocument }: Awaited<typeof prepared>) => {
+    if (isDocument) return inDocument();
+    const wantsReply = !tx.isSync && command.operation !== "startRun";
+    const reply: unknown = tx.events.changeRun({ ...command, wantsReply });
+    return chainAwaitable(reply, (isAccepted) => isAccepted !== false);
+  };
+  return sendInOrder(tx, prepared, send, ({ isDocument }) => isDocument);
 }

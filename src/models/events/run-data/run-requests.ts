@@ -253,6 +253,13 @@ export type RunCommand = {
     readonly request: Parameters<RunWrites[Name]>[0];
     /** The reply that the caller has already acted on. Another reply is a CONFLICT. */
     readonly expected?: boolean | undefined;
+    /** Makes an async transaction return the reply of a signal or cancel, and expect it. */
+    readonly wantsReply?: boolean | undefined;
+    /**
+     * Turns a signal into a check, which changes nothing and precedes the other commands of its
+     * transaction. The reply says whether the run's status has this digest.
+     */
+    readonly seenStatus?: string | undefined;
     /** Whether the caller cannot see the reply. saveRun() then ends no waits. */
     readonly isDeferred?: boolean | undefined;
   };

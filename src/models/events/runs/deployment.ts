@@ -3,6 +3,9 @@
  * also apply to the runs that exist already.
  */
 import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { RunRow } from "../run-data/run-types.ts";
+import type { Topic } from "../topics/topic.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
 import type { DeployWorkflowRequest } from "../run-data/run-requests.ts";
@@ -25,7 +28,18 @@ export interface Deployment {
   readonly uncounted?: number | undefined;
 }
 
-export function readDeployment({ tx, topic }: RunOperation): Deployment | undefined {
+/** What reading needs of a RunOperation. */
+interface RunsView {
+  readonly tx: ReadView;
+  readonly topic: Topic;
+}
+
+export interface ReadRun {
+  readonly row: RunRow;
+  readonly op: RunsView;
+}
+
+export function readDeployment({ tx, topic }: RunsView): Deployment | undefined {
   return readJsonRow(tx, topicPartPrefix(topic.id, "deployment"));
 }
 
@@ -70,12 +84,12 @@ function hasUnfinishedRuns({ tx, topic }: RunOperation): boolean {
  * Whether a stopping run needs a worker to undo its steps. Code that is newer than the run may have
  * an undo function for a step that had none when it ran, and only a replay shows that.
  */
-export function mayNeedUndo(run: OpenRun): boolean {
+export function mayNeedUndo(run: ReadRun): boolean {
   return run.row.hasUndo === true || isOlderThanCode(run);
 }
 
 /** Whether the run has finished steps, and began with an earlier version than the newest worker. */
-export function isOlderThanCode({ row, op }: OpenRun): boolean {
+export function isOlderThanCode({ row, op }: ReadRun): boolean {
   if (row.sequence === 0) return false;
   return (row.firstVersion ?? 0) < Math.max(row.version, readDeployment(op)?.version ?? 0);
 }

@@ -12,6 +12,7 @@ import { isRunRetryable, isRunUnfinished } from "../run-data/run-types.ts";
 import type { RunRow, RunStop } from "../run-data/run-types.ts";
 import { setDeadline } from "./start-run.ts";
 import { isOlderThanCode, mayNeedUndo, requireNewestCode } from "./deployment.ts";
+import type { ReadRun } from "./deployment.ts";
 import { releaseKeySlot, takeKeySlot } from "./key-slots.ts";
 
 export const EXPIRY_CHECK_MS_MIN = 60_000;
@@ -26,7 +27,7 @@ export function errorOfRun({ stop, undoError }: RunRow): string | undefined {
 export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): void {
   const { row, op } = run;
   const isFinished = !isRunUnfinished(row);
-  const mustUndo = isFinished ? hasStepsLeftToUndo(run) : mayNeedUndo(run);
+  const mustUndo = cancelMustUndo(run);
   // Only a worker can record the end in the document of a run that 0.2.0 started. That
   // library cancels the document itself, together with the event.
   const hasDocument = row.documentSignals !== undefined && !isEventGone;
@@ -50,10 +51,19 @@ export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): voi
   if (!isScheduled) scheduleRun(run, op.now);
 }
 
-/** A run that needs force has already reversed its steps by hand. */
-function hasStepsLeftToUndo(run: OpenRun): boolean {
+export function cancelMustUndo(run: ReadRun): boolean {
+  if (isRunUnfinished(run.row)) return mayNeedUndo(run);
   const { undoError, stop } = run.row;
+  // A run that needs force has already reversed its steps by hand.
   return undoError !== undefined || (stop?.needsForce !== true && isOlderThanCode(run));
+}
+
+/**
+ * Whether a cancellation only repeats the failed undo of a child. It then keeps the run's stop, so
+ * that a retry of the parent can still continue the run.
+ */
+export function isRepairable({ stop, undoError, parent }: RunRow): boolean {
+  return undoError !== undefined && parent !== undefined && stop?.isResumable === true;
 }
 
 /** Ends the run as its `stop` says, or else as completed. */

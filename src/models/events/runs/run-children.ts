@@ -2,7 +2,9 @@
 import { must } from "../../../base/assert.ts";
 import { readKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import { rowsUnder, runRowKey } from "./run-keys.ts";
+import type { RunDataKeys } from "./run-keys.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { CANCELS_PER_OPERATION } from "../results/outbox.ts";
 import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
@@ -80,7 +82,7 @@ function recordDeadChild(run: OpenRun, link: StepLink, child: StartedChild): voi
   op.send(child, { kind: "disownChild", link, stop: stopOfChildren(row.stop), isLate: true });
 }
 
-function stopOfChildren({ state, skipsUndo, isResumable = state === "failed" }: RunStop) {
+export function stopOfChildren({ state, skipsUndo, isResumable = state === "failed" }: RunStop) {
   return { state: "cancelled", skipsUndo, isResumable } as const;
 }
 
@@ -91,9 +93,8 @@ export function cancelChildren(run: OpenRun): void {
   const start = prefixUpperBound(keys.named("openChild", row.cancelChildrenAfter ?? ""));
   const stop = stopOfChildren(must(row.stop));
   if (row.cancelChildrenAfter === undefined) {
-    for (const name of stepNamesIn(run, "deadChild")) {
-      op.send(deadChildOf(run, name), { kind: "disownChild", link: linkTo(run, name), stop });
-    }
+    for (const [name, child] of deadChildrenOf(tx, keys))
+      op.send(child, { kind: "disownChild", link: linkTo(run, name), stop });
   }
   const limit = CANCELS_PER_OPERATION;
   const names = Array.from(tx.range(start, prefixUpperBound(prefix), { limit }), ([key, value]) => {
@@ -105,10 +106,15 @@ export function cancelChildren(run: OpenRun): void {
   row.cancelChildrenAfter = hasMore ? (names.at(-1) ?? row.cancelChildrenAfter ?? "") : undefined;
 }
 
-/** Earlier releases stored an empty row. The step has the address of its first start only. */
-function deadChildOf({ tx, keys }: OpenRun, step: string): RunAddress {
-  const value = must(tx.get(keys.named("deadChild", step)));
-  return value.length > 0 ? decodeJsonRowValue(value) : must(findStep(tx, keys, step)?.child);
+/** Returns the children and jobs whose failure has ended a step, with the name of that step. */
+export function deadChildrenOf(view: ReadView, keys: RunDataKeys): [string, RunAddress][] {
+  const prefix = keys.part("deadChild");
+  return Array.from(rowsUnder(view, prefix), ([key, value]) => {
+    const step = readKeyText(key, prefix.length).text;
+    // Earlier releases stored an empty row. The step has the address of its first start only.
+    const child = value.length > 0 ? decodeJsonRowValue<RunAddress>(value) : undefined;
+    return [step, child ?? must(findStep(view, keys, step)?.child)];
+  });
 }
 
 /**

@@ -1,9 +1,13 @@
 /** Reads workflow runs and output streams. Every reply has a bounded size. */
 import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { readJsonRow } from "../results/batch-rows.ts";
+import { batchRowKeys, readJsonRow } from "../results/batch-rows.ts";
 import { decodeJsonRowValue, eventOffsetFromKeySuffix } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
+import { cancelMustUndo, isRepairable } from "./end-run.ts";
+import { deadChildrenOf } from "./run-children.ts";
+import { tagsOfRun } from "./run-scheduling.ts";
+import type { RunStatus, RunStatusRequest } from "./run-status.ts";
 import { infoOfRun, listRuns } from "./list-runs.ts";
 import type { ListRunsRequest, RunInfo, RunPage } from "./list-runs.ts";
 import type { RunCounts } from "./open-run.ts";
@@ -20,8 +24,6 @@ import { findStartEvent, newRunRow, requestOfEvent } from "./start-run.ts";
 export interface GetRunRequest extends RunAddress {
   /** Whether to leave out the input, the result and the names of the streams. */
   readonly isBrief?: boolean | undefined;
-  /** Asks for `isSignalKnown`. */
-  readonly signalId?: string | undefined;
 }
 
 /** A run without its steps and signals. */
@@ -33,7 +35,6 @@ export interface RunDetails
   readonly input?: string | undefined;
   readonly result?: string | undefined;
   readonly streams?: readonly string[] | undefined;
-  readonly isSignalKnown?: boolean | undefined;
 }
 
 /** Reads a page of steps: those with the given names, or else those from the index `from`. */
@@ -69,6 +70,7 @@ export interface OutputPage {
 /** The operations that read runs. */
 export interface RunReads {
   getRun(request: GetRunRequest): RunDetails | undefined;
+  getRunStatus(request: RunStatusRequest): RunStatus;
   listRunSteps(request: ListRunStepsRequest): readonly StepRow[];
   listRunSignals(request: ListRunSignalsRequest): RunSignalPage;
   listRuns(request: ListRunsRequest): RunPage;
@@ -79,6 +81,7 @@ export interface RunReads {
 /** The reader of a topic that does not exist. */
 export const noRuns: RunReads = {
   getRun: () => undefined,
+  getRunStatus: () => undefined,
   listRunSteps: () => [],
   listRunSignals: () => ({ items: [] }),
   listRuns: () => ({ items: [] }),
@@ -86,29 +89,64 @@ export const noRuns: RunReads = {
   readOutput: () => ({ chunks: [], isFinished: true }),
 };
 
+export interface RunReaderDependencies extends RunDependencies {
+  /** Whether a plain publish with this id would be a duplicate. */
+  isIdUsed(view: ReadView, topic: Topic, id: string): boolean;
+}
+
 export class RunReader implements RunReads {
   readonly #view: ReadView;
   readonly #topic: Topic;
-  readonly #deps: RunDependencies;
+  readonly #deps: RunReaderDependencies;
 
-  constructor(view: ReadView, topic: Topic, deps: RunDependencies) {
+  constructor(view: ReadView, topic: Topic, deps: RunReaderDependencies) {
     this.#view = view;
     this.#topic = topic;
     this.#deps = deps;
   }
 
-  getRun({ id, isBrief = false, signalId }: GetRunRequest): RunDetails | undefined {
+  getRun({ id, isBrief = false }: GetRunRequest): RunDetails | undefined {
     const view = this.#view;
     const row = this.#row(id);
     if (row === undefined) return this.#runOfEvent(id);
     const keys = this.#keys(id);
-    const isSignalKnown =
-      signalId === undefined ? undefined : view.get(keys.named("signalId", signalId)) !== undefined;
-    const details = { ...detailsOf(id, row), isSignalKnown };
+    const details = detailsOf(id, row);
     if (isBrief) return details;
     const input = readTextRow(view, keys.part("input"));
     const result = readTextRow(view, keys.part("result"));
     return { ...details, input, result, streams: listStreams(view, keys) };
+  }
+
+  getRunStatus({ id, signalId, child }: RunStatusRequest): RunStatus {
+    const [view, topic] = [this.#view, this.#topic];
+    const row = this.#row(id);
+    if (row === undefined) return this.#statusOfEvent(id);
+    const keys = this.#keys(id);
+    const { state, historyId, parent, stop } = row;
+    const isChild = ([, dead]: [string, RunAddress]) =>
+      dead.topic === child?.topic && dead.id === child.id;
+    return {
+      state,
+      historyId,
+      parent,
+      stop: stop && { state: stop.state, isResumable: stop.isResumable, skipsUndo: stop.skipsUndo },
+      tags: tagsOfRun(row),
+      mustUndo: cancelMustUndo({ row, op: { tx: view, topic } }),
+      isRepairable: isRepairable(row),
+      isImported: row.documentSignals !== undefined,
+      isAwaited: parent && view.get(batchRowKeys.link(topic.id, id)) !== undefined,
+      isSignalKnown:
+        signalId !== undefined && view.get(keys.named("signalId", signalId)) !== undefined,
+      isDeadChild: child && deadChildrenOf(view, keys).some(isChild),
+    };
+  }
+
+  #statusOfEvent(id: string): RunStatus {
+    const { events, isIdUsed } = this.#deps;
+    const event = findStartEvent(this.#view, events, { topic: this.#topic, id });
+    if (event !== undefined)
+      return { state: "running", historyId: 0, tags: event.meta, isEventOnly: true };
+    return isIdUsed(this.#view, this.#topic, id) ? { state: "unknown" } : undefined;
   }
 
   listRunSteps({ id, from = 0, limit, names }: ListRunStepsRequest): StepRow[] {

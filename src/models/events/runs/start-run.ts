@@ -125,7 +125,7 @@ export function startRun(op: RunOperation, request: StartRunRequest): boolean {
 }
 
 /** Returns the version of the run that the event starts, or undefined if it starts none. */
-export function versionOfStartEvent({ meta }: DecodedEvent): number | undefined {
+export function versionOfStartEvent({ meta }: Pick<DecodedEvent, "meta">): number | undefined {
   const tag = meta[RUN_EVENT_TAG];
   if (tag === undefined) return 0;
   const digits = tag.startsWith(CALL_TAG_PREFIX) ? tag.slice(CALL_TAG_PREFIX.length) : "";

@@ -19,7 +19,7 @@ import type { DraftedEnds } from "../changes/drafted-ends.ts";
 import type { EventChange } from "../changes/pending-event-editor.ts";
 import { EndDrafter } from "./end-drafter.ts";
 import type { EndDrafterDependencies, RunEndsToDraft } from "./end-drafter.ts";
-import { cancelRun, retryRun } from "./end-run.ts";
+import { cancelRun, isRepairable, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
 import { DraftedRunCommands } from "./drafted-commands.ts";
@@ -31,7 +31,6 @@ import { RunOperation } from "./open-run.ts";
 import { writeOutput } from "./output-streams.ts";
 import type { RunMessage } from "../results/run-message.ts";
 import type { RunCancellation } from "./run-cancellation.ts";
-import type { RunDependencies } from "./run-dependencies.ts";
 import { formatRunLabel, unknownRunError } from "./run-errors.ts";
 import { RunEventAdapter } from "./run-event-adapter.ts";
 import type { RunEventAdapterDependencies } from "./run-event-adapter.ts";
@@ -39,7 +38,7 @@ import { addSignal, checkInboxSpace, isSignalKnown } from "./run-inbox.ts";
 import { isWorkflowTopic, runRowKey } from "./run-keys.ts";
 import { receiveRunMessage } from "./run-messages.ts";
 import { noRuns, RunReader } from "./run-reader.ts";
-import type { RunReads } from "./run-reader.ts";
+import type { RunReaderDependencies, RunReads } from "./run-reader.ts";
 import type {
   CancelRunRequest,
   RunCommand,
@@ -47,6 +46,7 @@ import type {
   SaveRunRequest,
   SignalRunRequest,
 } from "../run-data/run-requests.ts";
+import { digestOfStatus } from "./run-status.ts";
 import { RunTimers } from "./run-timers.ts";
 import type { RunTimerDependencies } from "./run-timers.ts";
 import {
@@ -89,7 +89,7 @@ export type WorkflowRunsDependencies = RunEventAdapterDependencies &
 export class WorkflowRuns {
   readonly timers: RunTimers;
   readonly #catalog: TopicCatalog;
-  readonly #deps: RunDependencies;
+  readonly #deps: RunReaderDependencies;
   readonly #capabilities: WorkflowRunsDependencies["capabilities"];
   readonly #quota: NewRunWorkQuota;
   readonly #backlog: LargeBatches["backlog"];
@@ -112,6 +112,7 @@ export class WorkflowRuns {
       events: new RunEventAdapter(deps),
       send: (tx, message) => results.outbox.send(tx, message),
       reportEnd: (tx, event, end) => results.batches.count(tx, event, end),
+      isIdUsed: (view, { ref }, id) => deps.changes.isKnown(ref, Buffer.from(id), view),
       wakeAt: (topic, at) => this.timers.wakeAt(topic.id, at),
     };
     const { tip } = deps.shard;
@@ -136,7 +137,7 @@ export class WorkflowRuns {
     namespaceId: number,
     command: RunCommand & Partial<Pick<RunOperation, "draftedSteps">>,
   ): RunReply {
-    const { operation, request, expected } = command;
+    const { operation, request } = command;
     const ref = topicRef(namespaceId, request.topic);
     const isDefault = operation === "deployWorkflow" && !hasDeployedSettings(request);
     // The topic of a workflow without settings stays as it is until it has a run.
@@ -147,6 +148,10 @@ export class WorkflowRuns {
     // A run may so far be only an unpublished child of a batch.
     for (const id of ["id" in request && request.id, "newId" in request && request.newId])
       if (typeof id === "string") this.#backlog.publishNow(tx, topic, id);
+    if (command.seenStatus !== undefined && operation === "signalRun") {
+      const status = digestOfStatus(this.reader(tx, ref).getRunStatus(request));
+      return checkedReply(command, status === command.seenStatus);
+    }
     const reply =
       topic === undefined
         ? replyWithoutTopic(command)
@@ -155,8 +160,7 @@ export class WorkflowRuns {
             return this.#applyIfSupported(op, command);
           });
     if (reply === true) this.#quota.check(tx, namespaceId, command);
-    if (expected === undefined || reply === expected) return reply;
-    throw new CronosError("CONFLICT", `A run in ${request.topic} changed during the transaction`);
+    return checkedReply(command, reply);
   }
 
   /** Drafts valid commands in time slices. The caller must release the result's draft. */
@@ -380,6 +384,11 @@ function applyCommand(op: RunOperation, { operation, request, isDeferred }: RunC
   }
 }
 
+function checkedReply({ request, expected }: RunCommand, reply: RunReply): RunReply {
+  if (expected === undefined || reply === expected) return reply;
+  throw new CronosError("CONFLICT", `A run in ${request.topic} changed during the transaction`);
+}
+
 function replyWithoutTopic({ operation, request }: RunCommand): false {
   if (operation === "cancelRun" || operation === "deployWorkflow") return false;
   throw "deliveryId" in request ? unknownDeliveryError() : unknownRunError(request);
@@ -401,10 +410,7 @@ function cancel(op: RunOperation, { undo = true, ...target }: CancelRunRequest):
   const run = findOrCreateRun(op, target);
   if (run === undefined || !acceptsCancel(run.row, undo)) return false;
   op.tx.useReserve();
-  const { stop, undoError, parent } = run.row;
-  // Repeating the failed undo of a child must not keep a retry of its parent from continuing it.
-  const isRepair =
-    undo && undoError !== undefined && parent !== undefined && stop?.isResumable === true;
-  cancelRun(run, isRepair ? stop : { state: "cancelled", skipsUndo: undo ? undefined : true });
+  const kept = undo && isRepairable(run.row) ? run.row.stop : undefined;
+  cancelRun(run, kept ?? { state: "cancelled", skipsUndo: undo ? undefined : true });
   return true;
 }

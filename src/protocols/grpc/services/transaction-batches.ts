@@ -9,8 +9,9 @@
  * step, whose result has a null in place of each result of the other requests.
  *
  * The response's value is an encoded DataList of these results; operations on events and series
- * have none. It is also stored with the token, and a lookup returns it. An error has the further
- * fields `hasBegun`, `request` (the position of the failed one) and `result` (the unexpected one).
+ * have none, except for a run's command with `wantsReply`. It is also stored with the token, and a
+ * lookup returns it. An error has the further fields `hasBegun`, `request` (the position of the
+ * failed one) and `result` (the unexpected one).
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -152,8 +153,11 @@ class AtomicRequest {
     if (isDeferredOperation(operation)) {
       const request = expectation.boolean ? this.#withResults(inner.request) : inner.request;
       this.#sequence.attributeTo(position);
-      await runTransactionRequest(stream, { ...inner, request });
-      return this.#sequence.attributeTo(undefined);
+      const reply = await runTransactionRequest(stream, { ...inner, request });
+      this.#sequence.attributeTo(undefined);
+      if (typeof reply !== "boolean") return undefined;
+      this.#results.push(() => reply);
+      return this.#addItem(encodeDataValue(reply));
     }
     const reply = (await runTransactionRequest(stream, inner)) ?? undefined;
     const result = (): unknown => resultOf(operation, reply);

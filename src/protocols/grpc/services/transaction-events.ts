@@ -52,12 +52,12 @@ const selectorOptions = { prefix: "text", at: "number" } as const;
  *   events.ack          delivery, result
  *   events.nack         delivery, error, { delayMs, stack, final }
  *   events.postpone     delivery, delay in ms
- *   events.changeRun    a RunCommand as JSON
+ *   events.changeRun    a RunCommand as JSON; with `wantsReply` it returns a boolean
  */
 export async function runEventOperation(
   conversation: LibrarySession,
   change: EventOperationRequest,
-): Promise<void> {
+): Promise<boolean | void> {
   const { namespace, args, operation } = change;
   const events = conversation.eventsIn(namespace);
   switch (operation) {

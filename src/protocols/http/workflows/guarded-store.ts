@@ -43,7 +43,6 @@ export function createPermissionCheckedStore(db: Database, caller: OperationCall
           const writer: JobTransaction = {
             now: db.clock.now(),
             isSync: false,
-            attempt: tx,
             events: guarded(tx.eventsIn(namespace), eventOperations, caller),
             bucket: <T extends object>(name: string) => {
               return guardBucket(tx.bucket<T>(name, namespace), name);

@@ -114,6 +114,11 @@ export class DividedTopicFanOut {
     return (await this.#all("getRun", [request])).find((run) => run !== undefined);
   }
 
+  async getRunStatus(...[request]: TopicCallArguments<"getRunStatus">) {
+    const known = (await this.#all("getRunStatus", [request])).filter((each) => each !== undefined);
+    return known.find(({ state }) => state !== "unknown") ?? known[0];
+  }
+
   /** The first chunk consolidates the topic, so there is none yet. */
   async readOutput(...[request]: TopicCallArguments<"readOutput">) {
     const pages = await this.#all("readOutput", [request]);

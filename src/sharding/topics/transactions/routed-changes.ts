@@ -25,6 +25,7 @@ import { runInSlices } from "../../../ports/run-slice.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { activeTraceFields } from "../../../ports/trace-context.ts";
 import { invalidWriteSizeError } from "../../../shard/operation.ts";
+import { isRunCheck } from "../../../engine/library/deferred-event-operation.ts";
 import type { RuntimeDiscoveredLocks } from "../../keys/discovered-locks.ts";
 import type { TopicLockRequest } from "../../keys/several-keys.ts";
 import {
@@ -75,6 +76,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   readonly #needsMetaShard: boolean;
   readonly #names: TopicLockRequest["names"];
   #added: PendingTopicChange[] = [];
+  readonly #checks: PendingTopicChange[] = [];
   /**
    * Changes that are not sent to any shard, but whose topics the commit also waits for, for example
    * while they move.
@@ -105,7 +107,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     const trace = given.kind === "publish" && activeTraceFields();
     const change = trace ? { ...given, options: { ...given.options, trace } } : given;
     const added = { change, results: new Map() };
-    this.#added.push(added);
+    (isRunCheck(change) ? this.#checks : this.#added).push(added);
     return added;
   }
 
@@ -166,6 +168,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     try {
       if (!this.#batches.isEmpty) this.#added = await this.#batches.insertInto(this.#added);
       if (this.#mayGroup) await this.#group();
+      if (this.#checks.length > 0) this.#added = [...this.#checks, ...this.#added];
       const created = this.#newTopics();
       const committed = await this.#route(commit);
       if (this.#awaited.length > 0) await this.#results();
