@@ -390,6 +390,11 @@ export class ShardingRuntime implements CrossShardServices {
     };
   }
 
+  mayHaveOtherBucket(namespaceId: number, workflowTopic: string): boolean {
+    const { workflowBuckets } = this.documents;
+    return this.links.own !== META_SHARD && !workflowBuckets.lacks(namespaceId, workflowTopic);
+  }
+
   otherCompactions(request: CompactionRequest): Promise<CompactionStatus[]> {
     const all = shardNumbers(requiredShardProcessCount(this.#own.shard.tip));
     const others = all.filter((shard) => shard !== this.links.own);

@@ -160,4 +160,25 @@ for (const layout of libraryLayouts) {
     await assert.rejects(failing, { code: "INVALID_ARGUMENT" });
     assert.equal(await db.workflows.get(kid, "lost"), undefined);
   });
+
+  test(`${layout}: calls on db.workflows keep their order if they are not awaited`, async (t) => {
+    const { db, other } = await start(t, layout, []);
+    const { workflows, events } = db;
+    const topic = "workflow.kid";
+    // An upgraded database still has the bucket in which 0.2.0 stored its runs.
+    if (!layout.endsWith("shards")) await db.bucket(topic).insert({ _id: "old" });
+    const replies = await Promise.all([
+      workflows.start(kid, "cancelled", undefined).then(({ id }) => id),
+      events.cancel({ topic, ids: ["cancelled"] }),
+      workflows.retry(kid, "cancelled"),
+      workflows.fork(kid, "cancelled", { id: "moved" }).then(({ id }) => id),
+      events.reschedule({ topic, ids: ["cancelled", "moved"] }, other.clock.now() + dayMs),
+      workflows.cancel(kid, "late"),
+      events.publish({ topic, id: "late", payload: "null" }).then(({ duplicate }) => duplicate),
+      workflows.signal(kid, "late", "go"),
+      workflows.cancel(kid, "late"),
+    ]);
+    assert.deepEqual(replies, ["cancelled", 1, true, "moved", 2, false, false, true, true]);
+    assert.equal(await stateOf(db, "kid", "late"), "cancelled, 1 signals");
+  });
 }

@@ -87,6 +87,7 @@ function findConclusionMismatch({
 const names = optional(boundedList(name));
 const limit = optional(integerBetween(1));
 const address = { topic: workflowTopic, id: name };
+const target = { ...address, unlessDocument: optional(flag) };
 const delivery = { topic: workflowTopic, deliveryId: token, id: optional(name) };
 const scheduling = {
   at: optional(keyNumber),
@@ -105,7 +106,7 @@ const trace = objectWithFields({
   traceparent: textBetween(1, 55),
   tracestate: optional(textBetween(1, 512)),
 });
-const start = { ...address, ...scheduling, ...input, ...settings, trace: optional(trace) };
+const start = { ...target, ...scheduling, ...input, ...settings, trace: optional(trace) };
 const signal = { name, data: payload, at: keyNumber, id: optional(name) };
 const failure = { error: errorText, stack: optional(errorText) };
 
@@ -210,8 +211,6 @@ const importRun = consistentObject<writes.ImportRunRequest>(
   },
 );
 
-const target = { ...address, isStoredOnly: optional(flag) };
-
 const writeShapes: Record<keyof writes.RunWrites, Shape> = {
   startRun: consistentObject<writes.StartRunRequest>(start, findDueTimeMismatch),
   signalRun: objectWithFields<writes.SignalRunRequest>({
@@ -223,7 +222,7 @@ const writeShapes: Record<keyof writes.RunWrites, Shape> = {
   cancelRun: objectWithFields<writes.CancelRunRequest>({ ...target, undo: optional(flag) }),
   retryRun: objectWithFields<writes.RetryRunRequest>({ ...target, force: optional(flag) }),
   forkRun: objectWithFields<writes.ForkRunRequest>({
-    ...address,
+    ...target,
     newId: name,
     version: optional(count),
     from: optional(name),

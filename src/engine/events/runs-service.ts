@@ -13,6 +13,9 @@ import { checkRunRequest } from "./run-request-shapes.ts";
 import { withCallerTrace } from "./run-trace.ts";
 import type { RunsApi } from "./runs-api.ts";
 import type { SharedEventServices } from "./shared-event-services.ts";
+import { CronosError } from "../../base/errors.ts";
+import { formatRunLabel } from "../../models/events/runs/run-errors.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import { must } from "../../base/assert.ts";
 
 type RequestOf<Name extends keyof RunsApi> = Parameters<RunsApi[Name]>[0];
@@ -137,10 +140,28 @@ export class RunsService implements RunsApi {
     // The compiler cannot relate the request and the reply to a generic operation name.
     const command = withCallerTrace({ operation, request } as RunCommand);
     const reply = await shard.execute(
-      (tx) => model.runs.apply(tx, this.#namespaceId(), command),
+      (tx) => {
+        if ("unlessDocument" in request && request.unlessDocument === true)
+          this.#refuseDocument(tx, command);
+        return model.runs.apply(tx, this.#namespaceId(), command);
+      },
       "deliveryId" in request ? "due" : "request",
     );
     return reply as ReturnType<RunWrites[Name]>;
+  }
+
+  /** A run that has rows needs no document, except that a retry reopens its mirror. */
+  #refuseDocument(tx: Transaction, { operation, request }: RunCommand): void {
+    const { mayHaveRunDocument } = this.#parts.options;
+    const { topic } = request;
+    for (const id of [must(request.id), ...("newId" in request ? [request.newId] : [])]) {
+      if (mayHaveRunDocument?.(tx, this.#namespaceId(), { topic, id }) !== true) continue;
+      const status = this.#reader(topic).getRunStatus({ topic, id });
+      const hasRows = status !== undefined && status.state !== "unknown" && !status.isEventOnly;
+      if (hasRows && operation !== "retryRun") continue;
+      const text = `${formatRunLabel({ topic, id })} may be a document of release 0.2.0`;
+      throw new CronosError("EXPECTATION_FAILED", text);
+    }
   }
 
   async #read<Reply>(

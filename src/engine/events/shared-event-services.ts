@@ -1,6 +1,8 @@
 /** Creates the specialized event services, which all namespaces of a shard share. */
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { RunAddress } from "../../models/events/run-data/run-requests.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { EventResultsService } from "./results-service.ts";
 import type { BindingExistenceChecks } from "./bound-groups.ts";
@@ -24,6 +26,8 @@ export interface EventsServiceOptions {
   readonly warn: (message: string) => void;
   /** Returns a namespace's full name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
+  /** Returns false if release 0.2.0 certainly has no document for the run. */
+  readonly mayHaveRunDocument?: (view: ReadView, namespaceId: number, run: RunAddress) => boolean;
   /** Checks whether a binding exists. If omitted, there are no bindings. */
   readonly bindings?: BindingExistenceChecks;
 }

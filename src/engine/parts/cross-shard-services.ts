@@ -24,6 +24,8 @@ export interface CrossShardServices {
   zmapOf(namespace: string): ZMapApi;
   /** Extends a meta shard session so that its library transactions can span shards. */
   spread(session: Session): CrossShardSession;
+  /** Whether a workflow may have a bucket that this shard lacks. It is absent on a follower. */
+  mayHaveOtherBucket?(namespaceId: number, workflowTopic: string): boolean;
   /** Passes the request to every other shard. It is absent on a follower. */
   otherCompactions?(request: CompactionRequest): Promise<readonly CompactionStatus[]>;
   /** Flushes every other shard. It is absent on a follower. */

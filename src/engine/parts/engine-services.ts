@@ -57,6 +57,8 @@ import type { WebhookManagerDependencies } from "../webhooks/webhook-manager.ts"
 import { ReadSpooler } from "../common/read-spooler.ts";
 import { createQueryService } from "./create-query-service.ts";
 import { createSeriesModels } from "./create-series-models.ts";
+import { encodeDocument } from "../../bson/write.ts";
+import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { CrossShardServices } from "./cross-shard-services.ts";
 import type { StartedShard } from "./start-shard.ts";
 
@@ -142,6 +144,19 @@ export class EngineServices {
       ...deps,
       ...running,
       namespaceName: (id) => this.namespaces.pathOf(id),
+      mayHaveRunDocument: (view, namespaceId, { topic, id }) => {
+        const bucket = this.documents.shardParts.parts.buckets.catalog.find(
+          view,
+          namespaceId,
+          topic,
+        );
+        if (host.shards !== undefined)
+          return (
+            bucket !== undefined || host.shards.mayHaveOtherBucket?.(namespaceId, topic) !== false
+          );
+        const document = encodeDocument(new Map([["_id", id]]));
+        return bucket !== undefined && view.get(documentRowKey(bucket, document)) !== undefined;
+      },
       bindings: {
         isOfSeries: (id, name) => this.seriesModels.bindings.get(id, name) !== undefined,
         isOfDocuments: (id, name) => this.documentBindings.has(id, name),

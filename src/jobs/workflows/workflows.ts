@@ -3,6 +3,7 @@ import { checkShape } from "../../engine/common/shape.ts";
 import { isInAsyncTransaction } from "../../engine/library/transaction-limiter.ts";
 import type { WorkflowsApi } from "../../engine/library/workflows-api.ts";
 import { workflowShape } from "../job-arguments.ts";
+import { chainAwaitable } from "../job-store.ts";
 import type { JobStore } from "../job-store.ts";
 import { getRun, listRuns } from "./read-runs.ts";
 import { cancelRun, forkRun, retryRun, signalRun, startRun } from "./run-changes.ts";
@@ -20,13 +21,15 @@ export function createWorkflowsApi(store: JobStore): WorkflowsApi {
   return {
     start: async (...args) => {
       if (isInAsyncTransaction()) return store.write((tx) => nested.start(store, tx, ...args));
-      const request = await startRequest(args);
-      await startRun(store, request);
-      return new WorkflowRunHandle(store, request);
+      // Without an async schema, nothing may be awaited here, or a later call would come first.
+      return chainAwaitable(startRequest(args), async (request) => {
+        await startRun(store, request);
+        return new WorkflowRunHandle<never>(store, request);
+      });
     },
     signal: async (...args) => {
       if (isInAsyncTransaction()) return store.write((tx) => nested.signal(store, tx, ...args));
-      return signalRun(store, await prepareSignal(args));
+      return chainAwaitable(prepareSignal(args), (signal) => signalRun(store, signal));
     },
     cancel: async (...args) => {
       if (isInAsyncTransaction()) return store.write((tx) => nested.cancel(store, tx, ...args));

@@ -136,6 +136,10 @@ export class ShardedDocumentService implements DocumentRouter {
     this.#historyPlacer?.enable();
   }
 
+  get workflowBuckets(): CatalogReplicator["workflowBuckets"] {
+    return this.#host.catalog.workflowBuckets;
+  }
+
   /** Whether commands on documents may need other shards than the meta shard. */
   get hasRemoteBuckets(): boolean {
     return this.#host.catalog.hasRemoteBuckets;

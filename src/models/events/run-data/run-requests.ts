@@ -29,15 +29,18 @@ export interface RunInput {
 }
 
 /** Starts a run, unless one with this id exists. */
-export interface StartRunRequest extends RunAddress, RunScheduling, RunInput, RunSettings {
+export interface StartRunRequest extends RunTarget, RunScheduling, RunInput, RunSettings {
   /** The trace context of the first event. Default: the caller's. */
   readonly trace?: { readonly traceparent: string; readonly tracestate?: string } | undefined;
 }
 
 /** Identifies a run, which so far may be only the plain event that starts it. */
 export interface RunTarget extends RunAddress {
-  /** Ignores such an event. 0.2.0 may be executing it, with the history in a document. */
-  readonly isStoredOnly?: boolean | undefined;
+  /**
+   * Fails with EXPECTATION_FAILED if the request may concern a run that 0.2.0 keeps in a document.
+   * It has no effect in a transaction.
+   */
+  readonly unlessDocument?: boolean | undefined;
 }
 
 /** Stores a signal for a run. */
@@ -60,7 +63,7 @@ export interface RetryRunRequest extends RunTarget {
 }
 
 /** Starts the run `newId` with the input of a run, and its steps before the step `from`. */
-export interface ForkRunRequest extends RunAddress {
+export interface ForkRunRequest extends RunTarget {
   readonly newId: string;
   /** The lowest version that may execute the new run. */
   readonly version?: number | undefined;

@@ -164,12 +164,9 @@ export function findStartEvent(
 }
 
 /** Returns the run. If so far it is only a plain event, it is stored first. */
-export function findOrCreateRun(
-  op: RunOperation,
-  { id, isStoredOnly }: RunTarget,
-): OpenRun | undefined {
+export function findOrCreateRun(op: RunOperation, { id }: RunTarget): OpenRun | undefined {
   const known = op.find(id);
-  if (known !== undefined || isStoredOnly === true) return known;
+  if (known !== undefined) return known;
   const event = findStartEvent(op.tx, op.deps.events, { topic: op.topic, id });
   if (event === undefined) return undefined;
   const run = createRun(op, requestOfEvent(event));
