@@ -95,6 +95,7 @@ export class InteractiveTransaction implements Transaction {
   readonly #idle: IdleTimer;
   #ended: CronosError | undefined;
   #failed: ReadWriteSet | undefined;
+  #conditions: Set<Key> | undefined;
   #consumed: { bytes: number } | undefined;
 
   constructor(host: InteractiveTransactionServices, options: InteractiveTransactionOptions = {}) {
@@ -310,6 +311,14 @@ export class InteractiveTransaction implements Transaction {
     this.#hooks.atCommit.push(run);
   }
 
+  /**
+   * Names a row that an atCommit() callback tests, and of which only some changes are conflicts. A
+   * retry reserves it against those changes: see Shard.whenConditionsFree().
+   */
+  addCondition(key: Key): void {
+    (this.#conditions ??= new Set()).add(key);
+  }
+
   /** The newest callback of atCommit() that has not been undone. */
   get lastAtCommit(): object | undefined {
     return this.#hooks.atCommit.at(-1);
@@ -442,6 +451,9 @@ export class InteractiveTransaction implements Transaction {
       for (const run of [...this.#hooks.applied, ...this.#hooks.durable]) run();
       return undefined;
     }
+    // Conditions are tested only at the end, after drafts that may take longer than the idle time.
+    if (this.#priority !== undefined && this.#conditions !== undefined)
+      this.#host.turns.markCommitting(this.#priority);
     let isApplied = false;
     const finish = async (staged?: StagedWrites): Promise<CommitPosition> => {
       if (this.#reads.isTooOld) await this.#reads.catchUp();
@@ -468,7 +480,12 @@ export class InteractiveTransaction implements Transaction {
       if (isCronosError(error, "CONFLICT")) {
         const reads = this.#reads.toKeySet();
         const dependencies = this.#reads.withAssumedKeys(reads);
-        this.#failed = { reads, dependencies, writes: this.#written() };
+        this.#failed = {
+          reads,
+          dependencies,
+          conditions: this.#conditions,
+          writes: this.#written(),
+        };
         const { key } = error.details;
         this.hasReadConflict = typeof key === "string" && !this.#rows.isWritten(key);
       }

@@ -126,6 +126,8 @@ export interface ReadWriteSet {
   readonly writes: KeyRangeSet;
   /** Like `reads`, with the rows of which only a part matters, such as the header of a hash. */
   readonly dependencies?: KeyRangeSet;
+  /** See InteractiveTransaction.addCondition(). */
+  readonly conditions?: ReadonlySet<Key> | undefined;
 }
 
 /**
@@ -235,6 +237,12 @@ export class RetryPriorityRegistry {
   markUsed(priority: RetryPriority): void {
     const state = this.#priorities.get(priority);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
+  }
+
+  /** Suspends the idle time of a priority whose transaction is committing. */
+  markCommitting(priority: RetryPriority): void {
+    const state = this.#priorities.get(priority);
+    if (state !== undefined) state.usedAt = Number.POSITIVE_INFINITY;
   }
 
   /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */

@@ -98,6 +98,22 @@ export class RowReservations {
     }
   }
 
+  /** Returns a promise if `peek` reports a row that is a reserved condition, and `isChanged`. */
+  whenConditionsFree(
+    peek: (sink: WriteSink) => void,
+    isChanged: (row: Key) => boolean,
+  ): Promise<void> | undefined {
+    for (const priority of this.#active.keys()) {
+      const { conditions } = priority.footprint;
+      if (conditions === undefined) continue;
+      const rows: Key[] = [];
+      const put = (row: Key): void => void (conditions.has(row) && rows.push(row));
+      peek({ put, delete: put, deleteRange: () => {} });
+      if (rows.some(isChanged)) return this.#wait(priority);
+    }
+    return undefined;
+  }
+
   #wait(priority: RetryPriority): Promise<void> {
     const alive = realClock.keepAlive();
     return priority.ended.then(() => alive.cancel());

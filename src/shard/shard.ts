@@ -17,6 +17,7 @@
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import { shardTimeMs } from "../base/ids.ts";
+import type { Key } from "../base/key.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { LogRecord } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -327,6 +328,11 @@ export class Shard {
    */
   respectReservations(): void {
     if (!this.reservations.isEmpty) this.reservations.check((sink) => this.#operation.peek(sink));
+  }
+
+  /** Returns a promise if the running operation has changed a row that is a reserved condition. */
+  whenConditionsFree(isChanged: (row: Key) => boolean): Promise<void> | undefined {
+    return this.reservations.whenConditionsFree((sink) => this.#operation.peek(sink), isChanged);
   }
 
   /** Throws DISK_FULL if the disk is full, and would refuse what `tx` has written so far. */

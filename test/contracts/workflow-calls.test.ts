@@ -4,10 +4,11 @@ import { AsyncResource } from "node:async_hooks";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import type { Engine } from "../../src/engine/engine.ts";
 import { defineJob, defineWorkflow } from "../../src/index.ts";
 import type { Database, RemoteTransaction } from "../../src/index.ts";
 import { dayMs } from "../support/library-database.ts";
-import { libraryLayouts, openLayout } from "../support/library-layouts.ts";
+import { libraryLayouts, openLayout, SETTLE_MS } from "../support/library-layouts.ts";
 
 const kid = defineWorkflow("kid", (flow) => flow.waitFor("go"));
 const parent = defineWorkflow("parent", (flow) => flow.child("k", kid, undefined));
@@ -39,6 +40,19 @@ async function start(t: TestContext, layout: Layout, ids: readonly string[]) {
 async function stateOf({ workflows }: Database, workflow: string, id: string) {
   const run = await workflows.get(workflow, id);
   return run && `${run.undoing ? "undoing" : run.state}, ${run.signals.length} signals`;
+}
+
+/** Claims the runs as a worker does, and returns a function for each that completes it. */
+async function claimRuns({ events }: Engine, topic: string, ids: readonly string[]) {
+  const request = { topic, group: "workers", count: ids.length, waitMs: 0 };
+  const claims = (await events.takeEncoded(request).taken).map(async ({ deliveryId }) => {
+    const claimed = await events.claimRun({ topic, deliveryId });
+    assert.ok(claimed.status === "claimed");
+    const { id, revision } = claimed;
+    return [id, () => events.saveRun({ topic, deliveryId, revision, end: {} })] as const;
+  });
+  const ends = new Map(await Promise.all(claims));
+  return ids.map((id) => ends.get(id));
 }
 
 for (const layout of libraryLayouts) {
@@ -181,4 +195,42 @@ for (const layout of libraryLayouts) {
     assert.deepEqual(replies, ["cancelled", 1, true, "moved", 2, false, false, true, true]);
     assert.equal(await stateOf(db, "kid", "late"), "cancelled, 1 signals");
   });
+
+  for (const ending of ["a worker", "a timeout"]) {
+    test(`${layout}: a transaction gets its turn while ${ending} keeps ending its runs`, async (t) => {
+      const { db, other, engine, settle } = await openLayout(t, layout, topics);
+      const isTimed = ending === "a timeout";
+      // With shards, the kids' shard prepares. Only the meta shard applies a timeout at once.
+      const [name, otherName] = isTimed ? ["parent", "kid"] : ["kid", "parent"];
+      const topic = `workflow.${name}`;
+      const ids = ["0", "1", "2", "3", "4", "5"];
+      for (const id of ids) {
+        const timeoutMs = isTimed ? SETTLE_MS * (Number(id) + 0.5) : undefined;
+        await engine.events.startRun({ topic, id, input: "null", timeoutMs });
+      }
+      const ends = isTimed ? [] : await claimRuns(engine, topic, ids);
+      const job = defineJob("job");
+      let jobsDone = 0;
+      const worker = other.jobs.work(job, {}, () => void jobsDone++);
+      const saves: unknown[] = [];
+      const endNextRun = AsyncResource.bind(async () => {
+        saves.push(ends[saves.length]?.().catch(() => "refused"));
+        await other.jobs.add(job, undefined, { in: 10 });
+        // The clock must not wait for the open transaction.
+        await settle({ patienceMs: 0 });
+      });
+      const attempts: boolean[][] = [];
+      await db.transact(async (tx: RemoteTransaction) => {
+        attempts.push(await Promise.all(ids.map((id) => tx.workflows.cancel(name, id))));
+        await tx.events.publish({ topic: `workflow.${otherName}`, id: "1", payload: "null" });
+        await endNextRun();
+        assert.equal(jobsDone, attempts.length);
+      });
+      await Promise.all([...saves, worker.close()]);
+      assert.deepEqual(attempts.slice(3), [[false, false, false, true, true, true]]);
+      const runs = await Promise.all(ids.map((id) => db.workflows.get(name, id)));
+      const cancelled = runs.map((run) => run?.state === "cancelled" && run.error === undefined);
+      assert.deepEqual(cancelled, attempts[3]);
+    });
+  }
 }

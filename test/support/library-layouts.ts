@@ -23,9 +23,11 @@ export interface LibraryLayout {
   /** The shard that has the first topic. */
   readonly engine: Engine;
   /** Lets workers and messages between runs proceed until they wait for a later time. */
-  settle(): Promise<void>;
+  settle(options?: { readonly patienceMs: number }): Promise<void>;
 }
 
+/** The simulated time that settle() takes. */
+export const SETTLE_MS = 50;
 const patient = { patienceMs: 60_000 };
 
 /** With shards, neighbours in `topics` are on different shards, and the first is not on the meta shard. */
@@ -41,7 +43,7 @@ export async function openLayout(
       db,
       other: createLibraryDatabase(engine),
       engine,
-      settle: () => clock.advance(50, patient),
+      settle: (options = patient) => clock.advance(SETTLE_MS, options),
     };
   }
   const world = await TopicShards.start(t, { count: 2, delayMsMax: 0 });
@@ -53,7 +55,7 @@ export async function openLayout(
     db,
     other,
     engine: world.all.engine(1),
-    settle: () => world.all.time.advance(50, patient),
+    settle: (options = patient) => world.all.time.advance(SETTLE_MS, options),
   };
 }
 

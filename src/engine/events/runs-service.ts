@@ -4,6 +4,7 @@ import type { OutputPage, RunReads } from "../../models/events/runs/run-reader.t
 import { isLargeSave } from "../../models/events/runs/drafted-steps.ts";
 import type {
   RunCommand,
+  RunReply,
   RunWrites,
   SaveRunReply,
   SaveRunRequest,
@@ -16,6 +17,7 @@ import type { SharedEventServices } from "./shared-event-services.ts";
 import { CronosError } from "../../base/errors.ts";
 import { formatRunLabel } from "../../models/events/runs/run-errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { WorkflowRuns } from "../../models/events/runs/workflow-runs.ts";
 import { must } from "../../base/assert.ts";
 
 type RequestOf<Name extends keyof RunsApi> = Parameters<RunsApi[Name]>[0];
@@ -73,7 +75,7 @@ export class RunsService implements RunsApi {
     const drafted = await model.runs.draftSteps(this.#namespaceId(), request);
     try {
       return (await shard.execute((tx) => {
-        return model.runs.apply(tx, this.#namespaceId(), { ...command, draftedSteps: drafted });
+        return this.#apply(tx, { ...command, draftedSteps: drafted });
       })) as SaveRunReply;
     } finally {
       drafted?.draft.release();
@@ -136,18 +138,25 @@ export class RunsService implements RunsApi {
     request: RequestOf<Name>,
   ): Promise<ReturnType<RunWrites[Name]>> {
     checkRunRequest(operation, request);
-    const { shard, model } = this.#parts.options;
+    const { shard } = this.#parts.options;
     // The compiler cannot relate the request and the reply to a generic operation name.
     const command = withCallerTrace({ operation, request } as RunCommand);
     const reply = await shard.execute(
-      (tx) => {
-        if ("unlessDocument" in request && request.unlessDocument === true)
-          this.#refuseDocument(tx, command);
-        return model.runs.apply(tx, this.#namespaceId(), command);
-      },
+      (tx) => this.#apply(tx, command),
       "deliveryId" in request ? "due" : "request",
     );
     return reply as ReturnType<RunWrites[Name]>;
+  }
+
+  #apply(tx: Transaction, command: Parameters<WorkflowRuns["apply"]>[2]): RunReply {
+    const { runs } = this.#parts.options.model;
+    const { request } = command;
+    const namespaceId = this.#namespaceId();
+    if ("unlessDocument" in request && request.unlessDocument === true)
+      this.#refuseDocument(tx, command);
+    const reply = runs.apply(tx, namespaceId, command);
+    if ("deliveryId" in request) runs.reserved.respect(tx, topicRef(namespaceId, request.topic));
+    return reply;
   }
 
   /** A run that has rows needs no document, except that a retry reopens its mirror. */

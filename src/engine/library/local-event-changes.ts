@@ -35,6 +35,7 @@ export class LocalEventChanges {
   add(namespaceId: number, change: DeferredEventOperation, heldBytes: number): void {
     const { model, clock } = this.#deps;
     const transaction = this.#transaction;
+    if (change.kind === "run") model.runs.reserved.note(transaction, namespaceId, change.command);
     if (isRunCheck(change)) {
       transaction.atCommit(() => {}, heldBytes);
       return void this.#checks.push((tx) => model.runs.apply(tx, namespaceId, change.command));

@@ -30,6 +30,7 @@ import type { Session, TransactionControl } from "../../engine/sessions/session.
 import type { KeyStepRunner } from "../../sharding/keys/deferred-steps.ts";
 import type { ShardingRuntime } from "../../sharding/sharding-runtime.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { Client, ClientRegistry, ClientSubscriptionInfo, UnblockReason } from "../clients.ts";
@@ -286,8 +287,7 @@ export interface RespEngine extends CommandItemLimitOptions {
   readonly transactAsync: AsyncTransact;
   /** Returns the reason if writes are currently rejected, or are allowed only to free space. */
   notWritable(): string | undefined;
-  /** `written` counts the operations that have written something. */
-  readonly shardParts?: { readonly shard: { readonly written: number } };
+  readonly shardParts?: { readonly shard: Pick<Shard, "written" | "reservations"> };
   /** Returns the event operations that run inside the transaction `tx`. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope;
   atomicEventChange(request: AtomicEventChangeRequest): AtomicEventChange;

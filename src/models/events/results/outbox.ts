@@ -106,6 +106,7 @@ export interface LinkedShardState {
   hasBatchesOf(namespaceId: number): boolean;
   /** Returns whether a transaction is being committed on the topic. */
   isTopicLocked(topicId: number): boolean;
+  whenTopicFree(topicId: number): Promise<void>;
 }
 
 export class CrossShardOutbox {

@@ -10,6 +10,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
+import type { ReservedRuns } from "./reserved-runs.ts";
 import type { Topic } from "../topics/topic.ts";
 import { deleteRun, EXPIRY_CHECK_MS_MIN, isRedriven, planExpiry } from "./end-run.ts";
 import { continueFork } from "./fork-run.ts";
@@ -31,6 +32,7 @@ export interface RunTimerDependencies {
   readonly clock: Clock;
   readonly alarm: Alarm;
   readonly catalog: TopicCatalog;
+  readonly reserved: ReservedRuns;
   warn(message: string): void;
   operate(tx: Transaction, topic: Topic, change: (op: RunOperation) => void): void;
 }
@@ -93,15 +95,19 @@ export class RunTimers {
   /** Halves the page of a changed limit until it fits into one operation. */
   async #writeDue(topicHere: () => Topic | undefined, runsMax: number): Promise<void> {
     try {
-      await this.#deps.shard.execute((tx) => this.#runDue(tx, topicHere(), runsMax), "due");
+      await this.#deps.shard.execute((tx) => {
+        const topic = topicHere();
+        if (topic === undefined) return;
+        this.#runDue(tx, topic, runsMax);
+        this.#deps.reserved.respect(tx, topic.ref);
+      }, "due");
     } catch (error) {
       if (runsMax === 1 || !isCronosError(error, "TOO_LARGE")) throw error;
       await this.#writeDue(topicHere, Math.ceil(runsMax / 2));
     }
   }
 
-  #runDue(tx: Transaction, topic: Topic | undefined, runsMax: number): void {
-    if (topic === undefined) return;
+  #runDue(tx: Transaction, topic: Topic, runsMax: number): void {
     for (const { id, at } of firstTimers(tx, topic, TIMERS_PER_OPERATION)) {
       if (at > this.#deps.clock.now()) return;
       this.#deps.operate(tx, topic, (op) => {

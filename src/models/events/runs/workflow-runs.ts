@@ -30,6 +30,7 @@ import type { DraftedSteps } from "./open-run.ts";
 import { RunOperation } from "./open-run.ts";
 import { writeOutput } from "./output-streams.ts";
 import type { RunMessage } from "../results/run-message.ts";
+import { ReservedRuns } from "./reserved-runs.ts";
 import type { RunCancellation } from "./run-cancellation.ts";
 import { formatRunLabel, unknownRunError } from "./run-errors.ts";
 import { RunEventAdapter } from "./run-event-adapter.ts";
@@ -80,7 +81,7 @@ import type { LargeBatches } from "../results/large-batches.ts";
 const eventRetry = { attempts: 1_000_000, backoffMs: 1000, maxBackoffMs: 30_000 };
 
 export type WorkflowRunsDependencies = RunEventAdapterDependencies &
-  Omit<RunTimerDependencies, "operate"> & {
+  Omit<RunTimerDependencies, "operate" | "reserved"> & {
     readonly quota: NewRunWorkQuota;
     readonly largeBatches: LargeBatches;
     readonly capabilities: ClusterCapabilities | undefined;
@@ -88,6 +89,7 @@ export type WorkflowRunsDependencies = RunEventAdapterDependencies &
 
 export class WorkflowRuns {
   readonly timers: RunTimers;
+  readonly reserved: ReservedRuns;
   readonly #catalog: TopicCatalog;
   readonly #deps: RunReaderDependencies;
   readonly #capabilities: WorkflowRunsDependencies["capabilities"];
@@ -106,7 +108,8 @@ export class WorkflowRuns {
     this.#backlog = deps.largeBatches.backlog;
     this.#drafts = deps.shard.drafts;
     this.#capabilities = deps.capabilities;
-    this.timers = new RunTimers({ ...deps, operate: this.#operate.bind(this) });
+    const reserved = (this.reserved = new ReservedRuns(deps));
+    this.timers = new RunTimers({ ...deps, reserved, operate: this.#operate.bind(this) });
     this.#deps = {
       clock,
       events: new RunEventAdapter(deps),

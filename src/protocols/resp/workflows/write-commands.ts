@@ -88,7 +88,9 @@ function run(client: RespClient, call: Call, reply: ReplyWriter): void | Promise
 /** Commands that need not wait share a log record with the rest of their pipeline. */
 function mustWait(client: RespClient, { operation, request }: RunCommand): boolean {
   if (operation === "claimRun" || remoteEvents(client, request.topic) !== undefined) return true;
-  if (operation === "saveRun" && isLargeSave(request)) return true;
+  // A save may have to wait for a transaction that has reserved its run.
+  const isReserving = client.server.engine.shardParts?.shard.reservations.isEmpty === false;
+  if (operation === "saveRun" && (isReserving || isLargeSave(request))) return true;
   return !("deliveryId" in request) && mayHaveDocuments(client, request.topic);
 }
 

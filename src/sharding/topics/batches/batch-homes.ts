@@ -66,6 +66,7 @@ export class BatchHomes implements BatchSource {
     model.results.outbox.linked = {
       hasBatchesOf: (namespaceId) => maps.has(namespaceId),
       isTopicLocked: (topicId) => heldTopics.isLocked(topicId),
+      whenTopicFree: (topicId) => heldTopics.whenFree([topicId], () => {}),
     };
     const resumeTasks = (): void => model.results.batches.maintenance.load(shard.tip);
     maps.onArrived.add(resumeTasks);

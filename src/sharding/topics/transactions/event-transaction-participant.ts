@@ -136,6 +136,9 @@ export class EventTransactionParticipant {
       // such locks, because it always commits directly instead of preparing.
       const isMeta = this.#deps.links.own === META_SHARD;
       if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
+      const { reserved } = this.#deps.model.runs;
+      for (const change of request.changes)
+        if (change.kind === "run") reserved.note(transaction, change.namespaceId, change.command);
       const all = { id, replyTo, changes: request.changes };
       const drafts = new DraftedTopicChanges(this.#deps, all, (isBusy) => {
         if (isBusy) branch.prolongEverywhere();
