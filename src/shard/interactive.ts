@@ -451,9 +451,6 @@ export class InteractiveTransaction implements Transaction {
       for (const run of [...this.#hooks.applied, ...this.#hooks.durable]) run();
       return undefined;
     }
-    // Conditions are tested only at the end, after drafts that may take longer than the idle time.
-    if (this.#priority !== undefined && this.#conditions !== undefined)
-      this.#host.turns.markCommitting(this.#priority);
     let isApplied = false;
     const finish = async (staged?: StagedWrites): Promise<CommitPosition> => {
       if (this.#reads.isTooOld) await this.#reads.catchUp();

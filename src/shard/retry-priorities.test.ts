@@ -189,3 +189,18 @@ test("KeyRangeSet covers many ranges with a few", () => {
   for (const key of [...keys, "zz"]) assert.ok(set.overlaps(area(key)), key);
   assert.equal(set.overlaps(area("a")), false);
 });
+
+test("a priority with many conditions may be idle for longer", async () => {
+  const clock = new SimulatedClock();
+  const turns = new RetryPriorityRegistry(clock);
+  const expiredAfter: number[] = [];
+  for (const length of [0, 3_000, 50_000]) {
+    const conditions = new Set(Array.from({ length }, (_, n) => `k${n}`));
+    const priority = turns.take({ ...change(), conditions });
+    assert.ok(priority);
+    priority.onOverdue = (ms) => expiredAfter.push(ms);
+  }
+  await nextTick();
+  await clock.advance(60_000);
+  assert.deepEqual(expiredAfter, [1_000, 4_000, 10_000]);
+});

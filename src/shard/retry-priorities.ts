@@ -33,6 +33,11 @@ export const RETRY_PRIORITY_WAITS_MAX = 3;
  */
 const IDLE_MS_MAX = 1_000;
 const PRIORITY_MS_MAX = 10_000;
+/**
+ * Each condition extends the idle time. A client prepares thousands of calls on runs before it sends
+ * the first, and the commit drafts them before it tests the conditions.
+ */
+const IDLE_MS_PER_CONDITION = 1;
 /** More single keys than this, or more ranges, are replaced by one range that covers them. */
 const KEYS_MAX = 1_000;
 
@@ -212,7 +217,8 @@ export class RetryPriorityRegistry {
       return writes.overlaps(footprint.reads) || footprint.writes.overlaps(reads);
     });
     const priority = new RetryPriority(this, footprint, earlier);
-    this.#priorities.set(priority, { idleMsMax, usedAt: 0, timer: undefined });
+    const extraMs = (footprint.conditions?.size ?? 0) * IDLE_MS_PER_CONDITION;
+    this.#priorities.set(priority, { idleMsMax: idleMsMax + extraMs, usedAt: 0, timer: undefined });
     return priority;
   }
 
@@ -237,12 +243,6 @@ export class RetryPriorityRegistry {
   markUsed(priority: RetryPriority): void {
     const state = this.#priorities.get(priority);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
-  }
-
-  /** Suspends the idle time of a priority whose transaction is committing. */
-  markCommitting(priority: RetryPriority): void {
-    const state = this.#priorities.get(priority);
-    if (state !== undefined) state.usedAt = Number.POSITIVE_INFINITY;
   }
 
   /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */
