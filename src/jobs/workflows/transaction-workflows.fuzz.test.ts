@@ -13,7 +13,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 
 const FAMILIES = 40;
-const undos = ["none", "none", "works", "fails"] as const;
+const undos = ["none", "works", "fails"] as const;
 const ends = ["waits", "waits", "waits", "fails", "completes", "restarts"] as const;
 
 /** What the run of each generation does. It does not await its child. */
@@ -83,9 +83,13 @@ function randomFamily(random: SeededRandom, number: number) {
   return {
     ids: [`together-${number}.`, `single-${number}.`] as const,
     plan: random.below(5) === 0 ? undefined : workflows.map(level),
-    beforeUndo: list(random.below(2), earlier),
+    beforeUndo: list(random.below(3), ["byId", "byId", "retry", "cancel"]),
     earlier: list(random.below(3), earlier),
-    compared: list(2 + random.below(6), Object.keys(calls)),
+    compared: [
+      ...list(random.below(3), ["cancel", "cancel", "cancelNow", "byId"]),
+      ...list(random.below(5), Object.keys(calls)),
+      ...list(4, ["signal", "cancel", "cancelNow"]),
+    ],
   };
 }
 
