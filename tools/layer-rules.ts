@@ -321,6 +321,7 @@ export interface PackageRule {
 
 export const packageRules: readonly PackageRule[] = [
   { name: "lmdb", layers: ["store"] },
+  { name: "aws4fetch", layers: ["ports"] },
   { name: "@nats-io/", layers: ["log", "cluster"] },
   { name: "@grpc/", layers: ["protocols", "client", "server"] },
   { name: "protobufjs", layers: ["protocols"] },

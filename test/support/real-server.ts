@@ -13,6 +13,7 @@ export { reservePort as freePort } from "../../src/cli/cluster/reserve-port.ts";
 export type ServerName =
   | "beanstalkd"
   | "chromium"
+  | "minio"
   | "mongod"
   | "nats-server"
   | "redis-server"
@@ -72,7 +73,7 @@ function required(t: TestContext, path: string | undefined, missing: string): st
 export function missingServerMessage(
   name: ServerName | "python3-redis" | "python3-influxdb",
 ): string {
-  const installer = name.startsWith("mongo") ? "install-current" : "install-servers";
+  const installer = /^(?:mongo|minio)/.test(name) ? "install-current" : "install-servers";
   return `${name} is not installed (tools/${installer} installs it)`;
 }
 
