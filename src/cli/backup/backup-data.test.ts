@@ -11,7 +11,7 @@ import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { copyLmdbTree } from "../../store/lmdb/copy-lmdb-tree.ts";
 import { backupDataDirectory } from "./backup-data.ts";
-import { emptyDirectory } from "./empty-directory.ts";
+import { emptyDirectory } from "../../engine/backup/empty-directory.ts";
 
 const parts = {
   disk: new RealDisk(),

@@ -9,7 +9,7 @@ import { RealRandom } from "../../ports/real-random.ts";
 import { copyLmdbTree } from "../../store/lmdb/copy-lmdb-tree.ts";
 import { backupDataDirectory } from "./backup-data.ts";
 import { isServerAddress } from "./backup-kind.ts";
-import { emptyDirectory } from "./empty-directory.ts";
+import { emptyDirectory } from "../../engine/backup/empty-directory.ts";
 import { openBackup } from "./open-backup.ts";
 import { withProgress } from "./progress.ts";
 import { downloadBackup } from "./remote-backup.ts";

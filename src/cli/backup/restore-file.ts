@@ -5,7 +5,7 @@ import { checkRestorableTime, restoreBackup } from "../../engine/backup/restore-
 import type { RestoreOptions } from "../../engine/backup/restore-backup.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { emptyDirectory } from "./empty-directory.ts";
+import { emptyDirectory } from "../../engine/backup/empty-directory.ts";
 import { openBackup } from "./open-backup.ts";
 
 /** Verifies the backup files and checks that they cover the time `at`, without writing anything. */

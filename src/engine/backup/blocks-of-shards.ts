@@ -119,7 +119,7 @@ async function* logOfShard(
       yield block.kind === "end" && shard !== META_SHARD ? { ...block, kind: "shard end" } : block;
     }
   } catch (cause) {
-    const { code, message } = toCronosError(cause);
-    throw new CronosError(code, `Shard ${shard}: ${message}`, { cause });
+    const { code, message, details } = toCronosError(cause);
+    throw new CronosError(code, `Shard ${shard}: ${message}`, { cause, details });
   }
 }

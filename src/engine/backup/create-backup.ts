@@ -45,21 +45,21 @@ export async function createBackup(
   if (further.length > 0 || (await isShardedNode(deps.disk, dataDir))) {
     if (directory === undefined && (await deps.disk.exists(`${dataDir}/node`))) {
       if (since !== undefined) throw withoutLog(dataDir);
-      return encodeBackup(await stoppedShardBackupBlocks(dataDir, deps.disk), "shards");
+      return encodeBackup(await stoppedShardBackupBlocks(dataDir, deps.disk), "shards", deps);
     }
     checkSameShards(further, since);
-    return encodeBackup(localShardBackupBlocks({ dataDir, further, since }, deps), "shards");
+    return encodeBackup(localShardBackupBlocks({ dataDir, further, since }, deps), "shards", deps);
   }
   if (directory !== undefined) {
     checkSameShards(further, since);
-    return encodeBackup(databaseBlocks({ dataDir, directory }, deps, since));
+    return encodeBackup(databaseBlocks({ dataDir, directory }, deps, since), "one", deps);
   }
   if (!(await deps.disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
   await readShutdownPosition(deps.disk, dataDir);
   if (since !== undefined) throw withoutLog(dataDir);
-  return encodeBackup(nodeBlocks(dataDir, deps));
+  return encodeBackup(nodeBlocks(dataDir, deps), "one", deps);
 }
 
 function withoutLog(dataDir: string): CronosError {

@@ -4,16 +4,23 @@ import { TimeSliceCounter, nextStorageSlice } from "../../store/runs/slices.ts";
 import { BlockEncoder, backupBlockBytes } from "./backup-blocks.ts";
 import type { BackupBlock, BackupLayout } from "./backup-blocks.ts";
 
+export interface FailureOptions {
+  /** A reader in this process gets the error itself, because the final block has only its message. */
+  readonly throwsErrors?: boolean | undefined;
+}
+
 /** Encodes the blocks. If reading them fails, the error is written as the final block. */
 export async function* encodeBackup(
   blocks: AsyncIterable<BackupBlock>,
   of: BackupLayout = "one",
+  { throwsErrors = false }: FailureOptions = {},
 ): AsyncGenerator<Uint8Array, void> {
   const encoder = new BlockEncoder();
   yield encoder.head(of);
   try {
     for await (const block of blocks) yield* encoder.encode(block);
   } catch (error) {
+    if (throwsErrors) throw error;
     yield* encoder.encode({ kind: "failed", reason: toCronosError(error).message });
   }
 }

@@ -1,10 +1,13 @@
 /** Checks that an incremental backup continues exactly where the previous backup ended. */
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 
 type LastRecord = Pick<LogPosition, "index" | "chain">;
+
+/** Why no increment can follow a backup: the shards, the history or the start of the log differ. */
+export type ChainBreak = "shards" | "history" | "trimmed";
 
 export interface ShardBackupEndPosition extends LastRecord {
   readonly shard: number;
@@ -41,7 +44,7 @@ export function checkSameShards(
   const before = formatShards(nonMetaShardsOf(since));
   if (now === before) return;
   const state = `The database has ${now}, but the previous backup has ${before}`;
-  throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
+  throw brokenChainError("shards", `${state}: make a full backup`);
 }
 
 /** Returns a shard's last record in the backup, or undefined if the backup lacks that shard. */
@@ -62,11 +65,23 @@ export function formatShards(further: readonly number[]): string {
 function checkContinued(inLog: LastRecord, since: LastRecord): void {
   if (inLog.index === since.index && inLog.chain === since.chain) return;
   const state = "The previous backup is of another database, or of another state of this one";
-  throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
+  throw brokenChainError("history", `${state}: make a full backup`);
 }
 
 function logTooShort(first: number, { index }: LastRecord): CronosError {
   const state = `it begins with record ${first}, but the previous backup ends with ${index}`;
   const advice = "Make a full backup, and let the server keep more with --log-keep";
-  return new CronosError("OUT_OF_RANGE", `The log lacks the required records: ${state}. ${advice}`);
+  return brokenChainError("trimmed", `The log lacks the required records: ${state}. ${advice}`);
+}
+
+function brokenChainError(chainBreak: ChainBreak, text: string): CronosError {
+  const code = chainBreak === "trimmed" ? "OUT_OF_RANGE" : "INVALID_ARGUMENT";
+  return new CronosError(code, text, { details: { chainBreak } });
+}
+
+/** Returns undefined if an increment has failed for a reason that a full backup would not avoid. */
+export function chainBreakOf(error: unknown): ChainBreak | undefined {
+  if (!isCronosError(error)) return undefined;
+  const { chainBreak } = error.details as { readonly chainBreak?: ChainBreak };
+  return chainBreak ?? (error.code === "OUT_OF_RANGE" ? "trimmed" : undefined);
 }

@@ -34,15 +34,18 @@ export async function* createNodeBackup(
   try {
     further = (await deps.further?.()) ?? [];
   } catch (error) {
+    if (deps.throwsErrors === true) throw error;
     return yield* encodeFailedBackup(error);
   }
   if (further.length > 0) {
     return yield* encodeBackup(
       clusterShardBackupBlocks({ dataDir, further, since }, deps),
       "shards",
+      deps,
     );
   }
-  yield* encodeBackup(since === undefined ? allBlocks(dataDir, deps) : newerBlocks(deps, since));
+  const blocks = since === undefined ? allBlocks(dataDir, deps) : newerBlocks(deps, since);
+  yield* encodeBackup(blocks, "one", deps);
 }
 
 async function* allBlocks(

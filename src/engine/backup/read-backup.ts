@@ -25,6 +25,9 @@ export interface NamedBackup {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
+/** A full backup and its increments, in order. */
+export type BackupChain = Iterable<NamedBackup> | AsyncIterable<NamedBackup>;
+
 /** Receives the verified contents of a backup, in order. */
 export interface BackupReceiver {
   /** Starts a new file. */
@@ -64,8 +67,8 @@ export function endOfBackup({ last, further }: BackupSummary): BackupEndPosition
 }
 
 /** Verifies a single full or incremental backup. */
-export function readBackup(backup: NamedBackup): Promise<BackupSummary> {
-  return read(backup, {});
+export function readBackup(backup: NamedBackup, receiver?: BackupReceiver): Promise<BackupSummary> {
+  return read(backup, { receiver });
 }
 
 /**
@@ -73,12 +76,12 @@ export function readBackup(backup: NamedBackup): Promise<BackupSummary> {
  * verified. Throws CORRUPTION for a damaged backup and INVALID_ARGUMENT for a broken chain.
  */
 export async function readBackups(
-  backups: readonly NamedBackup[],
+  backups: BackupChain,
   receiver?: BackupReceiver,
 ): Promise<BackupSummary> {
   let all: BackupSummary | undefined;
   let previous: PreviousBackup | undefined;
-  for (const backup of backups) {
+  for await (const backup of backups) {
     const one = await read(backup, { receiver, previous, isOfMany: true });
     previous = { name: backup.name, end: endOfBackup(one) };
     all = { ...one, bytes: (all?.bytes ?? 0) + one.bytes, from: all?.from ?? one.from };

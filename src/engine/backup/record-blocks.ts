@@ -7,8 +7,9 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { fixedSizeChunks } from "./encode-backup.ts";
+import type { FailureOptions } from "./encode-backup.ts";
 
-export interface BackupDependencies {
+export interface BackupDependencies extends FailureOptions {
   readonly disk: Disk;
   readonly clock: Clock;
 }

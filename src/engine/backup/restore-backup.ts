@@ -19,7 +19,7 @@ import type { DecodedRecord } from "../../log/record.ts";
 import { readRunManifestListing } from "../../store/runs/run-tree.ts";
 import { SequentialFileWriter } from "./sequential-file-writer.ts";
 import { readBackups } from "./read-backup.ts";
-import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
+import type { BackupChain, BackupReceiver, BackupSummary } from "./read-backup.ts";
 import { beginDirectoryCopy, finishDirectoryCopy, unfinishedLogPath } from "./unfinished-copy.ts";
 import type { CopyTarget } from "./unfinished-copy.ts";
 import { shardDirectory } from "../layout/directories.ts";
@@ -36,6 +36,8 @@ export interface RestoreOptions {
   readonly to: string;
   /** The point in time to restore, in Unix ms. Defaults to the newest state. */
   readonly at?: number | undefined;
+  /** Adds files to the directory before it becomes a database. */
+  readonly beforeFinish?: () => Promise<void>;
 }
 
 /**
@@ -43,8 +45,8 @@ export interface RestoreOptions {
  * disk and read back.
  */
 export async function restoreBackup(
-  backups: readonly NamedBackup[],
-  { to, at }: RestoreOptions,
+  backups: BackupChain,
+  { to, at, beforeFinish }: RestoreOptions,
   deps: RestoreDependencies,
 ): Promise<BackupSummary> {
   const { disk } = deps;
@@ -53,6 +55,7 @@ export async function restoreBackup(
   try {
     const summary = await readBackups(backups, directory);
     if (at !== undefined) checkRestorableTime(at, summary);
+    await beforeFinish?.();
     const last = await directory.finish();
     return { ...summary, last, until: at ?? summary.until };
   } catch (error) {

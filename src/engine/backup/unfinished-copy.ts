@@ -10,7 +10,13 @@ import type { Disk } from "../../ports/disk.ts";
 import { explainDirectoryErrors } from "../common/data-directory.ts";
 
 /** A freshly formatted file system contains this directory, so it still counts as empty. */
-export const LOST_AND_FOUND = "lost+found";
+const LOST_AND_FOUND = "lost+found";
+
+/** Whether an entry of a directory is neither data nor anything else that a copy could destroy. */
+export function isNeutralName(name: string): boolean {
+  // A restore at startup holds the directory's lock.
+  return name === LOST_AND_FOUND || /^LOCK(?:\.|$)/.test(name);
+}
 
 export function unfinishedLogPath(path: string): string {
   return `${path}/restoring`;
@@ -32,7 +38,7 @@ export async function beginDirectoryCopy(disk: Disk, path: string): Promise<Copy
   });
   await explainDirectoryErrors(path, made);
   await refuseUnfinishedCopy(disk, path);
-  if ((await disk.list(path)).some((name) => name !== LOST_AND_FOUND)) {
+  if ((await disk.list(path)).some((name) => !isNeutralName(name))) {
     throw new CronosError("ALREADY_EXISTS", `Directory ${path} is not empty: name a new one`);
   }
   await disk.makeDirectory(unfinishedLogPath(path));
