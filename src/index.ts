@@ -12,6 +12,8 @@ import type { RealClockOptions, OpenOptions, SimulatedClockOptions } from "./eng
 
 export { CronosError } from "./base/errors.ts";
 export type { ErrorCode, ErrorKind } from "./base/errors.ts";
+export type { ContinuousBackupStatus } from "./engine/common/backup-status.ts";
+export type { S3Options } from "./engine/open/open.ts";
 export { PermanentError } from "./base/permanent-error.ts";
 export type { ConnectOptions, RemoteDatabase, RemoteTransactions } from "./client/connect.ts";
 export type { ConnectTls } from "./client/connect-tls.ts";

@@ -49,6 +49,8 @@ import type { EventsScope } from "./events/events-scope-api.ts";
 import { SystemDatabaseClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
 import { encodeAndCheckEvent, createTransactionEventsApi } from "./events/events-scope.ts";
+import type { ContinuousBackup } from "./backup/continuous/continuous-backup.ts";
+import type { ContinuousBackupStatus } from "./common/backup-status.ts";
 import type { MemoryUse } from "./common/memory-use.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
 import { createLocalKeyWaitProvider, createNamespaceKeysApi } from "./library/namespace-keys.ts";
@@ -128,6 +130,8 @@ export class Engine implements SliceableDatabase, StatsSource {
    * handlers have finished, because they may depend on remote clients.
    */
   closeListeners: (() => Promise<void>) | undefined;
+  /** The backup of the option `backupUrl`. A server runs its own. */
+  backup: ContinuousBackup | undefined;
   readonly #services: EngineServices;
   readonly #transactor: SyncTransactionRunner;
   readonly #transactions: AsyncTransactionRunner;
@@ -459,6 +463,10 @@ export class Engine implements SliceableDatabase, StatsSource {
     return { ...events, ...own, ...(await this.documents.countsOfAllShards()) };
   }
 
+  backupStatus(): ContinuousBackupStatus | undefined {
+    return this.backup?.status;
+  }
+
   /** The statistics that need no other shard. */
   async localStats() {
     const own = await collectShardStatistics(this.#shard, this.#deps);
@@ -485,8 +493,10 @@ export class Engine implements SliceableDatabase, StatsSource {
     ];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
     if (this.closeListeners !== undefined) await this.closeListeners();
+    if (this.backup !== undefined) await this.backup.stop();
     // Routing closes first, so that reads fail promptly even if the remaining steps are slow.
     this.shards?.close();
     await this.#services.close(timeoutMs);
+    if (this.backup !== undefined) await this.backup.finish();
   }
 }

@@ -1,6 +1,7 @@
 /**
  * The database interface: what open() and connect() return.
  */
+import type { ContinuousBackupStatus } from "../common/backup-status.ts";
 import type { CompactionResult, CompactOptions } from "../common/compaction.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { BucketApi, BucketScope } from "../documents/library/bucket-api.ts";
@@ -122,6 +123,8 @@ export interface Database {
    * with DISK_FULL, and changes nothing, if a second copy of the remaining data does not fit.
    */
   compact(options?: CompactOptions): Promise<CompactionResult>;
+  /** Returns the state of the backups to `backupUrl`, if open() was given one. */
+  backupStatus?(): ContinuousBackupStatus | undefined;
   /** Calls close() at the end of a block with `await using db = await open(path)`. */
   [Symbol.asyncDispose](): Promise<void>;
   /** Waits for operations in progress, then releases all resources. A second call is a no-op. */

@@ -1,5 +1,7 @@
 /** Validates the arguments of open(). */
+import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import { parseSize } from "../../base/parse-size.ts";
+import type { S3Options } from "../../ports/objects/s3-location.ts";
 import { MEMORY_BYTES_MIN } from "../common/memory-budget.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import type { OpenOptions } from "./open.ts";
@@ -14,6 +16,7 @@ import {
   oneOf,
   optional,
   orNull,
+  positiveInt32Shape,
   textShape,
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
@@ -39,6 +42,20 @@ const memoryShape: Shape = {
   },
 };
 
+const booleanShape: Shape = {
+  expected: "true or false",
+  accepts: (value) => typeof value === "boolean",
+};
+/** An error message shows only values that are not text. */
+const secretShape = optional(textShape);
+const s3Shape = objectWithFields<S3Options>({
+  endpoint: optional(textShape),
+  region: optional(textShape),
+  accessKeyId: optional(textShape),
+  secretAccessKey: secretShape,
+  sessionToken: secretShape,
+});
+
 const addressShape = optional({ ...textShape, expected: '"host:port", or ":port" for loopback' });
 const listenShape = objectWithFields<ListenOptions>({
   http: addressShape,
@@ -48,13 +65,18 @@ const listenShape = objectWithFields<ListenOptions>({
   // Accept any value here, so that no error message shows the password. configFromListenOptions()
   // checks it.
   password: anyValueShape,
-  insecure: optional({ expected: "true or false", accepts: (value) => typeof value === "boolean" }),
+  insecure: optional(booleanShape),
 });
 
 const openOptionsShape = optional(
   objectWithFields<OpenOptions>({
     listen: optional(listenShape),
     memory: optional(memoryShape),
+    backupUrl: optional(textShape),
+    backupKey: secretShape,
+    backupKeep: optional(positiveInt32Shape),
+    restoreIfEmpty: optional(booleanShape),
+    s3: optional(s3Shape),
     settings: orNull(settingsShape),
     metrics: orNull(objectShape),
     warn: orNull(functionShape),
@@ -67,4 +89,8 @@ const openOptionsShape = optional(
 export function checkOpenArguments(path: unknown, given: unknown): void {
   checkShape(textShape, path, "open() path");
   checkShape(openOptionsShape, given, "open() options");
+  const { backupUrl, restoreIfEmpty } = (given ?? {}) as OpenOptions;
+  // Otherwise a missing environment variable would start an empty database.
+  if (restoreIfEmpty === true && backupUrl === undefined)
+    throw invalidArgumentError("open() options.backupUrl", backupUrl, "a URL for restoreIfEmpty");
 }

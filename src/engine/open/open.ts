@@ -18,6 +18,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Disk, FileWriter } from "../../ports/disk.ts";
 import { processMemory } from "../../ports/memory-gauge.ts";
 import type { MemoryPressure } from "../../ports/memory-gauge.ts";
+import type { S3Options } from "../../ports/objects/s3-location.ts";
 import type { Random } from "../../ports/random.ts";
 import { fileOwnershipError } from "../../ports/no-access.ts";
 import { openFileLimitError } from "../../ports/open-files.ts";
@@ -41,8 +42,11 @@ import type { EngineSettings } from "../common/settings.ts";
 import type { PointSender } from "../series/standing/subscription-sender.ts";
 import { formatRecoveryReport } from "./recovery-report.ts";
 import { resolveEngineSettings } from "../common/settings.ts";
+import { firstUnsentRecord } from "../backup/continuous/progress-file.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 import { checkUnsharded, readShardIdentity, storedShardCount } from "../layout/rows.ts";
+
+export type { S3Options };
 
 /** Options of open(). */
 export interface OpenOptions {
@@ -58,6 +62,19 @@ export interface OpenOptions {
    * Default: three quarters of the memory of the container or machine.
    */
   readonly memory?: number | string | undefined;
+  /**
+   * Sends all writes to "s3://bucket/prefix" or to a directory every 10 s, and when the database is
+   * closed. See docs/operations/continuous-backups.md.
+   */
+  readonly backupUrl?: string | undefined;
+  /** Encrypts the backups. It must have at least 16 characters, and is needed to restore them. */
+  readonly backupKey?: string | undefined;
+  /** How many generations, each a full backup and its increments, are kept. Default: 7. */
+  readonly backupKeep?: number | undefined;
+  /** Restores the newest backup in `backupUrl` if the directory has no database. */
+  readonly restoreIfEmpty?: boolean | undefined;
+  /** The endpoint and credentials for `backupUrl`. Default: AWS's environment variables. */
+  readonly s3?: S3Options | undefined;
   /** Overrides of the default settings. */
   readonly settings?: Partial<EngineSettings>;
   readonly metrics?: EngineMetrics;
@@ -78,6 +95,8 @@ export interface ShardOpenOptions extends OpenOptions {
   readonly isShard?: boolean;
   /** If true, quotas are not enforced, as in the embedded library. */
   readonly ignoresQuotas?: boolean | undefined;
+  /** Keeps the records that a continuous backup of the database in `dataDir` has yet to send. */
+  readonly backedUp?: { readonly dataDir: string; readonly shard: number } | undefined;
 }
 
 /** The system dependencies, which a simulation replaces with its own. */
@@ -150,6 +169,7 @@ export async function openDirectory(
   options: ShardOpenOptions = {},
 ): Promise<Engine> {
   const { disk, clock, random } = components;
+  const { backedUp } = options;
   const settings = settingsOf(options);
   await explainDirectoryErrors(path, disk.makeDirectory(path));
   const unlock = await explainDirectoryErrors(
@@ -189,6 +209,7 @@ export async function openDirectory(
       ...resolveMetricsAndWarn(options),
       sendPoints: options.sendPoints,
       ignoresQuotas: options.ignoresQuotas,
+      logNeededFrom: backedUp && (() => firstUnsentRecord(disk, backedUp.dataDir, backedUp.shard)),
       release: () => spillFiles.close().finally(unlock),
       spillFiles,
       pressure: components.pressure,

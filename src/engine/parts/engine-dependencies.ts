@@ -1,4 +1,5 @@
 /** The dependencies from which an Engine is built. */
+import type { LogIndex } from "../../base/ids.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
@@ -41,6 +42,8 @@ export interface EngineDependencies {
    * open.
    */
   readonly leading?: LeaderShardOptions | undefined;
+  /** Returns the first record of the log that a continuous backup still needs. */
+  readonly logNeededFrom?: (() => LogIndex) | undefined;
   /** The file that records events in progress for crash recovery, if there is one. */
   readonly marks?: FileWriter | undefined;
   /** True if the caller owns the base tree, so that the engine must not close it. */

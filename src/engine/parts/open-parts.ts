@@ -37,6 +37,7 @@ export function buildShardOptions(deps: EngineDependencies): ShardOptions {
     clock,
     disk,
     epoch: epoch(log.headEpoch),
+    othersNeedFrom: deps.logNeededFrom,
     ...deps.leading,
     groupCommit: settings.fsyncMode !== "every_event",
     memtableBytesMax: settings.memtableBytes,
