@@ -71,6 +71,12 @@ groups:
         annotations:
           summary: "The newest backup of {{ $labels.job }} is more than two days old"
           description: "The log tells why backups fail. Adapt this rule to --backup-interval."
+      - alert: CronosDBBackupBehind
+        expr: cronosdb_backup_unsent_age_seconds > 120
+        labels: { severity: critical }
+        annotations:
+          summary: "The newest writes of {{ $labels.instance }} are not in --backup-url"
+          description: "The log and cronosdb status tell why."
       - alert: CronosDBBackupFailing
         expr: increase(cronosdb_backup_errors_total[15m]) > 1
         labels: { severity: warning }

@@ -261,8 +261,10 @@ export interface Server { version: string; node: string; startedAt: number; upti
     maxMs: number }; stalls?: readonly ({ operation: string; client?: string | undefined;
     ms: number; processorMs: number; isSystemDelay: boolean; at: number })[] | undefined; logSync: {
     p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
-    backupFailure?: string | undefined; damagedReads?: number | undefined;
-    connections: Readonly<Record<string, number>>; settings: Readonly<Record<string, string>> }
+    backupFailure?: string | undefined; continuousBackup?: { url: string; unsentMs: number;
+    generationAt?: number | undefined; errors: number; failure?: string | undefined } | undefined;
+    damagedReads?: number | undefined; connections: Readonly<Record<string, number>>;
+    settings: Readonly<Record<string, string>> }
 
 export interface Reloaded { changed: readonly { setting: string; from: string; to: string }[];
     needRestart: readonly string[] }

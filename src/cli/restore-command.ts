@@ -3,34 +3,51 @@
  * them.
  */
 import { Command, InvalidArgumentError } from "commander";
+import { redactUrlSecrets } from "../base/redact-url.ts";
+import { backupAccessSettings } from "../server/config/backup-settings.ts";
+import type { SettingName } from "../server/config/declaration.ts";
+import type { SettingSources } from "../server/config/read-settings.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { parseRestoreTime } from "./backup/restore-time.ts";
 import { reportDataError } from "./data-error.ts";
+import { addSettingFlags } from "./setting-flags.ts";
 
 interface RestoreFlags {
   readonly check?: boolean;
   readonly at?: number;
 }
 
+interface RestoreRequest {
+  readonly to: string | undefined;
+  readonly at: number | undefined;
+  readonly sources: SettingSources;
+}
+
 const help = `
 <data-dir> must be empty or missing. List the full backup first, then the incremental
-backups (--since), oldest first. Use - for standard input. Every checksum is verified.
+backups (--since), oldest first. Use - for standard input. A continuous backup is given
+by its URL: s3://bucket/prefix, or its directory. Every checksum is verified.
 Afterwards, start a server on <data-dir>.`;
 
 export function restoreCommand(): Command {
-  return new Command("restore")
-    .description("Restore backup files into a new data directory")
+  const command = new Command("restore")
+    .description("Restore backup files or a continuous backup into a new data directory")
     .usage("[options] <backup...> <data-dir>")
-    .argument("<backup...>", "Backup files, then the data directory (omit it with --check)")
+    .argument(
+      "<backup...>",
+      "Backup files or a URL, then the data directory (omit it with --check)",
+    )
     .option("--at <time>", "Restore to this point in time: RFC 3339 or Unix time", timeOf)
     .option("--check", "Only verify the backups; write nothing")
     .addHelpText("after", help)
-    .exitOverride()
-    .action(async (paths: readonly string[], { check = false, at }: RestoreFlags) => {
-      const to = check ? undefined : paths.at(-1);
-      const backups = check ? paths : paths.slice(0, -1);
-      process.exitCode = await restore(backups, { to, at });
-    });
+    .exitOverride();
+  const sourcesOf = addSettingFlags(command, Object.keys(backupAccessSettings) as SettingName[]);
+  return command.action(async (paths: readonly string[], flags: RestoreFlags) => {
+    const { check = false, at, ...settings } = flags;
+    const to = check ? undefined : paths.at(-1);
+    const backups = check ? paths : paths.slice(0, -1);
+    process.exitCode = await restore(backups, { to, at, sources: sourcesOf(settings) });
+  });
 }
 
 function timeOf(text: string): number {
@@ -41,7 +58,7 @@ function timeOf(text: string): number {
 
 async function restore(
   backups: readonly string[],
-  { to, at }: { readonly to: string | undefined; readonly at: number | undefined },
+  { to, at, sources }: RestoreRequest,
 ): Promise<number> {
   if (backups.length === 0) {
     process.stderr.write("cronosdb: Argument <data-dir> is missing\n");
@@ -49,16 +66,21 @@ async function restore(
   }
   const [
     { verifyBackupFiles: checkFiles, restoreBackupFiles: restoreFiles },
+    { continuousBackupOf, restoreFromUrl },
     { formatMegabytes: megabytes },
     { formatIsoTime: shownTime },
   ] = await Promise.all([
     import("./backup/restore-file.ts"),
+    import("./backup/restore-url.ts"),
     import("./backup/progress.ts"),
     import("../engine/backup/restore-backup.ts"),
   ]);
-  const names = backups.join(", ");
+  const names = backups.map(redactUrlSecrets).join(", ");
   try {
-    const done = to === undefined ? checkFiles(backups, at) : restoreFiles(backups, { to, at });
+    const url = continuousBackupOf(backups);
+    const fromFiles = () =>
+      to === undefined ? checkFiles(backups, at) : restoreFiles(backups, { to, at });
+    const done = url === undefined ? fromFiles() : restoreFromUrl(url, { to, at, sources });
     const { bytes, last, until } = await done;
     const what = `${megabytes(bytes)}, up to record ${last.index}, as of ${shownTime(until)}`;
     const did = to === undefined ? `Verified ${names}` : `Restored ${names} to ${to}`;

@@ -12,6 +12,7 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { saveBackup } from "../engine/backup/save-backup.ts";
+import type { ContinuousBackupStatus } from "../engine/common/backup-status.ts";
 import { explainDirectoryErrors } from "../engine/common/data-directory.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
@@ -53,6 +54,8 @@ export interface BackupStatistics {
   readonly errors: number;
   /** The error of the last attempt, or undefined if it succeeded. */
   readonly failure?: string | undefined;
+  /** The backups to backup-url, if this process sends them. */
+  readonly continuous?: ContinuousBackupStatus | undefined;
 }
 
 /** The delay before retrying a failed backup, unless the interval is shorter. */

@@ -149,6 +149,14 @@ export class ClusterServer {
    * and MongoDB's drivers do not retry an operation whose connection is refused.
    */
   async retire(): Promise<boolean> {
+    // The role change would end the backup without its last increment.
+    await this.#backups.continuous.stop();
+    const hasHandedOver = await this.#handOver();
+    await this.#backups.continuous.finish();
+    return hasHandedOver;
+  }
+
+  async #handOver(): Promise<boolean> {
     this.#isStopping = true;
     const node = await this.#node;
     const { clock } = this.#options.parts;

@@ -25,6 +25,7 @@ import { HealthProbePort } from "./health-probe-port.ts";
 import { ReloadableSettings } from "./reloadable-settings.ts";
 import { Server } from "./server.ts";
 import type { ServerReadyAnnouncement, ServerDependencies } from "./server.ts";
+import { backupLogOf } from "./server-continuous-backup.ts";
 import { redirectConsoleToLog, redirectWarningsToLog } from "./redirect-console.ts";
 import { formatLogForTerminal } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
@@ -133,6 +134,10 @@ async function start(
   if (isDetached) {
     const { detachFromCluster: detach } = await import("./detach.ts");
     await detach(config, deps);
+  }
+  if (config.continuousBackup?.restoresIfEmpty === true) {
+    const { restoreIfEmpty } = await import("../engine/backup/continuous/restore-target.ts");
+    await restoreIfEmpty(dataDir, config.continuousBackup.target, backupLogOf(deps.log));
   }
   const disk = new RealDisk();
   const isSharded =

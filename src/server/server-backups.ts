@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { shardNumbers } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
+import type { FailureOptions } from "../engine/backup/encode-backup.ts";
 import type { BackupEndPosition } from "../engine/backup/increment.ts";
 import { throttleChunks } from "../engine/backup/throttle.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
@@ -14,6 +15,7 @@ import type {
   BackupSchedule,
   BackupSchedulerDependencies,
 } from "./backup-scheduler.ts";
+import { ServerContinuousBackup } from "./server-continuous-backup.ts";
 
 type Dependencies = Pick<BackupSchedulerDependencies, "clock" | "log">;
 type Node = Promise<
@@ -33,6 +35,7 @@ type Database = Pick<BackupSchedulerDependencies, "databaseId" | "readAllRows"> 
 const FLUSH_MS_MAX = 15_000;
 
 export class ServerBackupService {
+  readonly continuous: ServerContinuousBackup;
   readonly #dataDir: string;
   readonly #deps: Omit<BackupSchedulerDependencies, "create" | keyof Database>;
   readonly #node: Node | undefined;
@@ -50,15 +53,27 @@ export class ServerBackupService {
     this.#dataDir = dataDir;
     this.#deps = { disk: new RealDisk(), clock, log };
     this.#node = node;
+    const source = {
+      dataDir,
+      clock,
+      create: (since?: BackupEndPosition) => this.#create(since, { throwsErrors: true }),
+      readAllRows: (shouldContinue: () => boolean) => this.#database.readAllRows(shouldContinue),
+    };
+    this.continuous = new ServerContinuousBackup(source, log);
   }
 
   get counts(): BackupStatistics {
     return this.#scheduled?.counts ?? { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   }
 
-  readonly create = async (since?: BackupEndPosition): Promise<AsyncIterable<Uint8Array>> => {
+  readonly create = (since?: BackupEndPosition) => this.#create(since, {});
+
+  async #create(
+    since: BackupEndPosition | undefined,
+    failures: FailureOptions,
+  ): Promise<AsyncIterable<Uint8Array>> {
     const dataDir = this.#dataDir;
-    const deps = this.#deps;
+    const deps = { ...this.#deps, ...failures };
     if (since === undefined) await awaitWithTimeout(deps.clock, FLUSH_MS_MAX, this.#flush());
     if (this.#node === undefined) {
       return throttleChunks(await createBackup(dataDir, deps, since), deps.clock);
@@ -74,7 +89,7 @@ export class ServerBackupService {
       createNodeBackup(dataDir, { ...deps, holdLog, further }, since),
       deps.clock,
     );
-  };
+  }
 
   /**
    * Moves the log's records into the store, so that a full backup holds only live rows. If that
@@ -114,6 +129,6 @@ export class ServerBackupService {
   /** Stops the schedule, and cancels any automatic backup in progress. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#scheduled?.stop();
+    await Promise.all([this.#scheduled?.stop(), this.continuous.stop()]);
   }
 }

@@ -1,6 +1,7 @@
 /**
  * The dependencies of a production server: the system clock, a database on disk and the listeners.
  */
+import { META_SHARD } from "../cluster/slot-map.ts";
 import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { listenerStarters } from "./listeners.ts";
@@ -11,8 +12,9 @@ export function createServerDependencies(): Omit<ServerDependencies, "log"> {
   return {
     clock: new RealClock(),
     listeners: listenerStarters,
-    openEngine: ({ dataDir, engine: settings }, reports) => {
-      return open(dataDir, { settings, sendPoints, ...reports });
+    openEngine: ({ dataDir, engine: settings, continuousBackup }, reports) => {
+      const backedUp = continuousBackup && { dataDir, shard: META_SHARD };
+      return open(dataDir, { settings, sendPoints, backedUp, ...reports });
     },
   };
 }

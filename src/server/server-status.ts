@@ -39,7 +39,7 @@ interface StatusOfListener {
 
 export async function buildServerStatus(parts: ServerStatusInputs): Promise<ServerStatus> {
   const { config, clock, eventLoopDelay, stalls, logSync, settings, damagedReads } = parts;
-  const { lastSuccess, failure } = parts.backups;
+  const { lastSuccess, failure, continuous } = parts.backups;
   const listeners = [...parts.listeners];
   const addresses = listeners.map(([name, { address }]) => [name, formatListenAddress(address)]);
   const connections = listeners.flatMap(([name, listener]) => {
@@ -61,6 +61,7 @@ export async function buildServerStatus(parts: ServerStatusInputs): Promise<Serv
     logSync,
     ...(lastSuccess !== undefined && { lastBackupAt: lastSuccess }),
     ...(failure !== undefined && { backupFailure: failure }),
+    ...(continuous !== undefined && { continuousBackup: continuous }),
     ...(damagedReads > 0 && { damagedReads }),
     connections: Object.fromEntries(connections) as ServerStatus["connections"],
     settings,

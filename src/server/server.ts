@@ -34,6 +34,8 @@ import type { ListenerTlsSettings } from "../protocols/tls-detecting-port.ts";
 import { formatListenAddress, listenerNames } from "./config/listen-address.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
+import type { ContinuousBackupStatus } from "../engine/common/backup-status.ts";
+import type { BackupStatistics } from "./backup-scheduler.ts";
 import { EventLoopDelayMonitor } from "./event-loop-delay.ts";
 import { listenError } from "./listen-error.ts";
 import type { ShardMemoryStatus } from "../protocols/memory-budget-status.ts";
@@ -84,6 +86,8 @@ export interface ServerEngine extends StatsSource, RespEngine, MemoryUseSource {
   readonly seriesAccess?: SeriesAccessControl;
   readonly queries?: Pick<QueryService, "run" | "registry">;
   readonly limits?: LimitEnforcer;
+  /** The status of the backup that the library's open() has started. */
+  backupStatus?(): ContinuousBackupStatus | undefined;
   /** Applies the settings that can change while the database is open. */
   changeSettings(settings: EngineSettings): void;
   /** Waits for writes in flight; everything acknowledged is durable when it resolves. */
@@ -270,7 +274,7 @@ export class Server {
     this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
     this.#backups = deps.node?.backups ?? new ServerBackupService(config.dataDir, deps);
     this.#metrics.observeMemory(() => describeMemoryBudget(opened.engine, config.engine));
-    this.#metrics.observeBackups(() => this.#backups.counts);
+    this.#metrics.observeBackups(() => this.#backupStatistics);
   }
 
   /** Opens the database and all enabled listeners. Rejects with a CronosError. */
@@ -429,7 +433,7 @@ export class Server {
         ]);
         const state = { eventLoopDelay: this.#delay.recent, settings: settings?.nonDefault ?? {} };
         const logSync = this.#logSyncs.percentiles;
-        const backups = this.#backups.counts;
+        const backups = this.#backupStatistics;
         const damagedReads = this.#metrics.countOf("damagedReads");
         const statistics = { logSync, backups, damagedReads, others, stalls: this.#stalls.longest };
         const memory = { engine: this.#engine, otherMemory };
@@ -448,9 +452,16 @@ export class Server {
   }
 
   #startBackups(): void {
-    const isJoining = this.#deps.node?.leader?.("http").hasRows === false;
-    if (isJoining) return;
     const { admin } = this.#engine;
+    const { continuousBackup: config, cluster } = this.#config;
+    const leader = this.#deps.node?.leader;
+    const databaseId = config && leader === undefined ? admin?.databaseId() : undefined;
+    const clusterName = this.#deps.node && cluster?.name;
+    this.#backups.continuous.lead(
+      config && databaseId ? { config, databaseId, clusterName } : undefined,
+    );
+    const isJoining = leader?.("http").hasRows === false;
+    if (isJoining) return;
     const isReady = (): boolean => this.#state === "ready";
     this.#backups.setDatabase({
       databaseId: () => (isReady() ? admin?.databaseId() : undefined),
@@ -476,6 +487,12 @@ export class Server {
   async #stop(): Promise<void> {
     await this.stopListening();
     await this.#engine.close();
+    if (this.#deps.node?.backups === undefined) await this.#backups.continuous.finish();
+  }
+
+  get #backupStatistics(): BackupStatistics {
+    const continuous = this.#backups.continuous.status ?? this.#engine.backupStatus?.();
+    return { ...this.#backups.counts, continuous };
   }
 
   /** Like stop(), for a caller that closes the database itself. */

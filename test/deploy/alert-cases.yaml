@@ -152,6 +152,21 @@ tests:
             exp_annotations:
               summary: "The newest backup of cronosdb-bad is more than two days old"
               description: "The log tells why backups fail. Adapt this rule to --backup-interval."
+  - name: BackupBehind
+    interval: 1m
+    input_series:
+      - series: 'cronosdb_backup_unsent_age_seconds{job="cronosdb-bad", instance="bad"}'
+        values: "0+60x10"
+      - series: 'cronosdb_backup_unsent_age_seconds{job="cronosdb-good", instance="good"}'
+        values: "11x10"
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CronosDBBackupBehind
+        exp_alerts:
+          - exp_labels: { severity: critical, job: cronosdb-bad, instance: bad }
+            exp_annotations:
+              summary: "The newest writes of bad are not in --backup-url"
+              description: "The log and cronosdb status tell why."
   - name: BackupFailing
     interval: 1m
     input_series:

@@ -1,5 +1,12 @@
 /** The rules that detect problems for the overview page, which lists the most serious first. */
-import type { DeadLetterError, Group, StoredSchedule, Topic, Webhook } from "../../api/schemas.ts";
+import type {
+  DeadLetterError,
+  Group,
+  Server,
+  StoredSchedule,
+  Topic,
+  Webhook,
+} from "../../api/schemas.ts";
 import { formatCount, formatDuration, plural, formatBytes, sum } from "../../text/numbers.ts";
 import { formatShortTime } from "../../text/times.ts";
 import { LATE_MS } from "../groups/diagnosis.ts";
@@ -13,6 +20,7 @@ export interface HealthInputs {
   readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
   readonly damagedReads?: number | undefined;
   readonly backupFailure?: string | undefined;
+  readonly continuousBackup?: Server["continuousBackup"];
   readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
   readonly webhooks?: readonly Pick<Webhook, "topic" | "group" | "status">[] | undefined;
   readonly topics?: readonly Pick<Topic, "topic" | "groups" | "waiting" | "oldestDueAt">[];
@@ -25,6 +33,8 @@ export interface HealthInputs {
     readonly paused?: boolean;
   })[];
 }
+
+const UNSENT_MS_MAX = 60_000;
 
 export interface HealthAlert {
   readonly kind:
@@ -61,6 +71,12 @@ export function findHealthAlerts(signs: HealthInputs): HealthAlert[] {
     ofServer.push({ kind: "Damage", text: "Rows cannot be read: see the log.", page: "nodes" });
   if (backupFailure !== undefined)
     ofServer.push({ kind: "Backup", text: backupFailure, page: "nodes" });
+  const { unsentMs = 0, failure } = signs.continuousBackup ?? {};
+  if (failure !== undefined || unsentMs > UNSENT_MS_MAX) {
+    const age = `The writes of the last ${formatDuration(unsentMs)} are not backed up.`;
+    const text = unsentMs > 0 ? age : "Continuous backups fail.";
+    ofServer.push({ kind: "Backup", text, ...(failure && { quote: failure }), page: "nodes" });
+  }
   for (const { name } of nodes.filter(({ role }) => role === "gone")) {
     ofServer.push({ kind: "Node", text: `${name} is unreachable.`, page: "nodes" });
   }

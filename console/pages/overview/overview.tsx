@@ -89,7 +89,8 @@ function useConcerns(
   const groups = useApiPoll("listGroups", {}, 4000);
   const errors = useApiPoll("listDeadLetterErrors", {}, 4000);
   const schedules = useSchedules()?.schedules ?? [];
-  const { disk, backupFailure, damagedReads } = useApiPoll("getServer", {}, 10_000).value ?? {};
+  const server = useApiPoll("getServer", {}, 10_000).value;
+  const { disk, backupFailure, continuousBackup, damagedReads } = server ?? {};
   const nodes = useApiPoll("getCluster", {}, 10_000).value?.nodes;
   const webhooks = useApiPoll("listWebhooks", {}, 30_000).value?.webhooks;
   const { value: readiness } = usePoll("readiness", reasonOfNotReady, 10_000);
@@ -103,6 +104,7 @@ function useConcerns(
     notReady: readiness?.reason,
     disk,
     backupFailure,
+    continuousBackup,
     damagedReads,
     nodes,
     webhooks,

@@ -8,6 +8,12 @@ import { formatCount, formatDuration, plural, formatBytes } from "../../text/num
 import { Stalls } from "./stalls.tsx";
 import { UnusedSpace } from "./unused-space.tsx";
 
+function describeContinuousBackup(backup: Server["continuousBackup"]): string | undefined {
+  if (backup === undefined) return undefined;
+  const { url, unsentMs } = backup;
+  return `${url}, ${unsentMs === 0 ? "up to date" : `${formatDuration(unsentMs)} behind`}`;
+}
+
 const listeners: Readonly<Record<string, string>> = {
   grpc: "gRPC",
   http: "HTTP",
@@ -91,7 +97,8 @@ export function ServerHealth({ title }: { readonly title: string }) {
                     .join(", "),
                 ],
                 ["Last backup", backups.lastBackupAt && <RelativeTime at={backups.lastBackupAt} />],
-                ["Backup error", backups.backupFailure],
+                ["Continuous backup", describeContinuousBackup(backups.continuousBackup)],
+                ["Backup error", backups.continuousBackup?.failure ?? backups.backupFailure],
                 ["Uptime", formatDuration(uptimeMs)],
               ]}
             />

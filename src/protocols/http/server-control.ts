@@ -99,6 +99,22 @@ export const ServerStatus = objectSchema(
     backupFailure: optionalSchema(
       stringSchema({ description: "Why the last backup attempt failed" }),
     ),
+    continuousBackup: optionalSchema(
+      objectSchema(
+        {
+          url: stringSchema(),
+          unsentMs: integerSchema({
+            description: "Age of the oldest write that is not sent; 0: none",
+          }),
+          generationAt: optionalSchema(
+            integerSchema({ description: "When the newest generation began, Unix ms" }),
+          ),
+          errors: integerSchema({ description: "Failed attempts since the start" }),
+          failure: optionalSchema(stringSchema({ description: "Why the last attempt failed" })),
+        },
+        { description: "The backups to backup-url" },
+      ),
+    ),
     damagedReads: optionalSchema(
       integerSchema({ description: "Reads of damaged rows since the start" }),
     ),

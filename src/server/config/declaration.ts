@@ -12,11 +12,11 @@ import { parseAllowedHosts } from "./allowed-hosts.ts";
 import {
   durationValidator,
   booleanValidator,
-  integerValidator,
   enumValidator,
   validatorFromParser,
   pathValidator,
 } from "./setting-checks.ts";
+import { backupSettings } from "./backup-settings.ts";
 import { shardSettings } from "./shard-settings.ts";
 import { listenerSettings } from "./listener-settings.ts";
 import { clusterSettings } from "./cluster-settings.ts";
@@ -28,7 +28,6 @@ export const logLevels = ["trace", "debug", "info", "warn", "error", "silent"] a
 const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
   error: "letters, digits, '.', '_' and '-', at most 63, a letter or digit first",
 });
-const year = 366 * 86_400_000;
 
 export const settingDeclarations = {
   "node-id": {
@@ -73,27 +72,7 @@ export const settingDeclarations = {
     ),
     reload: "yes",
   },
-  "backup-dir": {
-    form: "path",
-    default: "off",
-    help: "Directory for automatic backups; must not be shared with other servers",
-    check: pathValidator,
-    reload: "yes",
-  },
-  "backup-interval": {
-    form: "duration",
-    default: "24h",
-    help: "Time from one backup in backup-dir to the next, at least 1m",
-    check: durationValidator(60_000, year),
-    reload: "yes",
-  },
-  "backup-keep": {
-    form: "number",
-    default: "7",
-    help: "Backups that are kept in backup-dir; older ones are removed after a new one is complete",
-    check: integerValidator(1, 100_000),
-    reload: "yes",
-  },
+  ...backupSettings,
   "ready-file": {
     form: "file",
     default: "off",

@@ -9,6 +9,8 @@ import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { isNatsAddress, redactNatsAddresses } from "../../log/jetstream/nats-address.ts";
 import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
 import type { BackupSchedule } from "../backup-scheduler.ts";
+import { continuousBackupConfig, logKeptBytesOf } from "./continuous-backup-config.ts";
+import type { ContinuousBackupConfig } from "./continuous-backup-config.ts";
 import { settingDeclarations } from "./declaration.ts";
 import type { SettingValues } from "./declaration.ts";
 import type { ListenAddress, ListenerName } from "./listen-address.ts";
@@ -59,6 +61,7 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   readonly webhookHosts: readonly AllowedHost[];
   /** The schedule of automatic backups. If omitted, there are none. */
   readonly backups?: BackupSchedule;
+  readonly continuousBackup: ContinuousBackupConfig | undefined;
   readonly balancer: SettingValues["balancer"];
   readonly changeHistory: SettingValues["change-history"];
   readonly processes: ProcessCountSetting;
@@ -131,7 +134,7 @@ export function buildServerConfig(values: SettingValues, processCount = 1): Serv
     engine: resolveEngineSettings({
       nodeId: values["node-id"],
       segmentBytes: values["segment-size"],
-      logKeptBytes: values["log-keep"],
+      logKeptBytes: logKeptBytesOf(values),
       indexIntervalBytes: values["index-interval"],
       fsyncMode: values["fsync-mode"],
       flushIntervalMs: values["flush-interval"],
@@ -182,6 +185,7 @@ export function buildServerConfig(values: SettingValues, processCount = 1): Serv
     ratesIntervalMs: values["rates-interval"],
     webhookHosts: values["webhook-hosts"],
     ...backupSchedule(values),
+    continuousBackup: continuousBackupConfig(values),
     processes: values.processes,
     balancer: values.balancer,
     changeHistory: values["change-history"],

@@ -365,8 +365,16 @@ export class ServerMetrics implements EngineMetrics {
       "Size of the last automatic backup since the server started",
       () => this.#backups().lastBytes,
     );
-    const errors = "Backups to backup-dir that failed";
-    this.#counters("backup_", { errors }, () => this.#backups().errors);
+    this.#gauge(
+      "cronosdb_backup_unsent_age_seconds",
+      "Age of the oldest write that is not in backup-url yet; NaN if this server sends nothing",
+      () => (this.#backups().continuous?.unsentMs ?? Number.NaN) / 1_000,
+    );
+    const errors = "Backups to backup-dir or backup-url that failed";
+    this.#counters("backup_", { errors }, () => {
+      const { errors: count, continuous } = this.#backups();
+      return count + (continuous?.errors ?? 0);
+    });
   }
 
   #gauge(name: string, help: string, read: () => number): void {

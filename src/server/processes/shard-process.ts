@@ -227,8 +227,10 @@ export class ShardProcess {
   }
 
   #open(reports: ShardOpenOptions): Promise<Engine> {
-    const options = { ...reports, settings: this.#config.engine, isShard: true };
-    return open(shardDirectory(this.#config.dataDir, this.#processInfo.shard), options);
+    const { dataDir, engine: settings, continuousBackup } = this.#config;
+    const { shard } = this.#processInfo;
+    const backedUp = continuousBackup && { dataDir, shard };
+    return open(shardDirectory(dataDir, shard), { ...reports, settings, isShard: true, backedUp });
   }
 
   /** Connects the meta shard to the other shards. Its Server starts the listeners afterwards. */

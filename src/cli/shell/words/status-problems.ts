@@ -14,6 +14,7 @@ import { limitRejectionText } from "./limits.ts";
 
 const LATE_MS = 60_000;
 const RECENT_MS = 3_600_000;
+const UNSENT_MS_MAX = 60_000;
 const FREE_SHARE_MIN = 0.1;
 const FULL_SHARE = 0.9;
 
@@ -92,6 +93,10 @@ function serverProblems({
     );
   }
   if (server?.backupFailure !== undefined) lines.push(`Backups fail: ${server.backupFailure}`);
+  const { unsentMs = 0, failure } = server?.continuousBackup ?? {};
+  if (unsentMs > UNSENT_MS_MAX)
+    lines.push(`The writes of the last ${humanDuration(unsentMs)} are not in the backup`);
+  if (failure !== undefined) lines.push(`Continuous backups fail: ${failure}`);
   for (const { name, role } of nodes) if (role === "gone") lines.push(`Node ${name} is gone`);
   for (const { group, topic, status } of webhooks) {
     if (status !== "running") lines.push(`The webhook of ${group} of ${topic} is ${status}`);

@@ -144,6 +144,12 @@ function serverFacts(server: ServerStatus): Fact[] {
       "backup",
       formatOptional(server.lastBackupAt, (time) => `${humanDuration(Date.now() - time)} ago`),
     ],
+    [
+      "backup-url",
+      formatOptional(server.continuousBackup, ({ url, unsentMs }) => {
+        return `${url}, ${unsentMs === 0 ? "up to date" : `${humanDuration(unsentMs)} behind`}`;
+      }),
+    ],
     ["memory", `${sizeText(memory.residentBytes)} of ${sizeText(memory.totalBytes)}`],
     ["delay", `work has waited up to ${humanDuration(eventLoopDelay.maxMs)} in the last minute`],
     ["settings", tagsText(server.settings)],
