@@ -72,6 +72,7 @@ export const longParts: ByPath<readonly string[]> = {
   ],
   "test/server/blocked-leader.test.ts": [...cluster, "src/server/"],
   "test/server/client-cluster.test.ts": [...cluster, "src/client/"],
+  "test/server/continuous-backup-shards.test.ts": [...shardedCluster, "src/engine/backup/"],
   "test/server/detach-shards.test.ts": shardedCluster,
   "test/server/direct-cluster.test.ts": ["src/client/", "src/sharding/topics/"],
   "test/server/emergencies.test.ts": [...cluster, "src/cli/cluster/"],
