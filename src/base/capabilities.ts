@@ -58,6 +58,8 @@ export const announcedCapabilities = [
   "memoryReports",
   /** Each process reports its gauges and its RESP and MongoDB clients for /metrics. */
   "processFigures",
+  /** RESP has the SCHEDULE commands and EVENT.POLICY. */
+  "scheduleCommands",
   /** A shard reports how much memory the snapshots of time-series queries retain. */
   "snapshotCosts",
   /** A failed read of a divided bucket releases its snapshots. */

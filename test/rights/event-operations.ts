@@ -155,6 +155,7 @@ const topics: readonly PermissionRow[] = [
   {
     does: "look at topics, groups and schedules",
     needs: "@event @read, of readable topics",
+    resp: ["SCHEDULE.LIST"],
     http: [
       "GET /api/v1/topics",
       "GET /api/v1/topics/{topic}",
@@ -282,6 +283,13 @@ const topics: readonly PermissionRow[] = [
   {
     does: "manage a schedule",
     needs: "@event @write, writes the topic",
+    resp: [
+      'SCHEDULE.SET {topic} {name} {"cron":"@yearly","payload":"x"}',
+      "SCHEDULE.PAUSE {topic} {name}",
+      "SCHEDULE.RESUME {topic} {name}",
+      "SCHEDULE.RUN {topic} {name}",
+      "SCHEDULE.DELETE {topic} {name}",
+    ],
     http: [
       ["PUT /api/v1/topics/{topic}/schedules/{name}", { cron: "@yearly", payload: "x" }],
       "POST /api/v1/topics/{topic}/schedules/{name}/pause",
@@ -327,6 +335,7 @@ const results: readonly PermissionRow[] = [
   {
     does: "set the failure policy",
     needs: "@event @write, writes the topic",
+    resp: ['EVENT.POLICY {topic} {"retry":{"attempts":2}}'],
     http: [["PUT /api/v1/topics/{topic}/failure-policy", { retry: { attempts: 2 } }]],
     grpc: [callRequest("events.setFailurePolicy", "{topic}", {})],
     events: ["setFailurePolicy"],

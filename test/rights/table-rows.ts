@@ -7,6 +7,7 @@ import { routes } from "../../src/protocols/http/routes.ts";
 import type { CommandCall } from "../../src/protocols/mongo/command.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { CommandArguments } from "../../src/protocols/mongo/request/arguments.ts";
+import { scheduleCommandOperations } from "../../src/protocols/resp/schedule-permissions.ts";
 import { documentOf } from "../support/documents-fixture.ts";
 import type { ProtocolRequest } from "./requests.ts";
 
@@ -20,6 +21,8 @@ function candidateOf(request: ProtocolRequest): Partial<OperationDefinition> | u
   const { name } = request;
   switch (request.kind) {
     case "RESP command": {
+      const operation = scheduleCommandOperations.get(name.toUpperCase());
+      if (operation !== undefined) return eventOperations[operation];
       const command = name.toLowerCase().replace(" ", "|");
       return [...operationsByName.values()].find(({ rule }) => rule.command === command);
     }

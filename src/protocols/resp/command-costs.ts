@@ -35,6 +35,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     workflow.get workflow.steps workflow.list workflow.read workflow.start workflow.signal
     workflow.cancel workflow.fork workflow.claim workflow.step workflow.wait
     workflow.end workflow.write
+    event.policy schedule.set schedule.pause schedule.resume schedule.run schedule.delete
     bucket.create bucket.locate bucket.remove bucket.purge bucket.close bucket.cursors
     bucket.watch`),
   sliced: words(`
@@ -55,7 +56,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list
     acl|dryrun info command|info command|docs config|get script|exists pubsub|numsub
     pubsub|shardnumsub command|getkeysandflags
-    event.cancel event.reschedule workflow.save workflow.retry
+    event.cancel event.reschedule workflow.save workflow.retry schedule.list
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance
     bucket.count bucket.distinct bucket.aggregate bucket.findandmodify bucket.explain bucket.vector
     bucket.index`),

@@ -25,6 +25,7 @@ import { namespaceCommands } from "./commands/namespace.ts";
 import { pubsubCommands } from "./commands/pubsub.ts";
 import { eventResultCommands } from "./commands/results.ts";
 import { scanCommands } from "./commands/scan.ts";
+import { scheduleCommands } from "./commands/schedules.ts";
 import { functionCommands } from "./commands/functions.ts";
 import { scriptCommands } from "./commands/scripts.ts";
 import { seriesCommands } from "./commands/series.ts";
@@ -113,6 +114,7 @@ export const commandTable = new CommandTable([
   consumerCommands,
   eventTakeCommands,
   eventResultCommands,
+  scheduleCommands,
   batchCommands,
   workflowReadCommands,
   workflowWriteCommands,

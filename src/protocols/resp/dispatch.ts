@@ -135,7 +135,8 @@ function fail(client: RespClient, failing: FailureContext, error: unknown): void
 }
 
 function writesRemotely({ group, name }: CommandSpec): boolean {
-  return group === "document" || runWriteCommands.has(name) || name === "EVENT.BATCH";
+  if (group === "document" || runWriteCommands.has(name)) return true;
+  return name === "EVENT.BATCH" || name === "SCHEDULE.RUN";
 }
 
 function checkRequest(client: RespClient, request: RespRequest): CommandSpec {

@@ -128,7 +128,7 @@ function amountsOf({ name, spec, args }: ParsedCommand) {
 }
 
 function eventsOf(name: string, args: readonly Buffer[]): number {
-  if (name === "EVENT.PUBLISH") return 1;
+  if (name === "EVENT.PUBLISH" || name === "SCHEDULE.RUN") return 1;
   if (name === "EVENT.BATCH") return jobArgumentsOfBatch(args).length;
   return eventsOfRunOperation(runWriteCommands.get(name));
 }

@@ -6,6 +6,7 @@ import {
   eventOperations as events,
 } from "../../engine/operations/event-operations.ts";
 import type { OperationScope } from "../../engine/operations/operation.ts";
+import { schedulePermissions } from "./schedule-permissions.ts";
 import { workflowPermissions } from "./workflows/workflow-permissions.ts";
 
 type Needs = (args: readonly Buffer[], place: OperationScope) => readonly AccessRequest[];
@@ -44,6 +45,7 @@ const onDocuments = [updateMany, deleteMany, findOneAndUpdate].map(({ rule, need
 export const permissionsByCommand: ReadonlyMap<string, Needs> = new Map([
   ...Object.entries(onEvents),
   ...onDocuments,
+  ...schedulePermissions,
   ...workflowPermissions,
 ]);
 

@@ -48,7 +48,9 @@ const names: Readonly<Record<InTransactionBehavior, string>> = {
     event.progress event.result workflow.get workflow.list workflow.read workflow.steps`,
   refused: `
     bucket.watch acl|deluser acl|setuser event.subscribe event.unsubscribe monitor namespace|purge
-    bucket.divide event.batch series.stream series.unstream zwatch`,
+    bucket.divide event.batch series.stream series.unstream zwatch
+    event.policy schedule.set schedule.list schedule.pause schedule.resume schedule.run
+    schedule.delete`,
 };
 
 const roles: ReadonlyMap<string, InTransactionBehavior> = new Map(

@@ -327,7 +327,7 @@ async function replay(
 }
 
 /** Waits until the session's writes are durable, for commands that read only durable events. */
-async function eventsOnceDurable(client: RespClient): Promise<EventsApi> {
+export async function eventsOnceDurable(client: RespClient): Promise<EventsApi> {
   const events = eventsOf(client);
   await client.session.settled();
   return events;

@@ -5,6 +5,7 @@
 import type { Capability } from "../../../base/capabilities.ts";
 import type { ShardLinkManager } from "../../../cluster/shard-link-manager.ts";
 import type { ParsedCommand } from "../command.ts";
+import { scheduleCommandOperations } from "../schedule-permissions.ts";
 import { runCommands } from "../workflows/workflow-command-names.ts";
 
 const collectionGroups = new Set([
@@ -28,6 +29,7 @@ export function checkAllNodesSupportCommand(links: ShardLinkManager, command: Pa
 
 function capabilityOf({ spec, name }: ParsedCommand): Capability | undefined {
   if (runCommands.has(spec.name)) return "workflowRuns";
+  if (scheduleCommandOperations.has(spec.name)) return "scheduleCommands";
   if (spec.name === "EVENT.BATCH") return "largeBatches";
   const isAlias =
     spec.alias !== undefined && String(name).toUpperCase() === spec.alias.toUpperCase();

@@ -48,14 +48,14 @@ function targetOf(
 }
 
 /** Lets ACL rules name either the command or the operation that it is a form of. */
-function asCommand(command: string, request: AccessRequest): AccessRequest {
+export function asCommand(command: string, request: AccessRequest): AccessRequest {
   if (command === request.command) return request;
   const rules = [...(request.rules ?? []), `+${request.command}`, `-${request.command}`];
   return { ...request, command, rules };
 }
 
 /** The handler refuses an argument that is not JSON. */
-function jsonField(json: Buffer | undefined, field: string): unknown {
+export function jsonField(json: Buffer | undefined, field: string): unknown {
   return readUnvalidatedField(
     tryOrUndefined((): unknown => JSON.parse(String(json))),
     field,
