@@ -82,6 +82,9 @@ test("EVENT.NACK: DELAY and ms are the last two words, all others are the error"
     [["", "DELAY", "5"], { error: "", delayMs: 5 }],
     [["no", "money", "DELAY", "5"], { error: "no money", delayMs: 5 }],
     [["DELAY", "5", "x"], { error: "DELAY 5 x" }],
+    [["no", "STACK", "at f", "DELAY", "5"], { error: "no", stack: "at f", delayMs: 5 }],
+    [["STACK", "overflow"], { error: "STACK overflow" }],
+    [["a", "stack", "overflow"], { error: "a stack overflow" }],
   ];
   client.ask("EVENT.SUBSCRIBE t GROUP g NAME me");
   await client.lines(2);
@@ -253,4 +256,20 @@ test("EVENT.NACK and EVENT.POSTPONE are part of a transaction, EVENT.EXTEND is n
   assert.equal((await pushOf(client)).attempt, 2);
   await other.check("MULTI", "+OK\r\n");
   await other.check("EVENT.EXTEND d", "-ERR EVENT.EXTEND inside MULTI is not allowed\r\n");
+});
+
+test("a subscription with HELD keeps its deliveries over a lost connection", async (t) => {
+  const { database, client, other, publish } = await serve(t);
+  const subscribe = ["EVENT.SUBSCRIBE", "t", "GROUP", "g", "NAME", "me", "HANDLERS", "2", "HELD"];
+  await client.check([...subscribe, ""], "$2\r\nme\r\n");
+  await publish("a", "b");
+  const [kept, dropped] = [await pushOf(client), await pushOf(client)];
+  await client.check("QUIT", "+OK\r\n");
+
+  const again = await database.connect();
+  await again.check([...subscribe, kept.delivery], "$2\r\nme\r\n");
+  const repeated = await pushOf(again);
+  assert.deepEqual([repeated.id, repeated.attempt], [dropped.id, 1]);
+  await other.check(`EVENT.EXTEND ${kept.delivery}`, ":30000\r\n");
+  await other.check(["EVENT.SUBSCRIBE", "t", "HELD", ""], "-ERR HELD needs GROUP and NAME\r\n");
 });

@@ -3,11 +3,11 @@
  * connection can acknowledge them by delivery id.
  *
  *   EVENT.SUBSCRIBE topic [GROUP g] [PARTITION n] [FROM earliest|latest|offset] [CREDITS n]
- *                   [HANDLERS n] [NAME id]
+ *                   [HANDLERS n] [NAME id] [HELD delivery,…]
  *   EVENT.UNSUBSCRIBE name
  *   EVENT.ACK delivery …
  *   EVENT.ACK delivery RESULT text
- *   EVENT.NACK delivery [error] [DELAY ms | FINAL]
+ *   EVENT.NACK delivery [error] [STACK text] [DELAY ms | FINAL]
  *   EVENT.POSTPONE delivery ms [KEY]
  *   EVENT.EXTEND delivery [ms]
  *
@@ -16,7 +16,7 @@
  *
  * The error of NACK is free text, so DELAY is an option only as the second-to-last argument. FINAL
  * is an option only as the last argument and in upper case, so that an error message cannot create
- * a dead letter by accident.
+ * a dead letter by accident. STACK must be in upper case too, and follow an error.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
@@ -25,6 +25,7 @@ import { endDeliveryInTransaction } from "../../../engine/library/deferred-event
 import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
+import { SUBSCRIPTION_CREDITS_MAX } from "../../../engine/events/subscribe-request.ts";
 import { nextSlice } from "../../../ports/scheduler.ts";
 import type { RespClient } from "../command.ts";
 import { ClientEventSubscriptions } from "../event-feeds.ts";
@@ -90,7 +91,7 @@ async function subscribe(
 ): Promise<void> {
   const words = new ArgumentReader(args);
   const topic = words.text();
-  const names = ["GROUP", "PARTITION", "FROM", "CREDITS", "HANDLERS", "NAME"];
+  const names = ["GROUP", "PARTITION", "FROM", "CREDITS", "HANDLERS", "NAME", "HELD"];
   const options = words.options(names);
   const { from, ...given } = withoutUndefined({
     group: options.text("GROUP"),
@@ -98,8 +99,12 @@ async function subscribe(
     credits: options.integer("CREDITS"),
     handlers: options.integer("HANDLERS"),
     subscriptionId: options.text("NAME"),
+    heldIds: options.text("HELD")?.split(",", SUBSCRIPTION_CREDITS_MAX).filter(Boolean),
     from: options.text("FROM"),
   });
+  if (given.heldIds && (given.group === undefined || given.subscriptionId === undefined)) {
+    throw new ReplyError("ERR HELD needs GROUP and NAME");
+  }
   const name = await ClientEventSubscriptions.of(client).open({
     topic,
     batchSize: 1,
@@ -135,9 +140,11 @@ export function parseNackArguments(args: readonly Buffer[]): DeliveryOutcomeRequ
   if (isFinal) texts.pop();
   const hasDelay = texts.length >= 2 && texts.at(-2)?.toString("latin1").toUpperCase() === "DELAY";
   const delay = hasDelay ? { delayMs: msOf(new ArgumentReader(texts.splice(-2).slice(1))) } : {};
+  const hasStack = texts.length >= 3 && texts.at(-2)?.toString("latin1") === "STACK";
+  const stack = hasStack ? { stack: new ArgumentReader(texts.splice(-2).slice(1)).text() } : {};
   const error = texts.map((text) => new ArgumentReader([text]).text()).join(" ");
   const id = delivery.toString("latin1");
-  return { ids: [id], outcome: { ok: false, error, isFinal, ...delay } };
+  return { ids: [id], outcome: { ok: false, error, isFinal, ...delay, ...stack } };
 }
 
 function postpone(

@@ -67,3 +67,9 @@ test("EVENT.POSTPONE with KEY also holds the other events of the key", async (t)
   await fixture.advance(500);
   assert.notEqual(await take(), undefined);
 });
+
+test("EVENT.RESULT returns the stack trace that EVENT.NACK has stored", async (t) => {
+  const { worker, result, delivery } = await start(t);
+  await worker.call("EVENT.NACK", delivery, "No money", "STACK", "in charge()", "FINAL");
+  assert.match(await result(), /^state,dead,.*,error,No money,stack,in charge\(\)$/);
+});

@@ -69,8 +69,9 @@ async function readResult(client: RespClient, args: readonly Buffer[], reply: Re
   checkAccessAfterWait(client, args);
   if (found === undefined) return reply.null();
   const isShown = maySeePayloads(client.account.access, "result", topic);
-  const { state, result, progress, updates, error } = isShown
+  const { state, result, progress, updates, error, stack } = isShown
     ? found
     : redactResultAndProgress(found);
-  return reply.value({ state, result, progress, updates, error });
+  const fields = { state, result, progress, updates, error };
+  return reply.value(stack === undefined ? fields : { ...fields, stack });
 }
