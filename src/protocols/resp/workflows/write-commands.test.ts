@@ -34,6 +34,16 @@ async function start(
 for (const layout of layouts) {
   const where = JSON.stringify(layout);
 
+  test(`WORKFLOW.SAVE tells invalid changes from a lost run, ${where}`, async (t) => {
+    const { call, claim } = await start(t, layout);
+    await call("WORKFLOW.START w a 5");
+    const { delivery, revision } = await claim();
+    const save = `WORKFLOW.SAVE ${delivery}`;
+    assert.match(await call(`${save} ${revision} {"steps":[{"name":""}]}`), /^-INVALID /);
+    assert.match(await call(`${save} ${revision} {"waits":["unknown"]}`), /^-INVALID /);
+    assert.match(await call(`${save} ${revision - 1} {}`), /^-ERR /);
+  });
+
   test(`a run waits, fails, is retried and is forked, ${where}`, async (t) => {
     const { call, json, take, claim, key } = await start(t, layout);
     assert.equal(

@@ -1,5 +1,6 @@
 /** The commands that change workflow runs. docs/reference/workflow-protocol.md has their syntax. */
 import { must } from "../../../base/assert.ts";
+import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { createMethodInvoker } from "../../../engine/operations/operation.ts";
 import type {
   ClaimRunReply,
@@ -55,8 +56,26 @@ function define(name: string, arity: number, summary: string): CommandSpec {
     changes: runControlCommands.has(name) ? "workflow" : "delivery",
     since: "0.3.0",
     prepare: (client, args) => refuseDocumentInTransaction(client, { name, args }),
-    handler: (client, args, reply) => run(client, { name, args }, reply),
+    handler: (client, args, reply) => {
+      const handle = () => run(client, { name, args }, reply);
+      return name === "WORKFLOW.SAVE" ? withInvalidPrefix(handle) : handle();
+    },
   };
+}
+
+/** Lets a worker tell changes that can never be stored from a lost run or a failed disk. */
+function withInvalidPrefix(handle: () => void | Promise<void>): void | Promise<void> {
+  const rethrow = (error: unknown): never => {
+    if (!isCronosError(error, "INVALID_ARGUMENT") && !isCronosError(error, "TOO_LARGE"))
+      throw error;
+    const details = { ...error.details, word: "INVALID" };
+    throw new CronosError(error.code, error.message, { cause: error, details });
+  };
+  try {
+    return handle()?.catch(rethrow);
+  } catch (error) {
+    return rethrow(error);
+  }
 }
 
 /** Looks for a document in advance, because a commit cannot wait for the bucket's shard. */
