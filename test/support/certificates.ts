@@ -27,7 +27,16 @@ export interface CertificateOptions {
 
 const day = 86_400_000;
 const sequence = 0x30;
-const objectId = { ecdsa: "2a8648ce3d040302", name: "550403", basic: "551d13", hosts: "551d11" };
+const yes = Buffer.of(1, 1, 0xff);
+const objectId = {
+  ecdsa: "2a8648ce3d040302",
+  name: "550403",
+  basic: "551d13",
+  hosts: "551d11",
+  keyId: "551d0e",
+  issuerKeyId: "551d23",
+  usage: "551d0f",
+};
 
 export class CertificateAuthority {
   readonly #name: string;
@@ -56,9 +65,19 @@ export class CertificateAuthority {
     const algorithm = der(sequence, der(6, hex(objectId.ecdsa)));
     const subjectKey = publicKey.export({ type: "spki", format: "der" });
     const serial = createHash("sha256").update(subjectKey).update(String(to)).digest();
+    const issuerKey = this.#keys.publicKey.export({ type: "spki", format: "der" });
+    const issuerKeyId = createHash("sha1").update(issuerKey).digest();
+    // Python 3.13 verifies strictly: it requires the key identifiers and the authority's key usage.
     const extensions = isAuthority
-      ? extension(objectId.basic, der(sequence, der(1, Buffer.of(0xff))))
-      : extension(objectId.hosts, der(sequence, ...hosts.map(hostName)));
+      ? [
+          extension(objectId.basic, der(sequence, yes), yes),
+          extension(objectId.usage, der(3, Buffer.of(2, 0x04))),
+          extension(objectId.keyId, der(4, issuerKeyId)),
+        ]
+      : [
+          extension(objectId.hosts, der(sequence, ...hosts.map(hostName))),
+          extension(objectId.issuerKeyId, der(sequence, der(0x80, issuerKeyId))),
+        ];
     const body = der(
       sequence,
       der(0xa0, der(2, Buffer.of(2))),
@@ -68,7 +87,7 @@ export class CertificateAuthority {
       der(sequence, timeOf(from), timeOf(to)),
       nameOf(subject),
       subjectKey,
-      der(0xa3, der(sequence, extensions)),
+      der(0xa3, der(sequence, ...extensions)),
     );
     const signature = sign("sha256", body, this.#keys.privateKey);
     const whole = der(sequence, body, algorithm, der(3, Buffer.of(0), signature));
@@ -108,8 +127,8 @@ function hostName(host: string): Buffer {
   return der(0x82, Buffer.from(host));
 }
 
-function extension(id: string, value: Buffer): Buffer {
-  return der(sequence, der(6, hex(id)), der(4, value));
+function extension(id: string, value: Buffer, ...critical: readonly Buffer[]): Buffer {
+  return der(sequence, der(6, hex(id)), ...critical, der(4, value));
 }
 
 /** Writes PEM files to a directory that is removed after the test, and returns their paths. */
