@@ -9,6 +9,7 @@ import { after, test } from "node:test";
 import type { TestContext } from "node:test";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { skipWithoutBrowser, startBrowser } from "../console/console-driver.ts";
+import { pythonEnvironment } from "../support/python-client.ts";
 import { freePort, requirePython } from "../support/real-server.ts";
 import { until, untilEqual } from "../support/until.ts";
 
@@ -124,8 +125,10 @@ test("the Python worker reports progress, a result and a permanent failure", asy
   if (python === undefined) return;
   const start = await compile(t, "python-worker");
   const producer = start(node, "dist/producer.js", { RESP_PORT: "0" });
-  start(python, "src/worker.py", { RESP_PORT: await producer.printed(/:(\d+)\n/) });
-  const expected = /progress: \{ page: 2, of: 2 \}\nwords: 10\n.*failed: The document has no pages/;
+  const port = await producer.printed(/:(\d+)\n/);
+  start(python, "src/worker.py", { ...pythonEnvironment(), RESP_PORT: port });
+  const expected =
+    /progress: \{ page: 2, of: 2 \}\nwords: 10\n.*failed: PermanentError: The document has no pages/;
   assert.match(await producer.succeeded(), expected);
 });
 

@@ -7,6 +7,7 @@ import { delimiter, join } from "node:path";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
 import { filesUnder, projectRoot } from "../../tools/source-tree.ts";
+import { pythonEnvironment } from "../support/python-client.ts";
 import { requirePython, requireServer } from "../support/real-server.ts";
 import { waitForExit } from "../support/server-process.ts";
 import { startExampleServer, withPortsOf } from "./example-server.ts";
@@ -104,7 +105,11 @@ function exampleEnvironment(folder: string): NodeJS.ProcessEnv {
   }
   symlinkSync(process.execPath, join(commands, "node"));
   const { NODE_TEST_CONTEXT: _, ...environment } = process.env;
-  return { ...environment, PATH: `${commands}${delimiter}${process.env["PATH"]}` };
+  return {
+    ...environment,
+    ...pythonEnvironment(),
+    PATH: `${commands}${delimiter}${process.env["PATH"]}`,
+  };
 }
 
 /** Compiles all examples in one run, because most of the time goes into loading Node's types. */

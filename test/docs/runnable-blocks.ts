@@ -9,7 +9,7 @@
  *   ```bash secured   like bash server, with CRONOS_REQUIREPASS=change-me
  *   ```ts server      like ts run, with a server
  *   ```ts secured     like ts server, with CRONOS_REQUIREPASS=change-me
- *   ```python server  with a Python that has redis-py, and a server
+ *   ```python server  with a Python that has redis-py and clients/python, and a server
  *
  * If a ```text output block follows, the example must print its lines in that order. `…` in a line
  * matches any text.
