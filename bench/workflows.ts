@@ -22,6 +22,7 @@ import { measureInChildProcess } from "./support/figures-process.ts";
 import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
 import type { Measurements } from "./support/figures.ts";
 import { describeMachine, formatMachine } from "./support/machine.ts";
+import { parseNames } from "./support/parse-names.ts";
 import { withPostgres } from "./support/postgres.ts";
 import { markdownTable } from "./support/results.ts";
 import { FAILED_EVERY, ID_DIGITS, WORKFLOW_NAME } from "./support/workflow-loads.ts";
@@ -124,14 +125,6 @@ function tableOf({ load, count }: Part, results: Record<SystemName, Measurements
   });
   const columns = ["embedded", "server", "DBOS", "embedded / DBOS", "server / DBOS"];
   return markdownTable([[`${load}: ${count.toLocaleString("en-US")}`, ...columns], ...rows]);
-}
-
-function parseNames<Name extends string>(list: string, known: readonly Name[]): Name[] {
-  return list.split(",").map((given) => {
-    const name = known.find((each) => each === given);
-    if (name === undefined) throw new Error(`Unknown name "${given}": use ${known.join(", ")}`);
-    return name;
-  });
 }
 
 if (process.argv[1] === import.meta.filename) {
