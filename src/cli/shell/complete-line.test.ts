@@ -18,8 +18,11 @@ test("completeLine() offers commands, keywords and names from the server", async
   assert.equal((await script(data.join("\n"))).status, 0);
   const session = new ShellSession(machine(), { db: "home" });
   t.after(() => session.close());
+  const scheduleCommands = ["set", "list", "pause", "resume", "run", "delete"].map(
+    (verb) => `schedule.${verb}`,
+  );
   const cases = {
-    sched: ["schedules", "schedule"],
+    sched: ["schedules", "schedule", ...scheduleCommands],
     timel: ["timeline "],
     HGETA: ["HGETALL "],
     zpopm: ["zpopmin", "zpopmax"],

@@ -314,7 +314,7 @@ test("findAccountCommandDenial: only a few commands reach keys that the rules do
   );
   assert.equal(
     ofKeys.toSorted().join(" "),
-    "BUCKET.ADVANCE BUCKET.CLOSE BUCKET.CURSORS BUCKET.LIST cluster|countkeysinslot " +
-      "cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan",
+    "BUCKET.ADVANCE BUCKET.CLOSE BUCKET.CURSORS BUCKET.LIST SCHEDULE.LIST " +
+      "cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan",
   );
 });
