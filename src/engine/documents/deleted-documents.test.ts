@@ -8,6 +8,7 @@ import { toGenericIndexDefinition } from "../../models/documents/vector/vector-i
 import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SCAN_TOMBSTONES_MAX, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
+import { open } from "../open/open.ts";
 
 const GAP = SCAN_TOMBSTONES_MAX + 10;
 const kept = [GAP, GAP + 1].map((n) => ({ _id: n, n }));
@@ -103,3 +104,38 @@ test("$sample pauses among rows that were deleted after its table was built", as
   t.mock.method(random, "below", () => 0);
   assert.deepEqual(await meter.assertPauses("$sample", sample), [{ _id: 0 }]);
 });
+
+test("an index build pauses among deleted rows, and indexes the documents around them", async (t) => {
+  const meter = new DeletedRowMeter(t);
+  const db = await documentsDatabase();
+  t.after(() => db.engine.close());
+  await db.insert(...numberedDocuments(MANY_DELETED + 2000, (n) => ({ n, at: [n, 0] })));
+  await db.remove({ _id: { $gte: 10, $lt: MANY_DELETED + 10 } });
+  await db.session.settled();
+  const { context } = db.session;
+  await meter.assertPauses("a build", () => db.engine.bucket("b").createIndex({ n: 1 }));
+  assert.equal((await db.find({ n: { $gte: 0 } })).length, 2000);
+  const vectors = { name: "v", field: "at", dimensions: 2, distance: "euclidean" } as const;
+  await meter.assertPauses("a build of vectors", () =>
+    db.documents.createIndexes(context, "b", [toGenericIndexDefinition(vectors)]),
+  );
+  const search = { bucket: "b", field: "at", vector: Float32Array.of(0, 0), count: 20 };
+  assert.equal((await db.documents.searchVectors(context, search)).length, 20);
+});
+
+for (const direction of [1, -1] as const) {
+  test(`a TTL index with direction ${direction} pauses among deleted rows`, async (t) => {
+    const meter = new DeletedRowMeter(t);
+    const db = await open(":memory:");
+    t.after(() => db.close());
+    const bucket = db.bucket("b");
+    await bucket.createIndex({ at: direction }, { expireAfterSeconds: 0 });
+    const at = (n: number) => new Date(db.clock.now() + (n > MANY_DELETED + 5 ? 1e9 : n - 1e6));
+    await bucket.insertMany(
+      Array.from({ length: MANY_DELETED + 7 }, (_, n) => ({ _id: n, at: at(n) })),
+    );
+    await bucket.deleteMany({ _id: { $gte: 3, $lt: MANY_DELETED + 3 } });
+    await meter.assertPauses("the expiry", () => db.clock.advance(60_000));
+    assert.equal(await bucket.countDocuments(), 1);
+  });
+}

@@ -20,7 +20,7 @@ import type { Timer } from "../../ports/clock.ts";
 import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { DROPPED_HISTORY_MS, eraseDroppedHistory } from "./dropped-history.ts";
 import type { DroppedHistoryDependencies } from "./dropped-history.ts";
-import { deleteExpiredDocuments, isTtlIndex, nextExpiryTime } from "./ttl-expiry.ts";
+import { deleteExpiredDocuments, findNextExpiry, isTtlIndex } from "./ttl-expiry.ts";
 import type { TtlExpiryDependencies } from "./ttl-expiry.ts";
 import type { RetryableWriteStore } from "./write-receipts.ts";
 import type { ChangeLogRows } from "../../models/documents/rows.ts";
@@ -238,14 +238,15 @@ export class DocumentMaintenance {
     if (bucket === undefined || bucket.isRemoved || isBlockedByMove(bucket)) return;
     for (const index of bucket.indexes.filter(isTtlIndex)) {
       if (index.state !== "ready") continue;
-      let at = nextExpiryTime(shard.tip, index);
-      while (at <= clock.now()) {
-        const count = await deleteExpiredDocuments(this.#deps, { bucket, index }, this.#backlog);
+      let next = yield* findNextExpiry(shard, index);
+      while (next !== undefined && next.at <= clock.now()) {
+        const target = { bucket, index, first: next.row };
+        const count = await deleteExpiredDocuments(this.#deps, target, this.#backlog);
         if (count === undefined) break;
         yield count;
-        at = nextExpiryTime(shard.tip, index);
+        next = yield* findNextExpiry(shard, index);
       }
-      this.#due.add(definitionKey, Math.min(at, clock.now() + VISIT_MS_MAX));
+      this.#due.add(definitionKey, Math.min(next?.at ?? Infinity, clock.now() + VISIT_MS_MAX));
     }
   }
 

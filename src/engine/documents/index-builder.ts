@@ -42,6 +42,7 @@ import {
 import { searchIndexNameOf } from "../../models/documents/vector/vector-index.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
@@ -299,11 +300,12 @@ export class IndexBuilder {
       // Fill a vector index directly, without sorted batches, because its rows are in the same
       // order as the documents.
       const start = reached === undefined ? head : `${head}${reached}\0`;
-      for (const [row, value] of tx.range(start, rowRangeOfPrefix(head).end)) {
+      const scan = new TombstoneLimitedScan(start, rowRangeOfPrefix(head).end);
+      for (const [row, value] of scan.rows(tx)) {
         writer.addEntries(asBuffer(value), index.id);
         if (isOver()) return row.slice(ROW_PREFIX_BYTES);
       }
-      return undefined;
+      return scan.next?.slice(ROW_PREFIX_BYTES);
     });
   }
 

@@ -1,5 +1,6 @@
 /** Finds and deletes the expired documents of TTL indexes. */
 import { must } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
 import { timeOfDateKey, toDescendingKey } from "../../bson/ordered-key.ts";
 import { BsonDate } from "../../bson/types.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
@@ -10,6 +11,7 @@ import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../../models/document
 import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import type { IndexBuilderDependencies } from "./index-builder.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 
@@ -25,20 +27,34 @@ export function isTtlIndex({ expireAfterSeconds, fields }: Index): boolean {
   return expireAfterSeconds !== undefined && fields.length === 1;
 }
 
-/** Returns when the first document of a TTL index expires, or Infinity if none has a date. */
-export function nextExpiryTime(view: ReadView, index: Index): number {
+export interface NextExpiry {
+  readonly at: number;
+  /** The key of the index entry. */
+  readonly row: Key;
+}
+
+/** Finds the entry of a TTL index that expires first. It yields 0 among many deleted rows. */
+export function* findNextExpiry(
+  shard: { readonly tip: ReadView },
+  index: Index,
+): Generator<0, NextExpiry | undefined> {
   const dates = entriesUntil(index, Number.MAX_SAFE_INTEGER);
   const reverse = isDescending(index);
-  const [first] = view.range(dates.start, dates.end, { limit: 1, reverse });
-  if (first === undefined) return Number.POSITIVE_INFINITY;
-  const key = first[0].slice(indexEntryPrefix(index.id).length);
-  return timeOfDateKey(reverse ? toDescendingKey(key) : key) + lifetimeMs(index);
+  const scan = new TombstoneLimitedScan(dates.start, dates.end, reverse);
+  for (;;) {
+    for (const [row] of scan.rows(shard.tip, 1)) {
+      const key = row.slice(indexEntryPrefix(index.id).length);
+      return { row, at: timeOfDateKey(reverse ? toDescendingKey(key) : key) + lifetimeMs(index) };
+    }
+    if (scan.next === undefined) return undefined;
+    yield 0;
+  }
 }
 
 /** Deletes one batch of expired documents. Resolves to their number, or to undefined at the end. */
 export function deleteExpiredDocuments(
   { shard, clock, buckets, namespaceName, use }: TtlExpiryDependencies,
-  { bucket, index }: { readonly bucket: Bucket; readonly index: Index },
+  { bucket, index, first }: { readonly bucket: Bucket; readonly index: Index; readonly first: Key },
   backlog: UpkeepBacklog,
 ): Promise<number | undefined> {
   const { start, end } = entriesUntil(index, clock.now() - lifetimeMs(index));
@@ -51,7 +67,10 @@ export function deleteExpiredDocuments(
     const { expireAfterSeconds } = now.indexes.find(({ id }) => id === index.id) ?? {};
     if (expireAfterSeconds !== index.expireAfterSeconds) return false;
     const keys = new Set<string>();
-    for (const [row, value] of tx.range(start, end, { limit: BATCH_DOCUMENTS })) {
+    const scan = isDescending(index)
+      ? new TombstoneLimitedScan(start, `${first}\0`, true)
+      : new TombstoneLimitedScan(first, end);
+    for (const [row, value] of scan.rows(tx, BATCH_DOCUMENTS)) {
       keys.add(row.slice(idKeyOffsetInIndexEntry(row, value)));
     }
     const namespace = { id: bucket.namespaceId, name };

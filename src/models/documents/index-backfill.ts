@@ -17,6 +17,7 @@ import { keyToBytes, encodeKeyU32 } from "../../base/key.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import { documentIdKey } from "./bucket-writer.ts";
 import type { BucketWriter } from "./bucket-writer.ts";
 import { IndexEntryBatch } from "./entry-batch.ts";
@@ -139,7 +140,8 @@ export class IndexBackfillBatch {
         return true;
       }
     };
-    for (const [row, value] of tx.range(start, rowRangeOfPrefix(head).end, { where })) {
+    const scan = new TombstoneLimitedScan(start, rowRangeOfPrefix(head).end);
+    for (const [row, value] of scan.rows(tx, Infinity, where)) {
       add(asBuffer(value));
       count = 0;
       bytes = 0;
@@ -149,8 +151,10 @@ export class IndexBackfillBatch {
       this.#isReading = !isFull && this.#operations + 1 < this.#readsMax;
       return;
     }
-    this.#isReading = false;
-    this.#isLast = true;
+    this.#isLast = scan.next === undefined;
+    this.#lastRead = scan.next?.slice(ROW_PREFIX_BYTES) ?? this.#lastRead;
+    const hasRoom = this.#entries.bytes < bytesMax && this.#operations + 1 < this.#readsMax;
+    this.#isReading = !this.#isLast && hasRoom;
   }
 
   /** Continues the sort. Returns true when it is complete. */
