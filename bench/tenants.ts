@@ -5,7 +5,7 @@
  * workflow has three steps. Each tenant is a namespace, and the server has its default settings.
  * After the warm-up, each server process is held to the same share of a core.
  *
- *   --processes 1,4    --tenants 16    --only orders,workflows
+ *   --processes 1,4    --tenants 16    --callers 64    --only orders,workflows
  *   --share 0.15     of a core, which must leave the client enough; 0 sets no limit
  *   --warm-up 3000   orders or runs for each process    --seconds 20
  */
@@ -26,6 +26,7 @@ export interface TenantsOptions {
   readonly processes: readonly number[];
   readonly only: readonly string[];
   readonly tenants: number;
+  readonly callers?: number;
   readonly share: number;
   readonly warmUp: number;
   readonly seconds: number;
@@ -48,7 +49,7 @@ export async function benchTenants(options: TenantsOptions): Promise<string> {
 }
 
 function measure(load: string, count: number, options: TenantsOptions): Promise<TenantFigures> {
-  const { share, tenants, seconds } = options;
+  const { share, tenants, callers, seconds } = options;
   const quotas = new CpuQuotas();
   const run = async (server: ServerProcess): Promise<TenantFigures> => {
     if (count > 1) await waitForStableShards(addressesOf(server));
@@ -58,7 +59,15 @@ function measure(load: string, count: number, options: TenantsOptions): Promise<
       throw new Error("Cannot create cgroups: run as root, or with --share 0");
     };
     const warmUp = options.warmUp * Math.min(count, tenants);
-    return measureTenants(must(server.ready.grpc), { load, tenants, warmUp, seconds, pids, limit });
+    return measureTenants(must(server.ready.grpc), {
+      load,
+      tenants,
+      callers,
+      warmUp,
+      seconds,
+      pids,
+      limit,
+    });
   };
   return withServer(run, thisCheckout, ["--processes", String(count)]).finally(() =>
     quotas.remove(),
@@ -71,6 +80,7 @@ if (process.argv[1] === import.meta.filename) {
       processes: { type: "string", default: "1,4" },
       only: { type: "string", default: tenantLoadNames.join() },
       tenants: { type: "string", default: "16" },
+      callers: { type: "string", default: "64" },
       share: { type: "string", default: "0.15" },
       "warm-up": { type: "string", default: "3000" },
       seconds: { type: "string", default: "20" },
@@ -81,6 +91,7 @@ if (process.argv[1] === import.meta.filename) {
     processes: values.processes.split(",").map(Number),
     only: values.only.split(","),
     tenants: Number(values.tenants),
+    callers: Number(values.callers),
     share: Number(values.share),
     warmUp: Number(values["warm-up"]),
     seconds: Number(values.seconds),

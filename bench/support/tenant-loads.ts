@@ -19,6 +19,8 @@ interface TenantLoad {
 export interface TenantLoadOptions {
   readonly load: string;
   readonly tenants: number;
+  /** The number of callers of all tenants together. */
+  readonly callers?: number | undefined;
   readonly warmUp: number;
   readonly seconds: number;
   readonly pids: readonly number[];
@@ -89,7 +91,7 @@ export async function measureTenants(
   options: TenantLoadOptions,
 ): Promise<TenantFigures> {
   const start = loads[options.load] ?? assert.fail(`Unknown load: use ${tenantLoadNames.join()}`);
-  const callers = Math.ceil(CALLERS / options.tenants);
+  const callers = Math.ceil((options.callers ?? CALLERS) / options.tenants);
   const db = await connect(address);
   const progress = { done: 0, isOver: false };
   const runTenant = async (name: string): Promise<void> => {
