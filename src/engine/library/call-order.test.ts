@@ -18,7 +18,11 @@ const cases: [calls: string, lists: number[][]][] = [
   ["publish t a, reschedule t pending, publish t c", [[0, 2], [1]]],
   ["publish t pending, reschedule t pending, publish t c", [[0], [1], [2]]],
   ["publish t a, reschedule u b, publish t b", [[0, 2], [1]]],
-  ["cancel workflow.w a, startOrSignal workflow.w b, cancel workflow.w c", [[0], [1], [2]]],
+  ["cancel workflow.w a, startOrSignal workflow.w b, cancel workflow.w c", [[0, 2], [1]]],
+  [
+    "startOrSignal workflow.w a, cancelRun workflow.w a, startOrSignal workflow.w b",
+    [[0], [1], [2]],
+  ],
 ];
 
 for (const [text, expected] of cases) {

@@ -23,7 +23,10 @@ import type { DeferredEventOperation } from "./deferred-event-operation.ts";
  * Matches the row of a run whose cancel publishes events. A group would publish them in another order.
  * Searching the text is much faster than parsing it, and a false match does no harm.
  */
-const linkedRunText = /"(?:hasChildren|parent|slot)":|"hasUndo":true/;
+const linkedRunText = /"(?:hasChildren|parent|slot|isUncounted)":|"hasUndo":true/;
+
+/** Matches the row of a finished run with a key. Its cancel may undo steps, and so take a slot. */
+const mayResumeText = /^(?=.*"key":)(?=.*"finishedAt":)/s;
 
 interface PublishCall extends Omit<GroupedCall, "kind"> {
   readonly kind: "publish";
@@ -62,6 +65,10 @@ export function* sortCalls(
     if (call.kind !== "reschedule" && mayPublish(call)) publishedTo.add(topicNameOf(call));
     return 0;
   });
+  const publishesNothing = (call: SortableCall): boolean =>
+    call.kind === "reschedule"
+      ? publishedTo.has(topicNameOf(call)) && staysInPlace(call)
+      : call.kind.startsWith("cancel");
   const lists: SortableCall[][] = [];
   const lastOfKind = new Map<string, number>();
   const topics = new Map<string, TopicPositions>();
@@ -69,8 +76,8 @@ export function* sortCalls(
     const kind = `${call.namespaceId} ${call.kind}`;
     const name = topicNameOf(call);
     const topic = topics.get(name) ?? { publishing: 0, byId: new Map<string, number>() };
-    const mayStay = call.kind === "reschedule" && publishedTo.has(name) && !topic.byId.has(call.id);
-    const publishes = mayPublish(call) && !(mayStay && staysInPlace(call));
+    // What is known about the stored run or event holds only for the first call on its id.
+    const publishes = mayPublish(call) && (topic.byId.has(call.id) || !publishesNothing(call));
     const earliest = Math.max(topic.byId.get(call.id) ?? 0, publishes ? topic.publishing : 0);
     const last = lastOfKind.get(kind) ?? -1;
     const position = last >= earliest ? last : lists.length;
@@ -88,7 +95,11 @@ function topicNameOf({ namespaceId, topic }: SortableCall): string {
   return `${namespaceId} ${topic}`;
 }
 
-/** A cancelled run may publish an event to undo its steps, or to pass on its key's slot. */
+/**
+ * A cancelled run may publish an event to undo its steps, or to pass on its key's slot.
+ * isSelfContained() finds such runs, unless an earlier call has changed them. A run may also be replayed
+ * to find undo steps in newer code; the position of that event is not defined.
+ */
 function mayPublish({ kind, topic }: SortableCall): boolean {
   return kind !== "cancel" || topic.startsWith(WORKFLOW_TOPIC_PREFIX);
 }
@@ -102,14 +113,16 @@ export function isSelfContained(model: EventsModel, view: ReadView, call: Sortab
   if (topic !== undefined && topic.backlog.length > 0) return false;
   if (onlyAdds(call.operation)) return true;
   // The call may free some of a quota.
-  if (model.onStored !== undefined) return false;
+  if (model.hasQuota(view, call.namespaceId)) return false;
   // Only the end of an event or a run follows links.
   if (topic === undefined || call.kind === "startOrSignal" || call.kind === "reschedule")
     return true;
   const link = topic.jobs.hasBatches && view.get(batchRowKeys.link(topic.id, call.id));
   if (link !== undefined) return false;
   const run = isWorkflowTopic(topic) ? readTextRow(view, runRowKey(topic.id, call.id)) : undefined;
-  return run === undefined || !linkedRunText.test(run);
+  if (run === undefined) return true;
+  if (linkedRunText.test(run)) return false;
+  return !mayResumeText.test(run);
 }
 
 function onlyAdds(operation: DeferredEventOperation): boolean {

@@ -98,3 +98,28 @@ test("an invalid call undoes the groups that were sorted before it", async (t) =
     ["b1"],
   );
 });
+
+const startRun = (id: string) =>
+  ({ operation: "startRun", request: { topic, id, input: "1", in: 1e6 } }) as const;
+const cancelRun = (id: string) =>
+  ({ operation: "cancelRun", request: { topic, id }, expected: true }) as const;
+
+test("cancels and starts of one workflow are grouped, despite another namespace's quota", async (t) => {
+  const db = await start(t);
+  await db.namespaces.create("other");
+  await db.limits.set({ kind: "namespaces", name: "other" }, { pendingEvents: 1 });
+  const ids = Array.from({ length: 100 }, (_, n) => `r${n}`);
+  await suspendRuns(db.events, { topic, ids });
+  const applied = watchGroups(t);
+  await db.transactAsync(async ({ events }) => {
+    for (const id of ids) {
+      await events.changeRun(cancelRun(id));
+      await events.changeRun(startRun(`new ${id}`));
+    }
+  });
+  const { cancelled } = await db.events.countRuns({ topic });
+  assert.deepEqual(
+    [applied, cancelled, (await db.stats()).eventsPending],
+    [[true, true], 100, 100],
+  );
+});

@@ -158,6 +158,8 @@ export class QuotaEnforcer {
     shard.admittedGuard = this.hasStorageQuotas ? (it) => this.#countAdmitted(it) : undefined;
     shard.stager.inspect = owners.length === 0 ? undefined : (it) => this.#measureStaged(it);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
+    model.hasQuota = (view, id) =>
+      model.onStored !== undefined && this.#usesOf(view, id).length > 0;
     const databases = [...this.#limited("databases").values()];
     const hasPoints = databases.some(({ max }) => max.storageBytes !== undefined);
     this.#measures = hasPoints ? [...rows, ...this.#points] : rows;
@@ -235,6 +237,16 @@ export class QuotaEnforcer {
 
   get hasStorageQuotas(): boolean {
     return [...this.#uses.values()].some(({ rows }) => rows !== undefined);
+  }
+
+  #usesOf(view: ReadView, namespaceId: number): readonly NamespaceUse[] {
+    this.#followNamespaces();
+    // If the running operation has created or moved a namespace, resolve the path in its view
+    // instead of the cache.
+    const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
+    const path = tree && namespacePathFromId(namespaceId, (id) => namespacePathsById(tree).get(id));
+    if (path !== undefined) return this.#usesAt(path);
+    return this.#owners?.ofNamespace(namespaceId).filter((owner) => "subject" in owner) ?? [];
   }
 
   #usesAt(path: string): NamespaceUse[] {
@@ -353,14 +365,8 @@ export class QuotaEnforcer {
       runBytes = 0,
       outputBytes = 0,
     } = usage;
-    this.#followNamespaces();
-    // If the running operation has created or moved a namespace, resolve the path in its view
-    // instead of the cache.
+    const uses = this.#usesOf(view, namespaceId);
     const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
-    const path = tree && namespacePathFromId(namespaceId, (id) => namespacePathsById(tree).get(id));
-    const known = (): readonly NamespaceUse[] =>
-      this.#owners?.ofNamespace(namespaceId).filter((owner) => "subject" in owner) ?? [];
-    const uses = path === undefined ? known() : this.#usesAt(path);
     for (const { topics } of uses) topics.add(pending, bytes);
     const overdrawn: NamespaceUse[] = [];
     for (const use of uses) {

@@ -156,6 +156,8 @@ export class EventsModel implements DerivedState {
   onPublished: ((topicId: number, events: number) => void) | undefined;
   /** Called in the operation that publishes or reschedules events; may throw to undo it. */
   onStored: ((events: PublishQuotaUsage) => void) | undefined;
+  /** Returns whether `onStored` counts the events of a namespace towards a quota. */
+  hasQuota: (view: ReadView, namespaceId: number) => boolean = () => false;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #random: Random;
