@@ -20,6 +20,7 @@ import { createChannelTls, explainTlsFailure } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import { parseServerAddresses } from "./server-addresses.ts";
 import { FailoverChannel } from "./failover-channel.ts";
+import type { Dial } from "./local-link.ts";
 import { attemptUnaryCall } from "./unary-call.ts";
 
 /** The maximum number of bytes in flight on a stream before the server must wait. */
@@ -47,6 +48,8 @@ export interface ClientConnectionOptions extends Credentials {
   readonly tls?: boolean | ConnectTls;
   readonly retryMs?: number;
   readonly direct?: boolean;
+  /** Connects to the owner of a shared directory. The address is then only a name for messages. */
+  readonly dial?: Dial;
 }
 
 /** The state that all calls of one client share, in every namespace. */
@@ -71,7 +74,8 @@ export function openClientConnection(
   given: string | readonly string[],
   options: ClientConnectionOptions,
 ): { connection: ClientConnection; metadata: Metadata } {
-  const addresses = parseServerAddresses(given);
+  const { dial } = options;
+  const addresses = dial ? [String(given)] : parseServerAddresses(given);
   const isOne = addresses.length === 1;
   const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
   // Publishes are retried even with one address, so that a server restart does not lose jobs.
@@ -103,7 +107,7 @@ export function openClientConnection(
       ...(servername === undefined ? {} : { "grpc.ssl_target_name_override": servername }),
     };
     const parts = { credentials, settings, clock, exchanges, grpcOnly, keepalive, tls: socket };
-    const channelOverride = new MultiplexingChannel(address, parts);
+    const channelOverride = new MultiplexingChannel(address, { ...parts, dial });
     return new Client(address, credentials, { channelOverride });
   };
   const channel = new FailoverChannel({ addresses, open, clock, random: new RealRandom() });

@@ -130,18 +130,20 @@ export type RemoteDatabase = RemoteTransactions & Database;
  */
 const CLOSE_GRACE_MS = 1_000;
 
-const warn = (message: string): void => process.emitWarning(message, "CronosDB");
+type Warn = (message: string) => void;
 
 /** The subscriptions and workers of a connection. */
 class Consumers {
   readonly #acks: AckStreamPool;
   readonly #calls: RpcClient;
   readonly #clock: Clock;
+  readonly #warn: Warn;
   readonly #connection: ConnectionLossReporter;
   readonly #subscriptions = new Set<RemoteSubscription>();
   readonly #workers = new Set<Worker>();
 
-  constructor(calls: RpcClient, clock: Clock) {
+  constructor(calls: RpcClient, clock: Clock, warn: Warn) {
+    this.#warn = warn;
     this.#acks = new AckStreamPool(calls);
     this.#calls = calls;
     this.#connection = new ConnectionLossReporter(calls, warn);
@@ -151,6 +153,7 @@ class Consumers {
   /** Returns subscribe() and work() for the namespace of `calls`. */
   forNamespace(calls: RpcClient): RemoteConsumerOperations {
     const clock = this.#clock;
+    const warn = this.#warn;
     const subscribe = (options: SubscribeOptions, handlers: number): RemoteSubscription => {
       const ended = (each: RemoteSubscription): void => void this.#subscriptions.delete(each);
       const connection = this.#connection;
@@ -235,7 +238,18 @@ export async function connect(
     ? clusterConnectTimeoutMsDefault
     : connectTimeoutMsDefault;
   const { timeoutMs = timeoutMsDefault, clock = new RealClock(), tls = false } = options;
-  const consumers = new Consumers(calls, clock);
+  try {
+    await calls.ready(clock.now() + timeoutMs, tls);
+  } catch (error) {
+    calls.close();
+    throw error;
+  }
+  return createRemoteDatabase(calls, clock, (message) => process.emitWarning(message, "CronosDB"));
+}
+
+/** Builds the database object on an established connection. */
+export function createRemoteDatabase(calls: RpcClient, clock: Clock, warn: Warn): RemoteDatabase {
+  const consumers = new Consumers(calls, clock, warn);
   const eventsOver = (scoped: RpcClient): EventsApi => {
     return createRemoteEventsApi(scoped, consumers.forNamespace(scoped), clock);
   };
@@ -262,12 +276,6 @@ export async function connect(
     warn(`Closed without an answer from ${calls.address}: ${lost}`);
     return calls.drop();
   };
-  try {
-    await calls.ready(clock.now() + timeoutMs, tls);
-  } catch (error) {
-    calls.close();
-    throw error;
-  }
   const members = withDatabaseArgumentChecks({
     clock: new SystemDatabaseClock(clock),
     events: eventsOver(calls),

@@ -30,6 +30,8 @@ export interface ExchangeSocketOptions {
   readonly keepalive: KeepaliveTimes;
   /** If omitted, the socket does not use TLS. */
   readonly tls: ConnectionOptions | undefined;
+  /** A local socket to use instead of connecting to the address. */
+  readonly connected?: Socket;
 }
 
 export class ExchangeSocket implements OuterCall, FrameReader {
@@ -50,7 +52,9 @@ export class ExchangeSocket implements OuterCall, FrameReader {
     const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
     const to = { host, port: Number(port) };
     // ALPN names HTTP/2, because the greeting is the start of an HTTP/2 connection.
-    const socket = tls ? connectTls({ ...tls, ...to, ALPNProtocols: ["h2"] }) : connect(to);
+    const socket =
+      options.connected ??
+      (tls ? connectTls({ ...tls, ...to, ALPNProtocols: ["h2"] }) : connect(to));
     socket.once("connect", () => useSharedReadBuffer(socket));
     socket.setNoDelay().write(socketGreeting);
     this.#address = address;

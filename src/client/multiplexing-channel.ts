@@ -9,7 +9,9 @@ import { servingProcessTokenHeader } from "../protocols/grpc/messages/direct-cal
 import type { GrpcCallStream } from "./multiplexed-call.ts";
 import { ClientCallMultiplexer } from "./client-call-multiplexer.ts";
 import { ServerLink } from "./server-link.ts";
-import type { ServerLinkOptions } from "./server-link.ts";
+import { LocalLink } from "./local-link.ts";
+import type { Dial } from "./local-link.ts";
+import type { Link, ServerLinkOptions } from "./server-link.ts";
 
 /** With gRPC, bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
 const bulkRpcPattern = /\/(?:Replay|QuerySeries|StreamSeries)$/;
@@ -17,13 +19,14 @@ const bulkRpcPattern = /\/(?:Replay|QuerySeries|StreamSeries)$/;
 export interface MultiplexingChannelOptions extends ServerLinkOptions {
   /** The set in which the channel registers each exchange until the exchange ends. */
   readonly exchanges: Set<ClientCallMultiplexer>;
+  readonly dial?: Dial | undefined;
 }
 
 export class MultiplexingChannel implements ChannelInterface {
   /** The token that identifies which process of a sharded server this channel last connected to. */
   token: string | undefined;
   readonly #options: MultiplexingChannelOptions;
-  readonly #link: ServerLink;
+  readonly #link: Link;
   #exchange: ClientCallMultiplexer | undefined;
   /**
    * Whether the server cannot multiplex calls. Reset on reconnecting, as it may have been upgraded.
@@ -32,7 +35,8 @@ export class MultiplexingChannel implements ChannelInterface {
 
   constructor(address: string, options: MultiplexingChannelOptions) {
     this.#options = options;
-    this.#link = new ServerLink(address, options);
+    const { dial } = options;
+    this.#link = dial ? new LocalLink(address, dial, options) : new ServerLink(address, options);
   }
 
   get isReady(): boolean {
@@ -108,7 +112,7 @@ export class MultiplexingChannel implements ChannelInterface {
 
   /** `onAnswer` is called when the server accepts the exchange, and when the exchange ends. */
   #openExchange(onAnswer?: () => void): ClientCallMultiplexer {
-    const { clock, exchanges } = this.#options;
+    const { clock, exchanges, dial } = this.#options;
     const exchange = new ClientCallMultiplexer(this.#link.openOuterCall(), {
       clock,
       onAccepted: (headers) => {
@@ -119,7 +123,8 @@ export class MultiplexingChannel implements ChannelInterface {
         exchanges.delete(ended);
         onAnswer?.();
       },
-      plainCall: (path) => this.#link.plainCall(path),
+      // A call that a closing owner has refused waits for the next owner.
+      plainCall: (path) => (dial ? this.createCall(path) : this.#link.plainCall(path)),
       onUnsupported: () => (this.#isUnsupported = true),
     });
     exchanges.add(exchange);

@@ -107,6 +107,11 @@ export class RpcClient {
     );
   }
 
+  /** Whether the main connection has calls in progress, or had some very recently. */
+  get isInUse(): boolean {
+    return multiplexingChannelOf(this.#connection.channel.current).isInUse;
+  }
+
   get isSharded(): boolean {
     return this.#routes !== undefined;
   }

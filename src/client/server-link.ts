@@ -30,6 +30,9 @@ export interface ServerLinkOptions extends ExchangeSocketOptions {
   readonly grpcOnly: Set<string>;
 }
 
+/** The public members, which local-link.ts also implements. */
+export type Link = Pick<ServerLink, keyof ServerLink>;
+
 export class ServerLink {
   /** The address as gRPC has resolved it. */
   readonly target: string;
