@@ -262,6 +262,11 @@ export type {
 export type { OpenOptions } from "./engine/open/open.ts";
 export type { EngineSettings } from "./engine/common/settings.ts";
 
+/** Opens the database in the directory `path` together with other processes of this machine. */
+export function open(
+  path: string,
+  options: OpenOptions & { readonly shared: true },
+): Promise<RemoteDatabase>;
 /** Opens a database, and serves it to other processes until it is closed. */
 export function open<Listen extends ListenOptions>(
   path: string,
@@ -285,6 +290,10 @@ export function open(path: string, options: SimulatedClockOptions): Promise<Memo
 export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
   checkOpenArguments(path, options);
+  if (options?.shared === true) {
+    const { openShared } = await import("./server/shared/open-shared.ts");
+    return openShared(path, options);
+  }
   if (options?.listen === undefined) {
     return createLibraryDatabase(withClockArgumentChecks(await openEmbedded(path, options)));
   }

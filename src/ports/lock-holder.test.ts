@@ -31,7 +31,8 @@ test("throwIfHolderAlive() names directory and holder, and says what to do", asy
     code: "LOCKED",
     message:
       "Directory data cannot be locked: held by this process. Close it there, or use another " +
-      "directory; a copy opens once the file LOCK in it is removed",
+      "directory; a copy opens once the file LOCK in it is removed. Programs can share a " +
+      "directory if all of them open it with { shared: true }",
   });
   // The process is running, but nothing listens on its socket.
   await throwIfHolderAlive("data", await lockTextForThisProcess("LOCK.0123abcd"));

@@ -83,7 +83,8 @@ export async function throwIfHolderAlive(directory: string, text: string): Promi
   throw new CronosError(
     "LOCKED",
     `Directory ${directory} cannot be locked: held by ${who}. ` +
-      `Close it there, or use another directory${copied}`,
+      `Close it there, or use another directory${copied}. ` +
+      "Programs can share a directory if all of them open it with { shared: true }",
     { details: { directory, pid, host } },
   );
 }

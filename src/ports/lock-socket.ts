@@ -9,6 +9,7 @@
  */
 import * as fs from "node:fs/promises";
 import { connect, createServer } from "node:net";
+import type { Socket } from "node:net";
 import { join } from "node:path";
 import { systemErrorCode } from "../base/any-realm.ts";
 import { removeSocket, withSocketAddress } from "./local-socket.ts";
@@ -21,18 +22,26 @@ const deadCodes: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENO
 
 /**
  * Listens on a new socket until the returned function is called, or the thread ends. Rejects where
- * that is not possible: some file systems have no sockets, or none that can be reached.
+ * that is not possible: some file systems have no sockets, or none that can be reached. By default,
+ * connections are closed at once, because connecting already proves that the holder is alive.
  */
-export function listenOnLockSocket(directory: string, name: string): Promise<() => Promise<void>> {
+export function listenOnLockSocket(
+  directory: string,
+  name: string,
+  accept = (connection: Socket): void => void connection.destroy(),
+): Promise<() => Promise<void>> {
   return withRealNextTick(async () => {
-    const close = await listen(directory, name);
+    const close = await listen(directory, name, accept);
     return () => withRealNextTick(close);
   });
 }
 
-async function listen(directory: string, name: string): Promise<() => Promise<void>> {
-  // A successful connection already proves that the holder is alive, so close it immediately.
-  const server = createServer((connection) => connection.destroy());
+async function listen(
+  directory: string,
+  name: string,
+  accept: (connection: Socket) => void,
+): Promise<() => Promise<void>> {
+  const server = createServer(accept);
   const close = async (): Promise<void> => {
     await new Promise<void>((resolve) => server.close(() => resolve()));
     await removeSocket(join(directory, name));

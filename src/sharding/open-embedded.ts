@@ -5,13 +5,13 @@
 import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";
 import { open } from "../engine/open/open.ts";
-import type { OpenOptions, ShardOpenOptions } from "../engine/open/open.ts";
+import type { ShardOpenOptions } from "../engine/open/open.ts";
 
 /**
  * Opens a database, and first consolidates its shards if it has several. CLI commands that only
  * inspect a directory do not use this.
  */
-export async function openEmbedded(path: string, options: OpenOptions = {}): Promise<Engine> {
+export async function openEmbedded(path: string, options: ShardOpenOptions = {}): Promise<Engine> {
   const { backupUrl } = options;
   if (backupUrl === undefined) return openAsOneShard(path, options);
   const { openBackedUp } = await import("../engine/open/open-backed-up.ts");

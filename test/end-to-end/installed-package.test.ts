@@ -46,7 +46,8 @@ function run(command: string, args: readonly string[], cwd: string): string {
 }
 
 const body = `
-  for (const db of [await open(process.argv[2]), await connect(process.argv[3])]) {
+  const shared = await open(process.argv[2] + "-shared", { shared: true });
+  for (const db of [await open(process.argv[2]), shared, await connect(process.argv[3])]) {
     await db.keys.set("a", "done");
     const value = await db.keys.get("a");
     await db.close();
@@ -65,7 +66,7 @@ function runsIn(file: string, flags: readonly string[] = []): void {
     [...flags, file, directory, server.ready.grpc ?? ""],
     folder,
   );
-  assert.equal(output, "done\ndone\n");
+  assert.equal(output, "done\ndone\ndone\n");
 }
 
 test("the package can be loaded with import and with require", () => {

@@ -24,6 +24,7 @@ export const inMemory = await open(":memory:");
 export const { events, keys, namespaces } = db;
 export const eventsLater = async () => (await open("./data")).events;
 export const remote = await connect("localhost:9000");
+export const shared: typeof remote = await open("./data", { shared: true });
 export const worker = events.work({ topic: "t" }, async (event, { signal }) => {
   signal.throwIfAborted();
   await event.postpone(1000);

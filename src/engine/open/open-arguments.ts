@@ -71,6 +71,7 @@ const listenShape = objectWithFields<ListenOptions>({
 const openOptionsShape = optional(
   objectWithFields<OpenOptions>({
     listen: optional(listenShape),
+    shared: optional(booleanShape),
     memory: optional(memoryShape),
     backupUrl: optional(textShape),
     backupKey: secretShape,

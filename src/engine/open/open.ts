@@ -58,6 +58,11 @@ export interface OpenOptions {
   /** Serves the console and the listed protocols from this process. Needs the system clock. */
   readonly listen?: ListenOptions | undefined;
   /**
+   * Lets several processes of one machine open the directory. One of them serves the others, and
+   * another takes over when it ends. The database then works like the result of connect().
+   */
+  readonly shared?: boolean | undefined;
+  /**
    * The memory that the database is sized for, in bytes or as text such as "256MB". At least 128MB.
    * Default: three quarters of the memory of the container or machine.
    */
@@ -93,6 +98,8 @@ export interface OpenOptions {
 export interface ShardOpenOptions extends OpenOptions {
   /** Allows opening a single shard of a sharded database, which holds only part of the data. */
   readonly isShard?: boolean;
+  /** Replaces the default implementation of the real clock. */
+  readonly systemClock?: Clock;
   /** If true, quotas are not enforced, as in the embedded library. */
   readonly ignoresQuotas?: boolean | undefined;
   /** Keeps the records that a continuous backup of the database in `dataDir` has yet to send. */
@@ -121,7 +128,7 @@ export function open(path: ":memory:", options: RealClockOptions): Promise<Engin
 export function open(path: ":memory:", options?: OpenOptions): Promise<MemoryDatabase>;
 export function open(path: string, options: SimulatedClockOptions): Promise<MemoryDatabase>;
 export function open(path: string, options?: ShardOpenOptions): Promise<Engine>;
-export async function open(path: string, options: OpenOptions = {}): Promise<Engine> {
+export async function open(path: string, options: ShardOpenOptions = {}): Promise<Engine> {
   if (typeof path !== "string" || path === "") {
     throw new CronosError(
       "INVALID_ARGUMENT",
@@ -134,7 +141,9 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Eng
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   if (time === "real")
-    return detachFromTrace(() => openWithClock(new RealClock(), path, options))();
+    return detachFromTrace(() =>
+      openWithClock(options.systemClock ?? new RealClock(), path, options),
+    )();
   const clock = new SimulatedClock(new RealClock().now());
   const engine = await detachFromTrace(() => openWithClock(clock, path, options))();
   return Object.assign(engine, { clock });

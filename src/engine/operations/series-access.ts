@@ -24,6 +24,7 @@ import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import { principalForApiKey, principalForAccount } from "../series/access/series-principal.ts";
 import { measurementsReadBy, requiredPrivileges } from "../series/access/series-privileges.ts";
 import { mayConsumeTopic } from "./series-task-authorizer.ts";
+import { unrestrictedUserState, UserPermissions } from "../auth/access.ts";
 import type { Account, UserStore } from "../auth/user-store.ts";
 
 /** An authenticated caller, or "nobody" if no user has been created yet. */
@@ -34,6 +35,8 @@ export interface SeriesAccessControlOptions {
   readonly keys: Pick<SeriesApiKeyStore, "find" | "onDropped">;
   readonly catalog: { database(name: string): SeriesDatabase | undefined };
   readonly clock: Pick<Clock, "now">;
+  /** If set, every request runs as this account, without credentials. */
+  readonly trusted?: Account;
 }
 
 export class SeriesAccessControl {
@@ -42,6 +45,13 @@ export class SeriesAccessControl {
 
   constructor(options: SeriesAccessControlOptions) {
     this.#options = options;
+  }
+
+  /** Returns a copy that allows everything, for callers that can read the database's files. */
+  unrestricted(): SeriesAccessControl {
+    const { name } = this.#options.users.default;
+    const trusted = { name, access: new UserPermissions(unrestrictedUserState), refused() {} };
+    return new SeriesAccessControl({ ...this.#options, trusted });
   }
 
   /** From now on credentials are required, even if the default user has no password. */
@@ -61,7 +71,8 @@ export class SeriesAccessControl {
    * log.
    */
   authenticate(credentials: SeriesCredentials, client: string): SeriesCaller {
-    const { users, keys } = this.#options;
+    const { users, keys, trusted } = this.#options;
+    if (trusted !== undefined) return principalForAccount(trusted);
     const { state } = users.default.access;
     const isOpen = !this.#isRequired && state.isOn && state.noPassword;
     if (this.#isOpenToAll || (isOpen && credentials.kind === "none")) {
@@ -252,6 +263,7 @@ export class SeriesAccessControl {
 
   /** Returns true if authentication is off and every request runs as this account. */
   #isAnonymousAccount(account: Account): boolean {
+    if (account === this.#options.trusted) return true;
     return account === this.#options.users.default && this.#isOpenToAll;
   }
 
