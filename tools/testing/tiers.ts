@@ -70,6 +70,7 @@ export const longParts: ByPath<readonly string[]> = {
     "src/ports/real-disk.ts",
     "src/store/lmdb/",
   ],
+  "test/runtimes/pm2.test.ts": ["src/server/shared/", "src/client/local-link.ts", "src/ports/"],
   "test/server/blocked-leader.test.ts": [...cluster, "src/server/"],
   "test/server/client-cluster.test.ts": [...cluster, "src/client/"],
   "test/server/continuous-backup-shards.test.ts": [...shardedCluster, "src/engine/backup/"],
