@@ -150,7 +150,7 @@ export interface Transaction extends ConflictCheckedView {
    * Updates one row with a function of its current value. An interactive transaction defers this to
    * the commit, so it never causes a conflict. Reading the row earlier returns the updated value
    * and counts as an ordinary read. `heldBytes` is the memory that the function retains until the
-   * commit.
+   * commit. The function always runs once before modify() returns, and may run again later.
    */
   modify(key: Key, merge: RowMergeFunction, heldBytes?: number): void;
   /**

@@ -4,11 +4,12 @@
  * a definition.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { must } from "../../base/assert.ts";
 import { unpooledCopy } from "../../base/unpooled-copy.ts";
 import type { Key } from "../../base/key.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
-import type { TrackedQuery, Transaction } from "../../shard/transaction.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket, mergeMultikeyAndLongKeyFlags } from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
@@ -47,8 +48,6 @@ export const defaultBucketSettings: BucketSettings = {
   validationAction: "error",
   others: undefined,
 };
-
-const neverConflicts: TrackedQuery = { affects: () => false };
 
 interface CachedDefinition {
   readonly bytes: Buffer;
@@ -111,15 +110,17 @@ export class BucketCatalog {
    * Like a sequence in SQL, it causes no conflicts, and a rollback leaves the ids unused.
    */
   allocateId(tx: Transaction, count = 1): number {
-    const stored = (tx.forQuery?.(neverConflicts) ?? tx).get(nextCatalogIdKey);
-    const id = Math.max(this.#nextId, decodeNextId(stored));
-    this.#nextId = id + count;
+    let id: number | undefined;
+    // A get() would put the counter into the read set. The retries of all transactions that create
+    // buckets would then wait for each other (retry-priorities.ts).
     tx.modify(nextCatalogIdKey, (before) => {
+      id ??= Math.max(this.#nextId, decodeNextId(before));
       const row = Buffer.alloc(4);
       row.writeUInt32LE(Math.max(decodeNextId(before), id + count));
       return row;
     });
-    return id;
+    this.#nextId = must(id) + count;
+    return must(id);
   }
 
   /** Creates a bucket. The caller must ensure that the name is unused. */

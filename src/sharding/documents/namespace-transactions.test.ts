@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { sessionOn } from "../../../test/support/coordinated-library.ts";
 import {
   BucketShards,
   cursorBatchOf,
@@ -129,3 +130,16 @@ for (const count of [1, 3]) {
     });
   }
 }
+
+test("retries that create different buckets do not wait for each other", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  const { all } = db;
+  const creators = ["c", "d"].map((name) => ({ name, ...sessionOn(all, 0) }));
+  for (const { name, session, tx } of creators) {
+    await all.until(session.begin());
+    await all.until(tx.bucket(name).insert({}));
+    await db.run({ create: name });
+    await assert.rejects(all.until(session.commit()), { code: "CONFLICT" });
+  }
+  for (const { session } of creators) assert.equal(await all.isPending(session.begin()), false);
+});
