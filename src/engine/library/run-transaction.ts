@@ -47,8 +47,8 @@ export interface TransactOptions {
    */
   readonly exclusive?: boolean;
   /**
-   * How long to keep retrying while no server responds. If the reply to a commit is lost, its
-   * outcome is queried for at least 30 s regardless. Default 30,000.
+   * How long to keep retrying while no server responds or a shard is down. If the reply to a commit
+   * is lost, its outcome is queried for at least 30 s regardless. Default 30,000.
    */
   readonly retryMs?: number;
 }
@@ -141,6 +141,11 @@ export async function runTransaction<Tx, Result>(
       outages++;
       outageEnd ??= clock.monotonic() + retryMs;
       if (tries === 1 || clock.monotonic() >= outageEnd) throw done.failure;
+    } else if (tries > 1 && isAbortedByShardDown(done.failure)) {
+      // These attempts can fail at once, so the tries alone would not outlast a restart.
+      outages++;
+      outageEnd ??= clock.monotonic() + retryMs;
+      if (count >= tries && clock.monotonic() >= outageEnd) throw done.failure;
     } else if (count - outages >= tries && !isUncounted(done.failure))
       throw exhaustedTriesError(tries, done.failure);
     done = undefined;
@@ -316,6 +321,13 @@ export function markOutage(error: unknown): unknown {
 
 function isOutage(error: unknown): boolean {
   return isCronosError(error) && error.details["isOutage"] === true;
+}
+
+/** Tests the message, because RESP and a transaction's gRPC stream do not carry details. */
+function isAbortedByShardDown(error: unknown): boolean {
+  return (
+    isError(error) && /Transaction not committed: shard \d+ was not running/.test(error.message)
+  );
 }
 
 function hasNotBegun(error: unknown): boolean {

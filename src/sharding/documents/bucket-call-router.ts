@@ -5,7 +5,8 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
-import { awaitAllWrites } from "../../base/outcome.ts";
+import { awaitAllWrites, movedError } from "../../base/outcome.ts";
+import { shardDownError } from "../../cluster/shard-link-manager.ts";
 import { lostResponseError } from "../../cluster/shard-link.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -27,6 +28,7 @@ import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
 import {
   abortReasonBucketMoved,
   convertUnknownOutcomeToAbort,
+  abortedByShardDownError,
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import {
@@ -290,9 +292,7 @@ export class BucketCallRouter {
       // If this process has lost its link to the shard, abort the transaction explicitly. The
       // coordinator may still reach the shard, and would otherwise commit without this call.
       const isDown = this.host.links.linkToken(shard) === undefined;
-      const error = isDown
-        ? transactionAbortedError(`shard ${shard} was not running`)
-        : convertUnknownOutcomeToAbort(thrown);
+      const error = isDown ? abortedByShardDownError(shard) : convertUnknownOutcomeToAbort(thrown);
       if (isCronosError(error, "CONFLICT")) own.end(error);
       throw error;
     }
@@ -319,11 +319,21 @@ export class BucketCallRouter {
     await afterMove();
     return repeatCall(this.host, attempt, {
       afterMove: (error) => isBucketMovedError(error) && afterMove(),
+    }).catch((error: unknown) => {
+      if (!isBucketMovedError(error) || !this.#lacksMetaShard) throw error;
+      throw movedError(shardDownError(META_SHARD).message, toCronosError(error).details);
     });
   }
 
+  /** Without the meta shard, no definition is confirmed and no move ends, so refusals persist. */
+  get #lacksMetaShard(): boolean {
+    return this.host.links.linkToken(META_SHARD) === undefined;
+  }
+
   async #conflict(context: SessionCallContext, name: string): Promise<never> {
-    const error = transactionAbortedError(abortReasonBucketMoved);
+    const error = this.#lacksMetaShard
+      ? abortedByShardDownError(META_SHARD)
+      : transactionAbortedError(abortReasonBucketMoved);
     const outside = openNamespaceContext(this.host, context.namespaceName);
     context.transaction?.end(error);
     const { clock } = this.host;

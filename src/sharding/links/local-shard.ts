@@ -82,6 +82,11 @@ export function transactionAbortedError(reason: string): CronosError {
   return new CronosError("CONFLICT", text, { details: { reason: "void", why: reason } });
 }
 
+/** Clients recognise this text, and wait for the shard: see run-transaction.ts. */
+export function abortedByShardDownError(shard: number): CronosError {
+  return transactionAbortedError(`shard ${shard} was not running`);
+}
+
 /**
  * Converts the abort of an implicit transaction into a "not run" error, because its client expects
  * no conflicts. Returns other errors unchanged.

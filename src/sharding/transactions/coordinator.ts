@@ -44,6 +44,7 @@ import {
   convertUnknownOutcomeToAbort,
   convertAbortToNotRunError,
   abortReasonSlotsMoved,
+  abortedByShardDownError,
   transactionAbortedError,
   abortReasonAlreadyEnded,
 } from "../links/local-shard.ts";
@@ -307,7 +308,7 @@ export class CrossShardCoordinator implements TransactionControl {
     if (open === undefined) return;
     const { routes } = this.#host;
     if (this.failure !== undefined) throw this.failure;
-    if (!open.isIntact(shard)) this.fail(transactionAbortedError(`shard ${shard} was not running`));
+    if (!open.isIntact(shard)) this.fail(abortedByShardDownError(shard));
     if (!open.isLocked && !routes.hasSameKeys(open.map.version))
       this.fail(transactionAbortedError(abortReasonSlotsMoved));
     // Like a shard that joins, this one needs no snapshot from before its first use.

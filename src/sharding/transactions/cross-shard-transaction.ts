@@ -30,6 +30,7 @@ import type {
 import type { TransactionBranchCalls, TransactionBranchServer } from "./branches.ts";
 import {
   convertUnknownOutcomeToAbort,
+  abortedByShardDownError,
   transactionAbortedError,
   abortReasonAlreadyEnded,
 } from "../links/local-shard.ts";
@@ -162,7 +163,7 @@ export class CrossShardTransaction {
     if (!isLast && ++this.#calls < this.#validatedCalls * VALIDATION_GROWTH) return undefined;
     this.#validatedCalls = this.#calls;
     const checks = Array.from(this.used, async (shard) => {
-      if (!this.isIntact(shard)) throw transactionAbortedError(`shard ${shard} was not running`);
+      if (!this.isIntact(shard)) throw abortedByShardDownError(shard);
       await this.#service.call(shard, "validate", this.#client);
     });
     return Promise.all(checks).then(() => {});
@@ -238,7 +239,7 @@ export class CrossShardTransaction {
   commit(token: TokenAndReceipt): Promise<CommitResult> {
     const shards = [...this.used].sort((a, b) => b - a);
     const lost = shards.find((shard) => !this.isIntact(shard));
-    if (lost !== undefined) throw transactionAbortedError(`shard ${lost} was not running`);
+    if (lost !== undefined) throw abortedByShardDownError(lost);
     for (const shard of this.links.keys()) if (!this.used.has(shard)) this.#rollBackBranch(shard);
     return this.#commitOn(shards, token);
   }
@@ -346,8 +347,7 @@ export class CrossShardTransaction {
     }
     await allSettledOrThrow(prepares);
     if (this.#isAbandoned) throw transactionAbortedError(abortReasonAlreadyEnded);
-    if (!this.isIntact(commitPointShard))
-      throw transactionAbortedError(`shard ${commitPointShard} was not running`);
+    if (!this.isIntact(commitPointShard)) throw abortedByShardDownError(commitPointShard);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");
     const [stamp] = stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim);
     return usage.length === 0 ? { stamp } : { stamp, usage };
