@@ -21,7 +21,8 @@ export const libraryServer: Plugin = {
     onResolve({ filter: /\/console-folder\.ts$/ }, () => {
       return { path: "./console-folder.cjs", external: true };
     });
-    const filter = /src[\\/]server[\\/](listeners|listen-mongo|server-backups)\.ts$/;
+    const filter =
+      /src[\\/](server[\\/](listeners|listen-mongo|server-backups|server-continuous-backup)|engine[\\/].*[\\/]backup-target)\.ts$/;
     onLoad({ filter }, async ({ path }) => {
       return optimizeModule(path, withStaticImports(path, await readFile(path, "utf8")));
     });
