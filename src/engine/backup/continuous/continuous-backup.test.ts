@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { backupWorld } from "../../../../test/support/backed-up-database.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { RealDisk } from "../../../ports/real-disk.ts";
-import { INCREMENT_BYTES_MIN } from "./continuous-backup.ts";
+import { entryName } from "./archive-entry.ts";
+import { INCREMENT_BYTES_MIN, INSPECTION_MS } from "./continuous-backup.ts";
 
 const DAY_MS = 86_400_000;
 const MB = 1024 * 1024;
@@ -165,4 +166,38 @@ test("a full backup ends when it has cost half of the free disk space", async (t
   t.mock.method(disk, "spaceSync", () => ({ freeBytes: (freeBytes -= 200), totalBytes: 1000 }));
   const a = await start("a", { disk });
   assert.match(await run(() => a.backup.status.failure), /half of the free disk space/);
+});
+
+test("a lost object begins a generation, at a start and while the database is idle", async (t) => {
+  const { store, clock, run, start, restoredValue } = backupWorld(t);
+  const first = await start("a");
+  await first.db.keys.set("large", randomBytes(3 * MB));
+  for (const value of ["1", "2", "3"]) await write(first, value);
+  await first.kill();
+  store.objects.delete(entryName(2));
+  const { backup, messages } = await start("a");
+  const repaired = async (count: number): Promise<void> => {
+    await run(() => messages.filter((it) => it.endsWith("work again")).length === count);
+    assert.deepEqual([backup.status.errors, await restoredValue()], [count, "3"]);
+  };
+  await repaired(1);
+  assert.match(messages.join(), /000002 is missing or damaged/);
+  for (const [index, folder] of ["parts", "backups"].entries()) {
+    store.objects.delete(`${folder}/${store.namesIn(folder).at(-1)}`);
+    await clock.advance(INSPECTION_MS);
+    await repaired(2 + index);
+  }
+});
+
+test("an inspection of an intact generation writes nothing", async (t) => {
+  const { store, clock, run, start, generations } = backupWorld(t);
+  const a = await start("a");
+  await a.db.keys.set("large", randomBytes(3 * MB));
+  for (const value of ["1", "2"]) await write(a, value);
+  const before = await generations();
+  const { requests } = store;
+  await clock.advance(INSPECTION_MS);
+  await run(() => store.requests > requests);
+  await a.synced();
+  assert.deepEqual([a.backup.status.errors, await generations()], [0, before]);
 });

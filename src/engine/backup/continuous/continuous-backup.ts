@@ -3,6 +3,7 @@
  *
  *   round        sends an increment if the log has grown, and starts a generation if one is due
  *   generation   uploads a full backup while the rounds continue, and then removes old generations
+ *   inspection   looks for lost objects at the start and every hour, and then begins a generation
  *   finish()     a last round, after the database has stopped writing
  *
  * Invariants: rounds, and the entry of a full backup, run one at a time. Nothing in the database waits
@@ -22,11 +23,12 @@ import { ArchiveWriter } from "./archive-writer.ts";
 import type { ArchiveWriterDependencies } from "./archive-writer.ts";
 import { BackupMonitor } from "./backup-monitor.ts";
 import type { BackupLog } from "./backup-monitor.ts";
-import { removeOldGenerations } from "./generations.ts";
+import { findLostObject, removeOldGenerations } from "./generations.ts";
 import { timeOfFirstRecord, uploadParts } from "./upload.ts";
 import type { Upload } from "./upload.ts";
 
 const DAY_MS = 86_400_000;
+export const INSPECTION_MS = 3_600_000;
 /** Less than this is restored in moments, so it is not worth a generation and the oldest one's loss. */
 export const INCREMENT_BYTES_MIN = 64 * 1024 * 1024;
 /** A round gives up early, because the next one takes over. A full backup has more to lose. */
@@ -58,6 +60,7 @@ export class ContinuousBackup {
   #generation: Promise<void> | undefined;
   #failedGenerations = 0;
   #nextGenerationAt = 0;
+  #nextInspectionAt = 0;
   /** A process that was stopped may have left old generations. */
   #mustRemove = true;
   #timer: Timer | undefined;
@@ -179,20 +182,18 @@ export class ContinuousBackup {
     const { clock } = this.#deps;
     if (this.#generation !== undefined || clock.monotonic() < this.#nextGenerationAt) return;
     const isDue = head === undefined || isRestored || isGenerationOver(head, clock.now());
-    if (!isDue && !this.#mustRemove) return;
+    if (!isDue && !this.#mustRemove && clock.monotonic() < this.#nextInspectionAt) return;
     this.#generation = this.#maintain(isDue).finally(() => (this.#generation = undefined));
   }
 
   async #maintain(needsFull: boolean): Promise<void> {
-    const { clock, keep, readAllRows, log } = this.#deps;
+    const { clock } = this.#deps;
     const signal = this.#running;
     const archive = new Archive(this.#deps, { signal, retryMs: RETRY_MS.generation });
     try {
-      if (needsFull) await this.#sendFull(archive);
-      const areRowsSound = () => readAllRows(() => !signal.aborted);
-      const count = await removeOldGenerations(archive, { keep: keep(), areRowsSound });
-      if (count > 0) log.info(`Removed ${count} old backups from ${archive.url}`);
-      this.#mustRemove = false;
+      if (needsFull || (await this.#hasLostObject(archive))) await this.#sendFull(archive);
+      if (this.#mustRemove) await this.#removeOld(archive);
+      this.#nextInspectionAt = clock.monotonic() + INSPECTION_MS;
       this.#failedGenerations = 0;
       this.#monitor.succeeded("generation");
     } catch (error) {
@@ -200,6 +201,24 @@ export class ContinuousBackup {
       this.#nextGenerationAt = clock.monotonic() + delayMs;
       if (!signal.aborted) this.#monitor.failed("generation", error);
     }
+  }
+
+  /** Increments succeed after a gap too, but none of them could be restored. */
+  async #hasLostObject(archive: Archive): Promise<boolean> {
+    const { head } = this.#writer;
+    const name = head && (await findLostObject(archive, head));
+    if (name === undefined) return false;
+    const text = `Object ${archive.url}/${name} is missing or damaged: a new generation begins`;
+    this.#monitor.failed("generation", new CronosError("CORRUPTION", text));
+    return true;
+  }
+
+  async #removeOld(archive: Archive): Promise<void> {
+    const { keep, readAllRows, log } = this.#deps;
+    const areRowsSound = () => readAllRows(() => !archive.signal.aborted);
+    const count = await removeOldGenerations(archive, { keep: keep(), areRowsSound });
+    if (count > 0) log.info(`Removed ${count} old backups from ${archive.url}`);
+    this.#mustRemove = false;
   }
 
   async #sendFull(archive: Archive): Promise<void> {

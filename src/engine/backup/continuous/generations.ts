@@ -2,8 +2,8 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { readBackups } from "../read-backup.ts";
 import type { Archive } from "./archive.ts";
-import { entryName, PART_FOLDER, parsePartName } from "./archive-entry.ts";
-import type { ArchiveEntry } from "./archive-entry.ts";
+import { entryName, PART_FOLDER, parsePartName, partName } from "./archive-entry.ts";
+import type { ArchiveEntry, EntryDescription } from "./archive-entry.ts";
 
 /** Yields the newest intact entry of each generation, newest first. */
 export async function* lastEntriesOfGenerations(
@@ -25,6 +25,25 @@ export function intactEntry(archive: Archive, number: number): Promise<ArchiveEn
     if (isCronosError(error, "CORRUPTION")) return undefined;
     throw error;
   });
+}
+
+/**
+ * Returns the name of an object without which `head` cannot be restored, if one is lost. To be cheap,
+ * it downloads only the entry of the full backup, and looks for its parts and the increments by name.
+ */
+export async function findLostObject(
+  archive: Archive,
+  head: EntryDescription,
+): Promise<string | undefined> {
+  const full = await intactEntry(archive, head.generation);
+  if (full === undefined) return entryName(head.generation);
+  const numbers = new Set(await archive.numbers(head.generation));
+  for (let number = head.generation + 1; number <= head.number; number++)
+    if (!numbers.has(number)) return entryName(number);
+  const names = await archive.names(PART_FOLDER, full.upload);
+  const stored = new Set(names.map((name) => `${PART_FOLDER}/${name}`));
+  const parts = Array.from({ length: full.parts }, (_, index) => partName(full.upload, index));
+  return parts.find((name) => !stored.has(name));
 }
 
 export interface RemovalOptions {
