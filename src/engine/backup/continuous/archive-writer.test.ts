@@ -110,3 +110,19 @@ test("a new key, and a damaged newest entry, begin a generation", async (t) => {
     assert.equal(await restoredValue(options), value);
   }
 });
+
+test("a start without the key sends no plain text after encrypted backups", async (t) => {
+  const { run, start, restoredValue, generations } = backupWorld(t);
+  const key = "a key of enough characters";
+  const first = await start("a", { key });
+  await first.synced();
+  await first.kill();
+  const keyless = await start("a");
+  await keyless.db.keys.set("k", "1");
+  assert.match(await run(() => keyless.backup.status.failure), /are encrypted: give the/);
+  await keyless.kill();
+  await keyless.backup.finish();
+  assert.deepEqual(await generations(), [1]);
+  await (await start("a", { key })).synced();
+  assert.equal(await restoredValue({ key }), "1");
+});

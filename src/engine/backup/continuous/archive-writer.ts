@@ -136,6 +136,12 @@ export class ArchiveWriter {
       const advice = "restore them (--restore-if-empty), or use another prefix";
       throw new CronosError("FENCED", `${state}: ${advice}`);
     }
+    // A forgotten variable must not publish the whole database in plain text.
+    if (head !== undefined && archive.lacksKeyFor(head)) {
+      const state = `The backups in ${archive.url} are encrypted`;
+      const advice = "give the backup key, or use another prefix for backups without one";
+      throw new CronosError("INVALID_ARGUMENT", `${state}: ${advice}`);
+    }
     const { writer, number: lastKnown } = this.#progress;
     const isKnown = number === lastKnown || head?.writer === writer;
     const isOwn = number === 0 || (isKnown && !this.#wasFenced);

@@ -93,6 +93,11 @@ export class Archive {
     );
   }
 
+  /** Whether the entry is encrypted, while new entries would not be. */
+  lacksKeyFor({ object }: ArchiveEntry): boolean {
+    return object.salt !== undefined && !this.#deps.codec.hasKey;
+  }
+
   async putPart(upload: string, index: number, content: Uint8Array): Promise<void> {
     const name = partName(upload, index);
     const bytes = await this.#deps.codec.seal(name, content);

@@ -52,6 +52,10 @@ export class ObjectCodec {
     if (passphrase !== undefined) this.#salt = Buffer.from(random.bytes(16)).toString("hex");
   }
 
+  get hasKey(): boolean {
+    return this.#passphrase !== undefined;
+  }
+
   async seal(name: string, content: Uint8Array, about?: object): Promise<Buffer> {
     const salt = this.#salt;
     const header = Buffer.from(JSON.stringify({ name, salt, about }));
