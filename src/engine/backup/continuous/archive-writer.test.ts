@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { backupWorld, momentBetweenWrites } from "../../../../test/support/backed-up-database.ts";
 
-const anotherServer = /Another server has written to memory:\/\/test/;
+const anotherServer = /Another server has written to memory:\/\/test.*restore it again/;
 
 test("a restored database continues at once, and the old one is fenced, also later", async (t) => {
   const { run, start, restore, restoredValue, generations } = backupWorld(t);
@@ -60,7 +60,7 @@ test("an empty database does not bury the backups of another", async (t) => {
   await lost.synced();
   await lost.kill();
   const empty = await start("empty", { keep: () => 1 });
-  assert.match(await run(() => empty.backup.status.failure), /the backups of another database/);
+  assert.match(await run(() => empty.backup.status.failure), /of another database: .* an empty/);
   await empty.kill();
   await empty.backup.finish();
   assert.deepEqual(await generations(), [1]);

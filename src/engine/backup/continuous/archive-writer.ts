@@ -133,7 +133,7 @@ export class ArchiveWriter {
   async #adopt(archive: Archive, number: number, head: ArchiveEntry | undefined): Promise<void> {
     if (head !== undefined && head.databaseId !== this.#deps.databaseId) {
       const state = `${archive.url} has the backups of another database`;
-      const advice = "restore them (--restore-if-empty), or use another prefix";
+      const advice = "restore them into an empty data directory, or use another prefix";
       throw new CronosError("FENCED", `${state}: ${advice}`);
     }
     // A forgotten variable must not publish the whole database in plain text.
@@ -179,6 +179,6 @@ type GenerationFields = Pick<
 
 function fencedError({ url }: Archive): CronosError {
   const state = `Another server has written to ${url}, and this database lacks its writes`;
-  const advice = "stop one of the two, or give this one another prefix";
+  const advice = "give this server another prefix, or stop both and restore it again";
   return new CronosError("FENCED", `${state}: ${advice}`);
 }

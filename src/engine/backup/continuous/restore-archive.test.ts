@@ -58,6 +58,14 @@ test("restoreArchive() fails at damage, leaves nothing, and names an intact time
   }
 });
 
+test("restoreArchive() names an intact time if the newest entry is damaged", async (t) => {
+  const { store, restore, restoredValue } = await withIncrements(t);
+  store.objects.set(entryName(4), Buffer.alloc(0));
+  const { message } = await restore("r").then(() => assert.fail("It was restored"), Object);
+  const at = Date.parse(must(/000004 is damaged.*use --at (\S+)$/.exec(message)?.[1]));
+  assert.equal(await restoredValue({ at }), "secret 2");
+});
+
 test("restoreArchive() needs the key of an encrypted backup", async (t) => {
   const key = "a key of enough characters";
   const { store, restore, restoredValue } = await withIncrements(t, { key });

@@ -1,4 +1,5 @@
 /** Restores a data directory from a continuous backup, or only verifies that it could. */
+import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { readBackups } from "../read-backup.ts";
 import type { BackupSummary, NamedBackup } from "../read-backup.ts";
@@ -29,7 +30,9 @@ export async function restoreArchive(
   const newest = numbers.at(-1);
   if (newest === undefined) return undefined;
   const last =
-    at === undefined ? await archive.entry(newest) : await lastEntryFor(archive, numbers, at);
+    at === undefined
+      ? await newestChainEnd(archive, numbers)
+      : await lastEntryFor(archive, numbers, at);
   const chain = chainOf(archive, last, options);
   if (to === undefined)
     return readBackups(chain).then((all) => ({ ...all, until: at ?? all.until }));
@@ -37,6 +40,15 @@ export async function restoreArchive(
   const progress = { writer, number: newest, restoredAt: deps.now };
   const beforeFinish = () => writeBackupProgress(deps.disk, to, progress);
   return restoreBackup(chain, { to, at, beforeFinish }, deps);
+}
+
+type ChainEnd = Pick<ArchiveEntry, "generation" | "number" | "fullBytes" | "incrementBytes">;
+
+/** If the newest entry is damaged, the chain still leads to it, and so finds the last intact time. */
+async function newestChainEnd(archive: Archive, numbers: readonly number[]): Promise<ChainEnd> {
+  const number = must(numbers.at(-1));
+  const { value: intact } = await lastEntriesOfGenerations(archive, numbers).next();
+  return intact ? { ...intact, number } : archive.entry(number);
 }
 
 /**
@@ -66,7 +78,7 @@ async function lastEntryFor(
 
 async function* chainOf(
   archive: Archive,
-  last: ArchiveEntry,
+  last: ChainEnd,
   { at = Infinity, onProgress }: ArchiveRestoreOptions,
 ): AsyncGenerator<NamedBackup, void> {
   const { generation, number, fullBytes, incrementBytes } = last;
