@@ -3,7 +3,7 @@
     python3 worker.py                                                # works until Ctrl-C
     python3 -c "from worker import mail; print(mail.delay('ann').get())"
 
-Both commands use the server in $CRONOS_URL, by default redis://localhost:5484.
+Both commands use the server in $CRONOS_RESP_URL, by default redis://localhost:5484.
 """
 
 import logging

@@ -15,7 +15,7 @@ test("examples/worker.py handles a job, and stops at SIGINT", async (t) => {
   if (python === undefined) return;
   const database = await respDatabase(new RealClock());
   t.after(() => database.close());
-  const env = { ...pythonEnvironment(), CRONOS_URL: `redis://127.0.0.1:${database.port}` };
+  const env = { ...pythonEnvironment(), CRONOS_RESP_URL: `redis://127.0.0.1:${database.port}` };
   const start = (...args: string[]) => {
     const options = { cwd: join(projectRoot, "examples"), env, timeout: 120_000 };
     return spawn(python, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });

@@ -203,7 +203,7 @@ class WorkerTest(ServerTest):
             (["tasks"], "cronosdb-worker: NOSUCHNAMESPACE"),
         ]:
             command = [sys.executable, "-m", "cronosdb", *args]
-            env = {**os.environ, "CRONOS_URL": URL}
+            env = {**os.environ, "CRONOS_RESP_URL": URL}
             run = subprocess.run(command, cwd=folder, env=env, capture_output=True, text=True)
             self.assertNotEqual(run.returncode, 0)
             self.assertIn(message, run.stderr)

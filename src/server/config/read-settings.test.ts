@@ -177,7 +177,11 @@ test("readSettings() rejects a misspelt CRONOS_REQUIREPASS, unless there is a pa
 });
 
 test("the shell's variables cause no warning, except its password without a server password", () => {
-  const environment = { CRONOS_URL: "http://localhost:8080", CRONOS_PASSWORD: "x" };
+  const environment = {
+    CRONOS_URL: "http://localhost:8080",
+    CRONOS_RESP_URL: "redis://localhost:5484",
+    CRONOS_PASSWORD: "x",
+  };
   const warningsOf = (more: object) => {
     return readSettings({ flags: {}, environment: { ...environment, ...more } }).warnings;
   };

@@ -107,12 +107,12 @@ function unknownVariables(environment: Readonly<Record<string, string | undefine
 }
 
 /**
- * Returns whether the variable is meant for `cronosdb shell`. CRONOS_PASSWORD counts only if
+ * Returns whether the variable is meant for a client. CRONOS_PASSWORD counts only if
  * CRONOS_REQUIREPASS is set too, because it otherwise may have been meant for the server.
  */
 function isClientVariable(name: string, environment: Readonly<Record<string, unknown>>): boolean {
   if (name === "CRONOS_PASSWORD") return "CRONOS_REQUIREPASS" in environment;
-  return name === "CRONOS_URL";
+  return name === "CRONOS_URL" || name === "CRONOS_RESP_URL";
 }
 
 /** The maximum edit distance at which a variable counts as a misspelt CRONOS_REQUIREPASS. */

@@ -38,8 +38,8 @@ class _WorkflowDecorator(Protocol):
 class App:
     """Connects on first use. Threads, event loops and forked processes can share it.
 
-    `url` is a URL of redis-py, with `rediss://` for TLS. It defaults to $CRONOS_URL, or else to a
-    server on this machine. Calls wait up to `retry_for` for a server that is unreachable or busy.
+    `url` is a URL of redis-py, with `rediss://` for TLS. It defaults to $CRONOS_RESP_URL, or else
+    to this machine. Calls wait up to `retry_for` for a server that is unreachable or busy.
     Other options, such as `password` and `ssl_ca_certs`, are passed to redis-py's connections.
 
     Each method that reads or writes has an asyncio form, whose name begins with "a".
@@ -53,7 +53,7 @@ class App:
         retry_for: Duration = 30,
         **connection_options: Any,
     ) -> None:
-        url = url or os.environ.get("CRONOS_URL") or "redis://localhost:5484"
+        url = url or os.environ.get("CRONOS_RESP_URL") or "redis://localhost:5484"
         seconds = to_ms("retry_for", retry_for) / 1000
         self._client = Client(url, namespace, seconds, connection_options)
         self._definitions: dict[str, Definition[..., Any]] = {}
