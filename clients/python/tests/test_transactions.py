@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import threading
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from decimal import Decimal
@@ -135,6 +136,27 @@ class TransactionTest(ServerTest):
         async def write(tx: Any) -> None: ...
 
         self.assertRaisesRegex(TypeError, "is asynchronous", self.app.transact, write)
+
+    def test_a_forgotten_await_commits_nothing(self) -> None:
+        task = self.app.task(name="ship")(lambda: None)
+        writes: list[Callable[[AsyncTransaction], Any]] = [
+            lambda tx: tx.add(task.s()),
+            lambda tx: tx.keys.incr("n"),
+            lambda tx: tx.bucket("b").insert_one({}),
+        ]
+
+        async def buy(tx: AsyncTransaction, write: Callable[[AsyncTransaction], Any]) -> None:
+            await tx.keys.set("order", 1)
+            self.addCleanup(write(tx).close)
+
+        async def main() -> None:
+            for write in writes:
+                with self.assertRaisesRegex(RuntimeError, "was not awaited"):
+                    await self.app.atransact(buy, write)
+            await self.app.aclose()
+
+        asyncio.run(main())
+        self.assertIsNone(self.redis.get("order"))
 
     def test_a_cancelled_transaction_leaves_nothing_open(self) -> None:
         async def main() -> None:

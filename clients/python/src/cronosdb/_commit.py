@@ -6,11 +6,13 @@ that was lost before COMMIT, or when the server says so for the token of a COMMI
 
 import asyncio
 import contextlib
+import functools
+import inspect
 import secrets
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from ._blocking import is_blocking
 from ._client import Client, back_off
@@ -26,6 +28,7 @@ from ._errors import (
 )
 
 R = TypeVar("R")
+M = TypeVar("M", bound=Callable[..., Coroutine[Any, Any, Any]])
 
 _TRIES_MAX = 20
 _OUTCOME_SECONDS_MIN = 30
@@ -47,6 +50,7 @@ class Attempt:
         self.is_over = False
         self.is_doomed = False
         """Whether a conflict or an outage has failed a call."""
+        self.operations: list[Coroutine[Any, Any, Any]] = []
         self._connection = connection
         # Concurrent calls of an async function take turns on the connection.
         self._turn = contextlib.nullcontext() if is_blocking.get() else asyncio.Lock()
@@ -64,6 +68,24 @@ class Attempt:
     async def end(self) -> None:
         async with self._turn:
             self.is_over = True
+
+    def check_awaited(self) -> None:
+        """Without this check, a forgotten await would commit only a part of the transaction."""
+        for each in self.operations:
+            if inspect.getcoroutinestate(each) != inspect.CORO_CLOSED:
+                raise RuntimeError(f"{each.__qualname__}() was not awaited, so nothing was written")
+
+
+def operation(method: M) -> M:
+    """Marks a method of `tx` that must have ended when the transaction's function returns."""
+
+    @functools.wraps(method)
+    def call(self: Any, /, *args: Any, **kwargs: Any) -> Any:
+        coroutine = method(self, *args, **kwargs)
+        self._attempt.operations.append(coroutine)
+        return coroutine
+
+    return cast(M, call)
 
 
 async def run_transaction(client: Client, function: Callable[[Attempt], Awaitable[R]]) -> R:
@@ -110,6 +132,7 @@ async def _try_once(
     try:
         try:
             result = await function(attempt)
+            attempt.check_awaited()
         except Exception as error:
             await attempt.end()
             try:

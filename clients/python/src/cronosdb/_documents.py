@@ -8,7 +8,7 @@ from decimal import Decimal
 from typing import Any, TypeAlias
 
 from ._blocking import blocking_twin
-from ._commit import Attempt
+from ._commit import Attempt, operation
 from ._connection import Command
 from ._errors import ServerError
 from ._values import to_unix_ms
@@ -52,11 +52,13 @@ class _BaseBucket:
 class AsyncBucket(_BaseBucket):
     """Besides JSON values, documents can contain datetime, Decimal and bytes."""
 
+    @operation
     async def insert_one(self, document: Fields) -> Any:
         """Returns the `_id`. A generated one has 24 hexadecimal digits."""
         [id] = await self._call("BUCKET.INSERT", self.name, "DOCS", _encode(document))
         return document["_id"] if "_id" in document else id.decode()
 
+    @operation
     async def find(
         self, filter: Fields | None = None, *, sort: Fields | None = None, limit: int = 0
     ) -> list[Document]:
@@ -69,26 +71,32 @@ class AsyncBucket(_BaseBucket):
             documents += more
         return [_decode(document) for document in documents]
 
+    @operation
     async def find_one(self, filter: Fields) -> Document | None:
         reply = await self._find("BUCKET.QUERY", _encode(filter), "TOTAL", 1)
         return _decode(reply[1][0]) if reply and reply[1] else None
 
+    @operation
     async def count(self, filter: Fields | None = None) -> int:
         return await self._find("BUCKET.COUNT", _encode(filter or {})) or 0
 
+    @operation
     async def update_one(self, filter: Fields, update: Fields, *, upsert: bool = False) -> int:
         """Returns the number of documents that were changed or inserted."""
         options = ("TOTAL", 1, "UPSERT") if upsert else ("TOTAL", 1)
         return await self._change("BUCKET.UPDATE", _encode(filter), _encode(update), *options)
 
+    @operation
     async def update_many(self, filter: Fields, update: Fields) -> int:
         """Returns the number of documents that were changed."""
         return await self._change("BUCKET.UPDATE", _encode(filter), _encode(update), "ALL")
 
+    @operation
     async def delete_one(self, filter: Fields) -> int:
         """Returns the number of documents that were deleted."""
         return await self._change("BUCKET.DELETE", _encode(filter), "TOTAL", 1)
 
+    @operation
     async def delete_many(self, filter: Fields) -> int:
         """Returns the number of documents that were deleted."""
         return await self._change("BUCKET.DELETE", _encode(filter), "ALL")

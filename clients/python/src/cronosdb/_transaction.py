@@ -1,7 +1,6 @@
 """The `tx` that the function of a transaction gets."""
 
 import functools
-from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 import redis
@@ -9,7 +8,7 @@ from redis.commands.core import AsyncDataAccessCommands, DataAccessCommands
 
 from ._blocking import blocking_twin, run_blocking
 from ._calls import Call
-from ._commit import Attempt
+from ._commit import Attempt, operation
 from ._context import current_job
 from ._documents import AsyncBucket, Bucket
 from ._handles import WORKFLOW_TOPIC_PREFIX, Handle, RunHandle
@@ -49,8 +48,9 @@ class Keys(_BaseKeys, DataAccessCommands):
 
 
 class AsyncKeys(_BaseKeys, AsyncDataAccessCommands):
-    def execute_command(self, *command: Any, **options: Any) -> Coroutine[Any, Any, Any]:
-        return self._execute(*command, **options)
+    @operation
+    async def execute_command(self, *command: Any, **options: Any) -> Any:
+        return await self._execute(*command, **options)
 
 
 class _BaseTransaction:
@@ -69,20 +69,24 @@ class AsyncTransaction(_BaseTransaction):
     def bucket(self, name: str) -> AsyncBucket:
         return AsyncBucket(self._attempt, name)
 
+    @operation
     async def add(self, call: Call[H]) -> H:
         """Adds a job, or starts a run, when the transaction commits."""
         handle, command = call._prepare()
         await self._attempt.call(*command)
         return handle
 
+    @operation
     async def cancel(self, handle: Handle[Any]) -> None:
         await self._attempt.call(*handle._cancel_command())
 
+    @operation
     async def signal(
         self, run: RunHandle[Any], name: str, data: object = None, *, id: str | None = None
     ) -> None:
         await self._attempt.call(*run._signal_command(name, data, id))
 
+    @operation
     async def ack(self, result: object = None) -> None:
         """Completes the current job with this transaction, whose writes then happen exactly once.
 
