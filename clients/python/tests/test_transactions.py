@@ -47,6 +47,8 @@ class TransactionTest(ServerTest):
             self.assertEqual(bucket.find_one({"_id": ids[0]}), {"_id": ids[0], "n": 1})
             self.assertEqual([each["n"] for each in bucket.find(sort={"n": 1})], list(range(250)))
             self.assertEqual([each["n"] for each in bucket.find(sort={"n": -1}, limit=1)], [249])
+            for fields in ({"n": 1}, {}):
+                self.assertRaisesRegex(ValueError, "have operators", bucket.update_one, {}, fields)
             self.assertEqual(bucket.update_one({}, increment), 1)
             self.assertEqual(bucket.update_many({"n": {"$lt": 1000}}, increment), 249)
             with self.assertRaises(ServerError) as caught:

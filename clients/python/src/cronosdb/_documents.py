@@ -84,12 +84,14 @@ class AsyncBucket(_BaseBucket):
     async def update_one(self, filter: Fields, update: Fields, *, upsert: bool = False) -> int:
         """Returns the number of documents that were changed or inserted."""
         options = ("TOTAL", 1, "UPSERT") if upsert else ("TOTAL", 1)
-        return await self._change("BUCKET.UPDATE", _encode(filter), _encode(update), *options)
+        return await self._change(
+            "BUCKET.UPDATE", _encode(filter), _encode_update(update), *options
+        )
 
     @operation
     async def update_many(self, filter: Fields, update: Fields) -> int:
         """Returns the number of documents that were changed."""
-        return await self._change("BUCKET.UPDATE", _encode(filter), _encode(update), "ALL")
+        return await self._change("BUCKET.UPDATE", _encode(filter), _encode_update(update), "ALL")
 
     @operation
     async def delete_one(self, filter: Fields) -> int:
@@ -117,6 +119,13 @@ class Bucket(_BaseBucket):
 
 def _encode(document: Fields) -> str:
     return json.dumps(document, default=_to_extended_json, allow_nan=False)
+
+
+def _encode_update(update: Fields) -> str:
+    """The server would take plain fields for a replacement, and drop all other fields."""
+    if isinstance(update, Mapping) and not any(name.startswith("$") for name in update):
+        raise ValueError(f"update must have operators, such as $set: got {update!r:.80}")
+    return _encode(update)
 
 
 def _decode(text: bytes) -> Document:
