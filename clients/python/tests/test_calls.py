@@ -30,6 +30,7 @@ class CallTest(ServerTest):
         for handle, payload in [
             (task.delay(2, 3), b'{"x":2,"y":3}'),
             (task.apply_async((2,), countdown=timedelta(hours=1)), b'{"x":2}'),
+            (task.s(4).apply_async(countdown=1), b'{"x":4}'),
             (flexible.delay(1, b=2, self=3), b'{"a":1,"b":2,"self":3}'),
         ]:
             self.assertEqual(self.stored(handle.name, handle.id)[b"payload"], payload)
@@ -64,6 +65,13 @@ class CallTest(ServerTest):
             (lambda: app.task(name="b", cron="@daily")(add), "cron passes no arguments"),
             (lambda: app.schedule("a", "soon", task.s(1)), "soon"),
             (lambda: app.schedule("a", "@daily", task.s(1).set(id="x")), "'id' does not apply"),
+            (lambda: app.schedule("a", "@daily", task), "call must be .* got <Task add>"),
+            (lambda: app.transact(lambda tx: tx.add(task(1))), "call must be .* got 2"),
+            (lambda: app.task("name"), "Expected a function.* got 'name'"),
+            (lambda: app.task(name="c", retry=3)(add), "retry must be .* got 3"),
+            (lambda: task.s(1).apply_async(retry=False), "retry must be .* got False"),
+            (lambda: task.apply_async([1], tags="a"), "tags must be .* got 'a'"),
+            (lambda: task.apply_async([1], id=[]), "id must be a string"),
             (lambda: Retry(attempts=0), "attempts must be"),
             (lambda: Retry(backoff=[]), "backoff must have"),
             (lambda: Retry(backoff=1e12), "backoff must be"),

@@ -12,7 +12,7 @@ from ._blocking import blocking
 from ._connection import Command
 from ._handles import Handle
 from ._retry import Retry, policy_of
-from ._values import Duration, to_json, to_ms, to_unix_ms, without_none
+from ._values import Duration, check_type, to_json, to_ms, to_unix_ms, without_none
 
 if TYPE_CHECKING:
     from ._definitions import Definition
@@ -40,6 +40,10 @@ def check_options(what: str, given: Mapping[str, object], allowed: Mapping[str, 
         raise TypeError(f"{name!r} is not an option of {what}: expected {', '.join(allowed)}")
 
 
+def check_call(call: object) -> None:
+    check_type("call", call, Call, "the result of s(), as in task.s(1, 2)")
+
+
 class Call(Generic[H_co]):
     """Send it with `delay()`, add it in a transaction, schedule it, or make it a step."""
 
@@ -55,6 +59,8 @@ class Call(Generic[H_co]):
         """Returns a copy with these options."""
         check_options("a call", options, CallOptions.__annotations__)
         merged = cast(CallOptions, without_none(**{**self._options, **options}))
+        check_type("id", merged.get("id", ""), str | int, "a string")
+        check_type("tags", merged.get("tags", {}), Mapping, "a dict of strings")
         if "countdown" in merged and "eta" in merged:
             raise ValueError("A call can have a countdown or an eta, but not both")
         if self._definition.is_workflow:
@@ -70,6 +76,12 @@ class Call(Generic[H_co]):
         return handle
 
     delay = blocking(adelay)
+
+    async def aapply_async(self, **options: Unpack[CallOptions]) -> H_co:
+        """Is the same as `set(**options).delay()`."""
+        return await self.set(**options).adelay()
+
+    apply_async = blocking(aapply_async)
 
     def _prepare(self) -> tuple[H_co, Command]:
         """Chooses the id. Returns the handle, and the command that stores the call."""

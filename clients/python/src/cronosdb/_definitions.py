@@ -19,7 +19,7 @@ from ._client import Client
 from ._connection import Command
 from ._errors import PermanentError
 from ._handles import WORKFLOW_TOPIC_PREFIX, Handle, RunHandle
-from ._retry import Retry
+from ._retry import Retry, policy_of
 from ._values import Duration, to_json, to_ms, to_workflow_json
 
 P = ParamSpec("P")
@@ -65,6 +65,10 @@ class Definition(ABC, Generic[P, H_co]):
     is_workflow: ClassVar[bool]
 
     def __init__(self, client: Client, function: Callable[..., Any], options: Mapping[str, Any]):
+        if not callable(function):
+            raise TypeError(f"Expected a function, or options such as name=: got {function!r:.80}")
+        # This reports an invalid policy at the definition, and not at its first use.
+        policy_of(options.get("retry"))
         functools.update_wrapper(cast(Any, self), function, updated=())
         self.function = function
         self.name: str = options.get("name") or function.__name__

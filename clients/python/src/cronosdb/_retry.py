@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ._values import Duration, to_ms, without_none
+from ._values import Duration, check_type, to_ms, without_none
 
 STEP_ATTEMPTS_DEFAULT = 6
 
@@ -38,7 +38,10 @@ class Retry:
 def policy_of(*policies: Retry | None) -> dict[str, Any]:
     """Returns the form of the protocol. The fields of later policies take precedence."""
     fields: dict[str, Any] = {}
-    for retry in filter(None, policies):
+    for retry in policies:
+        if retry is None:
+            continue
+        check_type("retry", retry, Retry, "like Retry(attempts=3)")
         fields |= without_none(attempts=retry.attempts, jitter=retry.jitter)
         if isinstance(retry.backoff, Sequence):
             fields["backoffMs"] = [to_ms("backoff", delay) for delay in retry.backoff]

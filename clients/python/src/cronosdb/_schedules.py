@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 from typing import Any, Literal, TypedDict
 
 from ._blocking import blocking
-from ._calls import Call, check_options
+from ._calls import Call, check_call, check_options
 from ._client import Client
 from ._connection import Command
 from ._values import Duration, to_json, to_ms, to_unix_ms, without_none
@@ -25,6 +25,7 @@ class ScheduleOptions(TypedDict, total=False):
 
 def set_command(name: str, cron: str, call: Call[Any], options: ScheduleOptions) -> Command:
     check_options("a schedule", options, ScheduleOptions.__annotations__)
+    check_call(call)
     call._refuse("a schedule", call._options, "id", "countdown", "eta", "replace")
     fields = call._fields() | without_none(
         cron=cron,

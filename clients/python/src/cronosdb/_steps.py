@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Literal
 
 from ._blocking import invoke, is_blocking
-from ._calls import Call
+from ._calls import Call, check_call
 from ._commit import Attempt
 from ._context import Step, running_step
 from ._errors import PermanentError, RetryLater, describe, is_outage
@@ -153,6 +153,7 @@ class StepRunner:
 
 
 def kind_of(call: Call[Any]) -> str:
+    check_call(call)
     return "child" if call._definition.is_workflow else "job"
 
 

@@ -7,7 +7,7 @@ import redis
 from redis.commands.core import AsyncDataAccessCommands, DataAccessCommands
 
 from ._blocking import blocking_twin, run_blocking
-from ._calls import Call
+from ._calls import Call, check_call
 from ._commit import Attempt, operation
 from ._context import current_job
 from ._documents import AsyncBucket, Bucket
@@ -72,6 +72,7 @@ class AsyncTransaction(_BaseTransaction):
     @operation
     async def add(self, call: Call[H]) -> H:
         """Adds a job, or starts a run, when the transaction commits."""
+        check_call(call)
         handle, command = call._prepare()
         await self._attempt.call(*command)
         return handle

@@ -4,6 +4,7 @@ import contextlib
 import json
 import math
 from datetime import datetime, timedelta
+from types import UnionType
 from typing import Any, TypeAlias
 
 Duration: TypeAlias = float | timedelta
@@ -13,6 +14,11 @@ _RESULT_BYTES_MAX = 1024 * 1024
 _SECONDS_MAX = 2**40 // 1000
 _ENVELOPES = ('{"$cronos":"typed","value":', '{"$cronos":"parsed","value":')
 _encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+
+
+def check_type(field: str, value: object, kind: type | UnionType, expected: str) -> None:
+    if not isinstance(value, kind):
+        raise TypeError(f"{field} must be {expected}: got {value!r:.80}")
 
 
 def to_ms(field: str, duration: Duration) -> int:
