@@ -36,6 +36,16 @@ class WorkflowTest(ServerTest):
         for message in mistakes:
             self.assertRaisesRegex(JobError, message, careless.delay(message).get, PATIENCE)
 
+    def test_each_failed_attempt_of_a_step_is_logged(self) -> None:
+        @self.app.workflow(retry=Retry(attempts=2, backoff=0))
+        def shaky(flow: Flow) -> float:
+            return flow.step("a", lambda: 1 / (current_step().attempt - 1))
+
+        with self.assertLogs("cronosdb", "WARNING") as logs:
+            self.start_worker()
+            self.assertEqual(shaky.apply_async(id="7").get(PATIENCE), 1)
+        self.assertRegex("".join(logs.output), '(?s)"a" of run shaky/7 failed in attempt 1.*Zero')
+
     def test_steps_that_are_awaited_together_fail_the_run(self) -> None:
         @self.app.workflow
         async def hasty(flow: AsyncFlow) -> None:

@@ -1,5 +1,6 @@
 """Takes one step of a run forward: calls its function, starts its children, or waits."""
 
+import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Literal
@@ -13,6 +14,8 @@ from ._retry import STEP_ATTEMPTS_DEFAULT, backoff_ms
 from ._run_session import Row, RunSession, encode_part, fit_into_id
 from ._transaction import AsyncTransaction, Transaction
 from ._values import from_workflow_json, to_workflow_json, without_none
+
+log = logging.getLogger("cronosdb")
 
 _OUTAGE_PAUSE_MS = 1000
 _STARTS_PER_REQUEST = 100
@@ -138,6 +141,9 @@ class StepRunner:
         self, step: FunctionStep, number: int, error: Exception, *, is_postponed: bool = False
     ) -> None:
         session, failure = self._session, stored_error(error)
+        if not isinstance(error, RetryLater):
+            label = f'Step "{step.name}" of run {session.workflow.name}/{session.job.id}'
+            log.warning("%s failed in attempt %d", label, number, exc_info=error)
         is_last = number >= step.policy.get("attempts", STEP_ATTEMPTS_DEFAULT)
         if is_postponed:
             delay_ms = _OUTAGE_PAUSE_MS
