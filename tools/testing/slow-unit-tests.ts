@@ -21,6 +21,7 @@ export const slowUnitTests: readonly string[] = [
   "src/client/remote-transaction.test.ts",
   "src/cluster/inter-node-multiplexer.fuzz.test.ts",
   "src/cluster/replica-consistency-checker.test.ts",
+  "src/engine/backup/continuous/archive-writer.test.ts",
   "src/engine/backup/continuous/continuous-backup.test.ts",
   "src/engine/backup/continuous/continuous-backup.fuzz.test.ts",
   "src/engine/admin/verify-rows.test.ts",

@@ -12,11 +12,13 @@ async function withIncrements(t: TestContext, options: { key?: string } = {}) {
   const world = backupWorld(t);
   const a = await world.start("a", options);
   await a.synced();
+  // A round in flight could end in the millisecond of a write, which the advice then excludes.
+  await a.backup.stop();
   const moments: number[] = [];
   for (const value of ["1", "2", "3"]) {
     await a.db.keys.set("k", `secret ${value}`);
     moments.push(await momentBetweenWrites());
-    await a.synced();
+    await a.backup.finish();
   }
   await a.kill();
   return { ...world, moments };
