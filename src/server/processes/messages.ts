@@ -25,6 +25,8 @@ export function sharesMongoPort(config: ServerConfig): boolean {
 
 export interface ShardProcessInfo {
   readonly shard: number;
+  /** Whether the process is part of the server's start, and will get the command "opened". */
+  readonly isServerStarting?: boolean;
   /** The number of shard processes on this machine, which share the memory budget. */
   readonly processCount: number;
   /** The directory of the local sockets that link the processes. */
@@ -113,6 +115,7 @@ export type ShardToSupervisorMessage =
  * A command from the supervisor to a shard process.
  *
  * - A port name offers the socket that is sent with it.
+ * - "opened" reports, once, that all shards have started and clients are accepted.
  * - "reload" makes the meta shard reread the settings. The other shards then receive the values.
  * - "followed" acknowledges a "planned" message, once any directory removal for it has finished.
  * - "processCount" reports that the memory budget is now shared by this many processes.
@@ -122,7 +125,7 @@ export type SupervisorCommand =
   | SharedPortName
   | SuspendedClientMessage
   | { readonly processCount: number }
-  | ("ping" | "reload" | "followed" | "retire" | "drain" | "close")
+  | ("ping" | "opened" | "reload" | "followed" | "retire" | "drain" | "close")
   | SettingValues;
 
 /** Sends a message to the supervisor. Resolves once it is sent, or if the supervisor has exited. */

@@ -226,11 +226,18 @@ export class ShardProcess {
     return () => node.close();
   }
 
-  #open(reports: ShardOpenOptions): Promise<Engine> {
+  async #open(reports: ShardOpenOptions): Promise<Engine> {
     const { dataDir, engine: settings, continuousBackup } = this.#config;
     const { shard } = this.#processInfo;
     const backedUp = continuousBackup && { dataDir, shard };
-    return open(shardDirectory(dataDir, shard), { ...reports, settings, isShard: true, backedUp });
+    const options = { ...reports, settings, isShard: true, backedUp };
+    const engine = await open(shardDirectory(dataDir, shard), options);
+    if (this.#processInfo.isServerStarting === true) {
+      // Workers cannot reconnect until the slowest shard has started.
+      const resume = engine.shardParts.topics.model.leases.suspendTimeouts();
+      void this.#awaitedCommand("opened").promise.then(resume);
+    }
+    return engine;
   }
 
   /** Connects the meta shard to the other shards. Its Server starts the listeners afterwards. */

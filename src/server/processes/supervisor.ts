@@ -117,6 +117,7 @@ export class Supervisor {
       const failure = await Promise.race([all, failed]);
       if (failure !== undefined) throw failure;
       this.#state = "ready";
+      for (const child of children) child.order("opened");
       this.#isStarted();
       this.#ports.assignWaiting();
       startShardProcessWatchdog(this.#children, this.#deps);
@@ -226,6 +227,7 @@ export class Supervisor {
       shard,
       processCount: this.#processCount,
       linksDir: this.#linksDir,
+      isServerStarting: this.#state === "starting",
       ...known,
     };
     const start = {

@@ -128,3 +128,19 @@ test("a handler acknowledges an event that was requeued when its connection brok
   await db.engine.transact((tx) => ids.toReversed().forEach((id) => tx.events.ack(id)));
   assert.deepEqual((await db.subscribe()).ids, []);
 });
+
+test("suspendTimeouts() postpones the time to reconnect after a restart", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.events.publishBatch([db.event("a", db.now)]);
+  await db.subscribe({ subscriptionId: "s", heldIds: [] });
+  await db.advance(1000);
+  await db.kill();
+  const resume = db.engine.shardParts.topics.model.leases.suspendTimeouts();
+  const other = await db.subscribe();
+  await db.advance(600_000);
+  resume();
+  await db.advance(9000);
+  assert.deepEqual(other.ids, []);
+  await db.advance(5000);
+  assert.deepEqual([other.ids, other.attempts], [["a"], [2]]);
+});

@@ -31,6 +31,7 @@ export class LeaseStore {
   /** The started deliveries that have no lease yet, oldest first. */
   #unleased: Delivery[] = [];
   #timer: Timer | undefined;
+  readonly #loaded = new WeakSet<Delivery>();
 
   constructor(options: {
     readonly shard: Shard;
@@ -104,11 +105,28 @@ export class LeaseStore {
         const delivery = this.#dispatcher.createUnassigned(group, taken);
         delivery.leaseKey = key;
         delivery.isUnconfirmed = lease.kind === "sent";
+        this.#loaded.add(delivery);
         this.#dispatcher.lease(delivery);
         this.#dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
       }
     }
     if (stale.length > 0) this.#shard.run((tx) => stale.forEach((key) => tx.delete(key)));
+  }
+
+  /**
+   * Keeps the loaded leases while no consumer can connect. The time to reconnect begins when the
+   * returned function is called.
+   */
+  suspendTimeouts(): () => void {
+    this.#extendUnclaimed(Number.POSITIVE_INFINITY);
+    return () => this.#extendUnclaimed(CONSUMER_RECONNECT_TIMEOUT_MS);
+  }
+
+  #extendUnclaimed(ms: number): void {
+    for (const delivery of this.#dispatcher.open) {
+      const isUnclaimed = this.#loaded.has(delivery) && delivery.member === undefined;
+      if (isUnclaimed) this.#dispatcher.extend(delivery, ms);
+    }
   }
 
   #store(): void {
