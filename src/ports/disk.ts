@@ -36,6 +36,8 @@ export interface DiskFile {
   sync(): Promise<void>;
   size(): Promise<number>;
   truncate(size: number): Promise<void>;
+  /** Whether another program has deleted the file. Writes to it still succeed, but are lost. */
+  isDeleted?(): boolean;
   close(): Promise<void>;
 }
 

@@ -216,6 +216,13 @@ class RealFile implements DiskFile {
     }
   }
 
+  isDeleted(): boolean {
+    if (this.#closing !== undefined) throw closedError(this.path);
+    const { nlink, ino } = fs.fstatSync(this.#descriptor);
+    // Some file systems in user space report no links for any file.
+    return nlink === 0 && fs.statSync(this.path, { throwIfNoEntry: false })?.ino !== ino;
+  }
+
   async truncate(size: number): Promise<void> {
     this.#enter();
     try {

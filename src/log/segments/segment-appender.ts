@@ -64,6 +64,8 @@ export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
  * The limit on pending appends: one write in flight, plus enough records to fill the next write.
  */
 export const APPENDS_IN_FLIGHT_MAX = 4;
+/** Checking before every write that the file still exists would add a system call to each commit. */
+const DELETION_CHECK_MS = 1000;
 
 interface PendingAppend {
   readonly chunks: readonly Uint8Array[];
@@ -93,6 +95,8 @@ export class SegmentAppender {
   #flushTimer: Timer | undefined;
   #syncing: Promise<void> | undefined;
   #broken: CronosError | undefined;
+  #deleted: CronosError | undefined;
+  #deletionCheckedAt = Number.NEGATIVE_INFINITY;
   #recovering: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
   /**
@@ -244,12 +248,20 @@ export class SegmentAppender {
     const before = this.#head;
     const chunks = [this.#markFor(byteLength), ...batch.flatMap((pending) => pending.chunks)];
     const startMs = this.#components.clock.monotonic();
+    if (startMs - this.#deletionCheckedAt >= DELETION_CHECK_MS) this.#checkNotDeleted(startMs);
     await this.#writer.write(chunks, byteLength);
     this.#head = last.after;
     this.#needsClosingMark = true;
     this.#events.written({ offset, index: before.index, chain: before.chain });
     if (this.#isPeriodic) this.#planFlush();
     else this.#markSynced(this.#writer, startMs);
+  }
+
+  #checkNotDeleted(now: number): void {
+    this.#deletionCheckedAt = now;
+    if (!this.#writer.isDeleted()) return;
+    const text = `The log file ${this.#writer.path} was deleted, so writes would be lost`;
+    throw (this.#deleted = new CronosError("IO", `${text}: export the data, or restore a backup`));
   }
 
   #markFor(byteLength: number): Buffer {
@@ -358,6 +370,8 @@ export class SegmentAppender {
 
   /** Durably removes the failed records, and makes the acknowledged ones durable. */
   async #repair(): Promise<void> {
+    // Reopening the file would create an empty one, or overwrite that of a new database.
+    if (this.#deleted !== undefined) throw this.#deleted;
     const { disk } = this.#components;
     const failedPath = this.#nextSegmentPath();
     if (failedPath !== this.#writer.path) {
@@ -395,6 +409,7 @@ export class SegmentAppender {
    * error is reported only if acknowledged records could not be made durable.
    */
   async #repairAtEnd(): Promise<void> {
+    if (this.#deleted !== undefined) return;
     try {
       await this.#repair();
     } catch (error) {

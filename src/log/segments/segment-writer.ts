@@ -130,6 +130,10 @@ export class SegmentWriter {
     return this.#allocatedEnd;
   }
 
+  isDeleted(): boolean {
+    return this.#file.isDeleted?.() === true;
+  }
+
   /** Appends the chunks, whose total size is `byteLength`, and advances the offset. */
   async write(chunks: readonly Uint8Array[], byteLength: number): Promise<void> {
     const end = this.#offset + byteLength;
