@@ -61,7 +61,7 @@ test("@observe can read everything except payloads and values, and cannot write"
   const runs = "searchWorkflowRuns,listWorkflowRuns,getWorkflowRun";
   const histories = "listWorkflowSteps,listWorkflowSignals,listStoredWorkflowSteps";
   assert.equal(String(refused), `${runs},${histories},getDocument,listSeriesKeys,getBackup`);
-  assert.match(String(commands), /^(?:(?:event|bucket)\.[\w|]+,?)+$/);
+  assert.match(String(commands), /^(?:(?:event|bucket)\.[\w|]+,?|schedule\.list,)+$/);
   for (const { name, path } of reading) {
     const url = path.replace("{topic}", "t").replaceAll(/\{\w+\}/g, "a");
     const { status, text } = await eye.ask(`GET ${url}`);
