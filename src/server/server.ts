@@ -24,6 +24,7 @@ import type { EngineMetrics, StatsSource } from "../engine/common/metrics.ts";
 import type { QueryService } from "../engine/series/statements/query-service.ts";
 import type { SeriesWriteService } from "../engine/series/results/write-service.ts";
 import type { EngineSettings } from "../engine/common/settings.ts";
+import type { EventsModel } from "../models/events/events-model.ts";
 import type { Clock } from "../ports/clock.ts";
 import { ClientRegistry } from "../protocols/clients.ts";
 import type { ServerControl } from "../protocols/http/server-control.ts";
@@ -70,6 +71,9 @@ interface DocumentsOfNamespaces {
 /** The subset of an open database that the server uses. */
 export interface ServerEngine extends StatsSource, RespEngine, MemoryUseSource {
   readonly events: EventsApi;
+  readonly shardParts?: NonNullable<RespEngine["shardParts"]> & {
+    readonly topics: { readonly model: Pick<EventsModel, "leases"> };
+  };
   /** The bindings through which a topic's events write documents. */
   readonly documentBindings?: TopicToBucketBindingManager;
   readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows" | "flushForBackup">;
@@ -285,6 +289,8 @@ export class Server {
     const started: string[] = [];
     const info = (message: string): void => void started.push(message);
     const engine = await deps.openEngine(given, { metrics, warn, info });
+    // Workers cannot reclaim their running jobs until the listeners have started.
+    const resumeLeases = engine.shardParts?.topics.model.leases.suspendTimeouts();
     // Prefer the reloaded settings, because a cluster node starts a new Server after each role
     // change.
     const config = deps.settings?.config ?? given;
@@ -310,6 +316,7 @@ export class Server {
       throw error;
     }
     for (const message of started) deps.log.info({}, message);
+    resumeLeases?.();
     server.#becomeReady();
     return server;
   }

@@ -135,7 +135,9 @@ test("suspendTimeouts() postpones the time to reconnect after a restart", async 
   await db.subscribe({ subscriptionId: "s", heldIds: [] });
   await db.advance(1000);
   await db.kill();
-  const resume = db.engine.shardParts.topics.model.leases.suspendTimeouts();
+  const { leases } = db.engine.shardParts.topics.model;
+  const resume = leases.suspendTimeouts();
+  leases.suspendTimeouts()();
   const other = await db.subscribe();
   await db.advance(600_000);
   resume();

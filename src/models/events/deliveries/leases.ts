@@ -32,6 +32,7 @@ export class LeaseStore {
   #unleased: Delivery[] = [];
   #timer: Timer | undefined;
   readonly #loaded = new WeakSet<Delivery>();
+  #suspensions = 0;
 
   constructor(options: {
     readonly shard: Shard;
@@ -114,12 +115,15 @@ export class LeaseStore {
   }
 
   /**
-   * Keeps the loaded leases while no consumer can connect. The time to reconnect begins when the
-   * returned function is called.
+   * Keeps the loaded leases while no consumer can connect. The time to reconnect begins when every
+   * caller has called the returned function.
    */
   suspendTimeouts(): () => void {
     this.#extendUnclaimed(Number.POSITIVE_INFINITY);
-    return () => this.#extendUnclaimed(CONSUMER_RECONNECT_TIMEOUT_MS);
+    this.#suspensions++;
+    return () => {
+      if (--this.#suspensions === 0) this.#extendUnclaimed(CONSUMER_RECONNECT_TIMEOUT_MS);
+    };
   }
 
   #extendUnclaimed(ms: number): void {
