@@ -7,8 +7,8 @@
  *   16  h  header, as JSON: the object's name, the key's salt if it is encrypted, and `about`
  *   ..  n  the content in Brotli; encrypted: a nonce of 12 bytes, AES-256-GCM, a tag of 16 bytes
  *
- * The header is readable without the key, but authenticated with it. The checksum tells damage from
- * a wrong key.
+ * The header is readable without the key, but authenticated with it. The checksum distinguishes
+ * damage from a wrong key.
  */
 import { createCipheriv, createDecipheriv, scrypt } from "node:crypto";
 import { promisify } from "node:util";

@@ -77,7 +77,7 @@ test("restoreArchive() needs the key of an encrypted backup", async (t) => {
   assert.equal(await restoredValue({ key }), "secret 3");
 });
 
-test("restoreArchive() tells an empty store from one that is down", async (t) => {
+test("restoreArchive() distinguishes an empty store from an outage", async (t) => {
   const { store, restore } = backupWorld(t);
   assert.equal(await restore("r"), undefined);
   store.fault = () => "refused";

@@ -34,7 +34,7 @@ async function start(
 for (const layout of layouts) {
   const where = JSON.stringify(layout);
 
-  test(`WORKFLOW.SAVE tells invalid changes from a lost run, ${where}`, async (t) => {
+  test(`WORKFLOW.SAVE distinguishes invalid changes from a lost run, ${where}`, async (t) => {
     const { call, claim } = await start(t, layout);
     await call("WORKFLOW.START w a 5");
     const { delivery, revision } = await claim();
