@@ -55,6 +55,15 @@ test("S3ObjectStore", async (t) => {
     return checkContract(storeAt(`s3://${bucket}/a b+c/é&<%20>'(*)`), storeAt("s3://no-such"));
   });
 
+  await t.test("does not reuse the connection of a refused upload", async () => {
+    const store = storeAt(`s3://${bucket}/refused`);
+    const sockets: unknown[] = [];
+    await store.create("f/a", bytes("a"), signal);
+    minio.fault = ({ socket }) => void sockets.push(socket);
+    for (let n = 0; n < 10; n++) assert.equal(await store.create("f/a", bytes("b"), signal), false);
+    assert.equal(new Set(sockets).size, 10);
+  });
+
   await t.test("reports wrong credentials without showing them", async () => {
     const store = storeAt(`s3://${bucket}`, { secretAccessKey: "mistaken" });
     await assert.rejects(

@@ -91,7 +91,9 @@ function relay(
       response.writeHead(Number(fault)).end(`<Error><Code>${code}</Code></Error>`);
     return void incoming.resume().on("end", reply);
   }
-  const outgoing = request({ host: "127.0.0.1", port, method, path, headers }, (reply) => {
+  // A pool would pass a connection that MinIO is closing to the request of another client.
+  const target = { host: "127.0.0.1", port, method, path, headers, agent: false };
+  const outgoing = request(target, (reply) => {
     if (fault === "lost") return void reply.resume().on("end", () => socket.destroy());
     response.writeHead(reply.statusCode ?? 502, reply.headers);
     if (fault === "cut") reply.once("data", (bytes) => response.write(half(bytes), cut));

@@ -35,6 +35,9 @@ export function exchange(request: HttpRequest): Promise<HttpResponse> {
     outgoing.on("error", reject);
     outgoing.on("timeout", () => outgoing.destroy(new Error(`no response for ${idleMs / 1000} s`)));
     outgoing.on("response", (incoming) => {
+      const status = incoming.statusCode ?? 0;
+      // MinIO closes the connection after it has refused an upload, but does not announce that.
+      if (body !== undefined && status >= 300) outgoing.shouldKeepAlive = false;
       const chunks: Buffer[] = [];
       let bytes = 0;
       incoming.on("data", (chunk: Buffer) => {
@@ -44,7 +47,6 @@ export function exchange(request: HttpRequest): Promise<HttpResponse> {
       });
       incoming.on("error", reject);
       incoming.on("end", () => {
-        const status = incoming.statusCode ?? 0;
         // The store may answer before it has read the body, which the caller may now reuse.
         if (!outgoing.writableFinished) outgoing.destroy();
         resolve({ status, headers: incoming.headers, body: Buffer.concat(chunks) });
