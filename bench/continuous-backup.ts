@@ -3,7 +3,7 @@
  *
  *   npm run bench -- continuous-backup [--only throughput,loss,memory] [--scale 0.1] [--runs 3]
  *
- *   throughput  orders, and pipelined SET, for 30 s each; alternately without and with a backup
+ *   throughput  orders, and pipelined SET, on a server with a backup and one without, at the same time
  *   loss        the seconds of writes that are missing after a kill just before the next increment
  *   memory      the server's peak memory while it uploads a database of 5 GB, above that before
  */
@@ -25,6 +25,8 @@ import { cpuMs, residentMb } from "./support/process-usage.ts";
 import { measureTenants } from "./support/tenant-loads.ts";
 
 const SECONDS = 30;
+/** How long a load is measured, after a warm-up that includes several increments. */
+const LOAD_SECONDS = 60;
 const LARGE_KEYS = 1_250_000;
 const LARGE_KEY_BYTES = 4000;
 
@@ -43,7 +45,7 @@ type Load = (server: ServerProcess, seconds: number) => Promise<{ rate: number; 
 
 const loads: Readonly<Record<string, Load>> = {
   async orders({ ready, pid }, seconds) {
-    const options = { load: "orders", tenants: 4, warmUp: seconds * 200, seconds, pids: [pid] };
+    const options = { load: "orders", tenants: 4, warmUp: seconds * 400, seconds, pids: [pid] };
     const { perSecond, usByShard } = await measureTenants(must(ready.grpc), {
       ...options,
       limit: () => {},
@@ -51,6 +53,8 @@ const loads: Readonly<Record<string, Load>> = {
     return { rate: perSecond, us: must(usByShard[0]) };
   },
   async "pipelined SET"(server, seconds) {
+    const warmAt = performance.now() + seconds * 500;
+    await setUntil(server, () => performance.now() > warmAt);
     const [used, started] = [cpuMs(server.pid), performance.now()];
     const count = await setUntil(server, () => performance.now() > started + seconds * 1000);
     const rate = (count * 1000) / (performance.now() - started);
@@ -81,11 +85,12 @@ async function throughput({ start, scale, runs }: World): Promise<string[]> {
     const measure = (prefix?: string) =>
       withDirectory(async (directory) => {
         const server = await start(directory, prefix);
-        return load(server, SECONDS * scale).finally(() => server.stop("SIGKILL"));
+        return load(server, LOAD_SECONDS * scale).finally(() => server.stop("SIGKILL"));
       });
     const ratios = { rate: [] as number[], us: [] as number[] };
     for (let run = 0; run < runs; run++) {
-      const [plain, backedUp] = [await measure(), await measure(`${lines.length}-${run}`)];
+      // The speed of a shared machine varies by more than the cost of the backup.
+      const [plain, backedUp] = await Promise.all([measure(), measure(`${lines.length}-${run}`)]);
       ratios.rate.push(backedUp.rate / plain.rate);
       ratios.us.push(backedUp.us / plain.us);
     }
