@@ -463,8 +463,8 @@ export class Engine implements SliceableDatabase, StatsSource {
     return { ...events, ...own, ...(await this.documents.countsOfAllShards()) };
   }
 
-  backupStatus(): ContinuousBackupStatus | undefined {
-    return this.backup?.status;
+  async backupStatus(): Promise<ContinuousBackupStatus | undefined> {
+    return this.backup?.currentStatus();
   }
 
   /** The statistics that need no other shard. */

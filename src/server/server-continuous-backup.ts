@@ -34,8 +34,8 @@ export class ServerContinuousBackup {
     this.#log = backupLogOf(log);
   }
 
-  get status(): ContinuousBackupStatus | undefined {
-    return this.#backup?.status;
+  async status(): Promise<ContinuousBackupStatus | undefined> {
+    return this.#backup?.currentStatus();
   }
 
   /** Call it after each change of the role or the settings. Undefined stops the backup. */

@@ -91,7 +91,7 @@ export interface ServerEngine extends StatsSource, RespEngine, MemoryUseSource {
   readonly queries?: Pick<QueryService, "run" | "registry">;
   readonly limits?: LimitEnforcer;
   /** The status of the backup that the library's open() has started. */
-  backupStatus?(): ContinuousBackupStatus | undefined;
+  backupStatus?(): Promise<ContinuousBackupStatus | undefined>;
   /** Applies the settings that can change while the database is open. */
   changeSettings(settings: EngineSettings): void;
   /** Waits for writes in flight; everything acknowledged is durable when it resolves. */
@@ -278,7 +278,7 @@ export class Server {
     this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
     this.#backups = deps.node?.backups ?? new ServerBackupService(config.dataDir, deps);
     this.#metrics.observeMemory(() => describeMemoryBudget(opened.engine, config.engine));
-    this.#metrics.observeBackups(() => this.#backupStatistics);
+    this.#metrics.observeBackups(() => this.#backupStatistics());
   }
 
   /** Opens the database and all enabled listeners. Rejects with a CronosError. */
@@ -440,7 +440,7 @@ export class Server {
         ]);
         const state = { eventLoopDelay: this.#delay.recent, settings: settings?.nonDefault ?? {} };
         const logSync = this.#logSyncs.percentiles;
-        const backups = this.#backupStatistics;
+        const backups = await this.#backupStatistics();
         const damagedReads = this.#metrics.countOf("damagedReads");
         const statistics = { logSync, backups, damagedReads, others, stalls: this.#stalls.longest };
         const memory = { engine: this.#engine, otherMemory };
@@ -497,8 +497,9 @@ export class Server {
     if (this.#deps.node?.backups === undefined) await this.#backups.continuous.finish();
   }
 
-  get #backupStatistics(): BackupStatistics {
-    const continuous = this.#backups.continuous.status ?? this.#engine.backupStatus?.();
+  async #backupStatistics(): Promise<BackupStatistics> {
+    const continuous =
+      (await this.#backups.continuous.status()) ?? (await this.#engine.backupStatus?.());
     return { ...this.#backups.counts, continuous };
   }
 

@@ -16,7 +16,7 @@ function folders(t: TestContext) {
 test("open() backs up to a directory, and restores an empty or half restored one", async (t) => {
   const { data, backupUrl } = folders(t);
   const first = await open(data, { backupUrl });
-  await until(() => first.backupStatus?.()?.generationAt);
+  await until(async () => (await first.backupStatus?.())?.generationAt);
   await first.keys.set("k", "v");
   await first.close();
   rmSync(data, { recursive: true });

@@ -3,7 +3,7 @@
 /** The state of the backups to `backupUrl`. Times are Unix ms. */
 export interface ContinuousBackupStatus {
   readonly url: string;
-  /** The age of the oldest write that a round has found and that is not in the store yet, or 0. */
+  /** The age of the oldest write that is not in the store yet, or 0. */
   readonly unsentMs: number;
   /** When the newest generation began. It is absent until there is one. */
   readonly generationAt?: number;

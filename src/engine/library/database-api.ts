@@ -124,7 +124,7 @@ export interface Database {
    */
   compact(options?: CompactOptions): Promise<CompactionResult>;
   /** Returns the state of the backups to `backupUrl`, if open() was given one. */
-  backupStatus?(): ContinuousBackupStatus | undefined;
+  backupStatus?(): Promise<ContinuousBackupStatus | undefined>;
   /** Calls close() at the end of a block with `await using db = await open(path)`. */
   [Symbol.asyncDispose](): Promise<void>;
   /** Waits for operations in progress, then releases all resources. A second call is a no-op. */

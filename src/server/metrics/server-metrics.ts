@@ -141,7 +141,8 @@ export class ServerMetrics implements EngineMetrics {
   #udp: () => UdpListenerStatistics = () => noDatagrams;
   #resp: () => RespStatistics = () => ({ clients: 0, connections: 0, commands: 0 });
   #validTo: () => number = () => Number.NaN;
-  #backups: () => BackupStatistics = () => noBackups;
+  #backups: BackupStatistics = noBackups;
+  #collectBackups = async (): Promise<BackupStatistics> => noBackups;
   readonly #commandDurations = commandDurationHistograms();
   /** The RESP totals that other processes have reported. */
   readonly #otherTotals = { connections: 0, commands: 0 };
@@ -282,8 +283,8 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Sets the source of the automatic backup metrics. */
-  observeBackups(observe: () => BackupStatistics): void {
-    this.#backups = observe;
+  observeBackups(collect: () => Promise<BackupStatistics>): void {
+    this.#collectBackups = collect;
   }
 
   /** Sets the source of the metrics of limits. */
@@ -321,6 +322,7 @@ export class ServerMetrics implements EngineMetrics {
     const own = await source.stats();
     const [shards, others] = await Promise.all([this.#shards(), this.#collectOthers()]);
     this.#others = others;
+    this.#backups = await this.#collectBackups();
     // Alerts use this gauge for the whole database, so it is 1 if any shard is read-only.
     const isReadOnly = shards.some(({ figures }) => figures?.notWritable !== undefined);
     const stats = mergeGauges(isReadOnly ? { ...own, readOnly: 1 } : own, others);
@@ -358,21 +360,21 @@ export class ServerMetrics implements EngineMetrics {
     this.#gauge(
       "cronosdb_backup_last_success_timestamp_seconds",
       "Unix time of the newest backup in backup-dir; NaN if there is none",
-      () => (this.#backups().lastSuccess ?? Number.NaN) / 1_000,
+      () => (this.#backups.lastSuccess ?? Number.NaN) / 1_000,
     );
     this.#gauge(
       "cronosdb_backup_last_bytes",
       "Size of the last automatic backup since the server started",
-      () => this.#backups().lastBytes,
+      () => this.#backups.lastBytes,
     );
     this.#gauge(
       "cronosdb_backup_unsent_age_seconds",
       "Age of the oldest write that is not in backup-url yet; NaN if this server sends nothing",
-      () => (this.#backups().continuous?.unsentMs ?? Number.NaN) / 1_000,
+      () => (this.#backups.continuous?.unsentMs ?? Number.NaN) / 1_000,
     );
     const errors = "Backups to backup-dir or backup-url that failed";
     this.#counters("backup_", { errors }, () => {
-      const { errors: count, continuous } = this.#backups();
+      const { errors: count, continuous } = this.#backups;
       return count + (continuous?.errors ?? 0);
     });
   }

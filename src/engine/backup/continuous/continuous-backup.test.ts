@@ -201,3 +201,17 @@ test("an inspection of an intact generation writes nothing", async (t) => {
   await a.synced();
   assert.deepEqual([a.backup.status.errors, await generations()], [0, before]);
 });
+
+test("the status counts a write that waits for the next increment", async (t) => {
+  const { clock, start, restoredValue } = backupWorld(t);
+  const a = await start("a");
+  await a.synced();
+  assert.equal((await a.backup.currentStatus()).unsentMs, 0);
+  clock.step(INSPECTION_MS);
+  await a.db.keys.set("k", "1");
+  const { unsentMs } = await a.backup.currentStatus();
+  // A round that was still running may have sent the write.
+  assert.ok(unsentMs > 0 || (await restoredValue()) === "1");
+  await a.synced();
+  assert.equal((await a.backup.currentStatus()).unsentMs, 0);
+});

@@ -13,6 +13,7 @@ import { CancellationSource } from "../../../base/cancellation.ts";
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import { backoffMs } from "../../../ports/backoff.ts";
 import type { Timer } from "../../../ports/clock.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import type { ContinuousBackupStatus } from "../../common/backup-status.ts";
 import { chainBreakOf } from "../increment.ts";
 import type { BackupEndPosition } from "../increment.ts";
@@ -38,6 +39,8 @@ const GENERATION_BACKOFF = { firstMs: 1000, maxMs: 300_000 };
 export const FINISH_MS = 20_000;
 /** After this many entries of other writers in one round, the round fails. */
 const RACES_MAX = 5;
+/** A status does not wait longer for the logs, so that it also works beside a frozen shard. */
+const LOG_CHECK_MS = 1000;
 
 export interface ContinuousBackupDependencies
   extends ArchiveDependencies, Omit<ArchiveWriterDependencies, "warn"> {
@@ -58,6 +61,7 @@ export class ContinuousBackup {
   readonly #running = new CancellationSource();
   #queue: Promise<unknown> = Promise.resolve();
   #generation: Promise<void> | undefined;
+  #logCheck: Promise<void> | undefined;
   #failedGenerations = 0;
   #nextGenerationAt = 0;
   #nextInspectionAt = 0;
@@ -72,8 +76,17 @@ export class ContinuousBackup {
     this.#timer = deps.clock.after(0, () => void this.#tick());
   }
 
+  /** What the last round has found. */
   get status(): ContinuousBackupStatus {
     return this.#monitor.status(this.#writer.head);
+  }
+
+  /** Also counts the writes since the last round, which it finds in the log. */
+  async currentStatus(): Promise<ContinuousBackupStatus> {
+    if (this.#running.aborted) return this.status;
+    this.#logCheck ??= this.#noteUnsentWrites().finally(() => (this.#logCheck = undefined));
+    await awaitWithTimeout(this.#deps.clock, LOG_CHECK_MS, this.#logCheck);
+    return this.status;
   }
 
   /** Ends the uploads. Resolves when the database is no longer being read. */
@@ -82,6 +95,7 @@ export class ContinuousBackup {
     this.#running.abort(new CronosError("CLOSED", "The backup has stopped"));
     await this.#generation;
     await this.#queue;
+    await this.#logCheck;
   }
 
   /** Sends the remaining writes, for at most FINISH_MS. A failure is logged. */
@@ -170,6 +184,8 @@ export class ContinuousBackup {
     if (end === undefined) return this.#monitor.unsentSince();
     try {
       const time = await timeOfFirstRecord(await this.#deps.create(end));
+      // A round may have sent that write meanwhile.
+      if (end !== this.#writer.knownEnd) return await this.#noteUnsentWrites();
       if (time !== undefined) this.#monitor.unsentSince(time);
     } catch {
       // The increment itself reports why the log cannot be read.
