@@ -493,7 +493,10 @@ export class Engine implements SliceableDatabase, StatsSource {
     ];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
     if (this.closeListeners !== undefined) await this.closeListeners();
-    if (this.backup !== undefined) await this.backup.stop();
+    if (this.backup !== undefined) {
+      await this.backup.catchUp();
+      await this.backup.stop();
+    }
     // Routing closes first, so that reads fail promptly even if the remaining steps are slow.
     this.shards?.close();
     await this.#services.close(timeoutMs);

@@ -215,3 +215,16 @@ test("the status counts a write that waits for the next increment", async (t) =>
   await a.synced();
   assert.equal((await a.backup.currentStatus()).unsentMs, 0);
 });
+
+test("a program that is open only briefly begins generations and removes old ones", async (t) => {
+  const { clock, start, restoredValue, generations } = backupWorld(t);
+  for (const day of ["1", "2", "3"]) {
+    const a = await start("a", { keep: () => 1 });
+    await a.db.keys.set("k", day);
+    await a.backup.catchUp();
+    await a.kill();
+    assert.deepEqual([a.backup.status.generationAt, await restoredValue()], [clock.now(), day]);
+    assert.equal(new Set(await generations()).size, 1);
+    clock.step(DAY_MS);
+  }
+});

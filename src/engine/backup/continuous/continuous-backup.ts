@@ -4,6 +4,7 @@
  *   round        sends an increment if the log has grown, and starts a generation if one is due
  *   generation   uploads a full backup while the rounds continue, and then removes old generations
  *   inspection   looks for lost objects at the start and every hour, and then begins a generation
+ *   catchUp()    gives a generation the time that a short-lived program does not
  *   finish()     a last round, after the database has stopped writing
  *
  * Invariants: rounds, and the entry of a full backup, run one at a time. Nothing in the database waits
@@ -37,6 +38,9 @@ const RETRY_MS = { round: 3000, generation: 60_000 } as const;
 const GENERATION_BACKOFF = { firstMs: 1000, maxMs: 300_000 };
 /** Service managers usually allow 30 s for a shutdown. */
 export const FINISH_MS = 20_000;
+/** A database that closes within BRIEF_MS of its start waits this long for a generation. */
+const CATCH_UP_MS = 10_000;
+const BRIEF_MS = 60_000;
 /** After this many entries of other writers in one round, the round fails. */
 const RACES_MAX = 5;
 /** A status does not wait longer for the logs, so that it also works beside a frozen shard. */
@@ -59,6 +63,7 @@ export class ContinuousBackup {
   readonly #writer: ArchiveWriter;
   readonly #monitor: BackupMonitor;
   readonly #running = new CancellationSource();
+  readonly #startedAt: number;
   #queue: Promise<unknown> = Promise.resolve();
   #generation: Promise<void> | undefined;
   #logCheck: Promise<void> | undefined;
@@ -71,6 +76,7 @@ export class ContinuousBackup {
 
   constructor(deps: ContinuousBackupDependencies) {
     this.#deps = deps;
+    this.#startedAt = deps.clock.monotonic();
     this.#writer = new ArchiveWriter({ ...deps, warn: deps.log.warn });
     this.#monitor = new BackupMonitor(deps.store.url, deps);
     this.#timer = deps.clock.after(0, () => void this.#tick());
@@ -87,6 +93,22 @@ export class ContinuousBackup {
     this.#logCheck ??= this.#noteUnsentWrites().finally(() => (this.#logCheck = undefined));
     await awaitWithTimeout(this.#deps.clock, LOG_CHECK_MS, this.#logCheck);
     return this.status;
+  }
+
+  /**
+   * Completes a generation that is due, and removes old ones, while the database is still open.
+   * Otherwise a script that always ends within moments would add increments for ever.
+   */
+  async catchUp(): Promise<void> {
+    const { clock, log, store } = this.#deps;
+    const isBrief = clock.monotonic() - this.#startedAt < BRIEF_MS;
+    if (!isBrief || this.#running.aborted || this.status.failure !== undefined) return;
+    const alive = clock.keepAlive();
+    const maintained = this.#round().then(() => this.#generation);
+    await awaitWithTimeout(clock, CATCH_UP_MS, maintained).finally(() => alive.cancel());
+    if (this.#generation === undefined) return;
+    const advice = "keep the database open longer now and then";
+    log.warn(`The full backup to ${store.url} or its check has not ended: ${advice}`);
   }
 
   /** Ends the uploads. Resolves when the database is no longer being read. */
@@ -119,19 +141,23 @@ export class ContinuousBackup {
 
   async #tick(): Promise<void> {
     const { clock, intervalMs } = this.#deps;
-    const signal = this.#running;
     const startedAt = clock.monotonic();
+    await this.#round();
+    if (this.#running.aborted) return;
+    const delayMs = Math.max(0, startedAt + intervalMs - clock.monotonic());
+    this.#timer = clock.after(delayMs, () => void this.#tick());
+  }
+
+  async #round(): Promise<void> {
+    const signal = this.#running;
     const archive = new Archive(this.#deps, { signal, retryMs: RETRY_MS.round });
     try {
       await this.#inTurn(() => this.#sendIncrement(archive));
       this.#monitor.succeeded("increment");
-      this.#maintainIfDue();
+      if (!signal.aborted) this.#maintainIfDue();
     } catch (error) {
       if (!signal.aborted) this.#monitor.failed("increment", error);
     }
-    if (signal.aborted) return;
-    const delayMs = Math.max(0, startedAt + intervalMs - clock.monotonic());
-    this.#timer = clock.after(delayMs, () => void this.#tick());
   }
 
   /** Afterwards the archive has all writes so far, unless the writer has no head. */
