@@ -10,35 +10,54 @@
 
 /** The maximum size in bytes of a literal that the encoder writes. */
 const LITERAL_MAX = 65_536;
+/** A loop copies fewer bytes faster than a call of Buffer.copy(). */
+const COPY_CALL_BYTES_MIN = 64;
 
 /** Decompresses a block. Returns undefined if it is invalid or expands to more than `bytesMax`. */
 export function decompressSnappy(block: Buffer, bytesMax: number): Buffer | undefined {
   const [length, start] = readLength(block);
   if (length === undefined || length > bytesMax) return undefined;
   const out = Buffer.alloc(length);
+  const words = new DataView(out.buffer, out.byteOffset, length);
   let to = 0;
   for (let at = start; at < block.length;) {
     const tag = block[at++] as number;
     const kind = tag & 3;
     const extra = kind === 0 ? Math.max(0, (tag >> 2) - 59) : kind === 3 ? 4 : kind;
     if (at + extra > block.length) return undefined;
-    const number = extra === 0 ? 0 : block.readUIntLE(at, extra);
+    let number = 0;
+    for (let i = extra - 1; i >= 0; i--) number = number * 256 + (block[at + i] as number);
     at += extra;
     const size = sizeOf(tag, extra === 0 ? tag >> 2 : number);
     if (to + size > length) return undefined;
     if (kind === 0) {
       if (at + size > block.length) return undefined;
-      block.copy(out, to, at, at + size);
+      if (size >= COPY_CALL_BYTES_MIN) block.copy(out, to, at, at + size);
+      else for (let i = 0; i < size; i++) out[to + i] = block[at + i] as number;
       at += size;
     } else {
       const offset = kind === 1 ? ((tag >> 5) << 8) | number : number;
       if (offset === 0 || offset > to) return undefined;
-      // Copy byte by byte, because an overlapping source and target encode a repeated pattern.
-      for (let i = 0; i < size; i++) out[to + i] = out[to + i - offset] as number;
+      copyForward(words, { to, offset, size });
     }
     to += size;
   }
   return to === length ? out : undefined;
+}
+
+interface Copy {
+  readonly to: number;
+  readonly offset: number;
+  readonly size: number;
+}
+
+/** Copies in ascending order, because an overlapping source and target encode a repeated pattern. */
+function copyForward(out: DataView, { to, offset, size }: Copy): void {
+  const end = to + size;
+  let at = to;
+  if (offset >= 4)
+    for (; at + 4 <= end; at += 4) out.setInt32(at, out.getInt32(at - offset, true), true);
+  for (; at < end; at++) out.setUint8(at, out.getUint8(at - offset));
 }
 
 /**
