@@ -122,10 +122,15 @@ export class ProtobufReader {
 
   /** Reads a length-delimited field without copying it. */
   view(): Uint8Array {
+    return this.bytes.subarray(this.skipBytes(), this.at);
+  }
+
+  /** Moves to the end of a length-delimited field, and returns the start of its content. */
+  skipBytes(): number {
     const length = this.varint();
     const start = this.at;
     this.#advance(length);
-    return this.bytes.subarray(start, this.at);
+    return start;
   }
 
   text(): string {

@@ -5,16 +5,22 @@ import fc from "fast-check";
 import { isCronosError } from "../../../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { scanLine } from "../../../models/series/lines/line-scan.ts";
-import type { LineGenerator } from "./convert-lines.ts";
+import type { LinePieces } from "./convert-lines.ts";
 import { DroppedSampleCounter } from "./dropped-samples.ts";
 import { jsonEncoding, protobufEncoding } from "./otlp/messages.ts";
 import { OtlpLineConverter } from "./otlp/metric-lines.ts";
 import { samplesToLineProtocol } from "./prometheus/remote-write.ts";
 
-function checkLines(steps: LineGenerator): void {
+function* linesOf(steps: LinePieces): Generator<string> {
+  for (const piece of steps) {
+    if (typeof piece === "string") yield piece;
+    else if (piece !== undefined) yield* String(piece).trimEnd().split("\n");
+  }
+}
+
+function checkLines(steps: LinePieces): void {
   try {
-    for (const line of steps) {
-      if (line === undefined) continue;
+    for (const line of linesOf(steps)) {
       const parts = scanLine(Buffer.from(line), 0, Buffer.byteLength(line));
       // The sum of a histogram's buckets may overflow: the writer refuses that line.
       if (typeof parts === "string") assert.match(parts, /^unable to parse unsigned/, line);

@@ -17,6 +17,9 @@ const PIECE_CHARACTERS = 64 * 1024;
  */
 export type LineGenerator = Generator<string | undefined, void, undefined>;
 
+/** A LineGenerator that may also yield buffers of whole lines, with their line feeds. */
+export type LinePieces = Generator<string | Buffer | undefined, void, undefined>;
+
 /**
  * Calls `take` for each defined item, and yields to the event loop after each time slice. Rejects
  * if the signal is aborted.
@@ -39,18 +42,24 @@ export async function forEachTimeSliced<T>(
 /**
  * Joins the generated lines into one buffer. Rejects with the generator's error or with TOO_LARGE.
  */
-export async function collectLines(steps: LineGenerator, signal?: CancelSignal): Promise<Buffer> {
+export async function collectLines(steps: LinePieces, signal?: CancelSignal): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let text = "";
   let length = 0;
-  const flush = (): void => {
-    const piece = Buffer.from(text);
+  const add = (piece: Buffer): void => {
     pieces.push(piece);
-    text = "";
     length = length + piece.length;
     if (length > LINE_PROTOCOL_BYTES_MAX) throw linesTooLargeError();
   };
-  const take = (line: string): void => {
+  const flush = (): void => {
+    if (text !== "") add(Buffer.from(text));
+    text = "";
+  };
+  const take = (line: string | Buffer): void => {
+    if (typeof line !== "string") {
+      flush();
+      return add(line);
+    }
     text += `${line}\n`;
     if (text.length >= PIECE_CHARACTERS) flush();
   };

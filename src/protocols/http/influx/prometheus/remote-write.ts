@@ -22,8 +22,9 @@ import {
 } from "../../../../models/series/catalog/metric-mapping.ts";
 import { SERIES_FIELD_KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { formatSeriesKey } from "../../../../models/series/lines/series-key.ts";
-import type { LineGenerator } from "../convert-lines.ts";
+import type { LineGenerator, LinePieces } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
+import { FastSeriesConverter } from "./fast-series-converter.ts";
 import { isStaleMarker } from "./stale-marker.ts";
 import { labelNameToTagKey, nameLabel } from "./label-tags.ts";
 
@@ -57,19 +58,35 @@ export function* samplesToLineProtocol(
   request: Buffer,
   version: 1 | 2,
   drops: DroppedSampleCounter,
-): LineGenerator {
+): LinePieces {
   const symbols: (string | undefined)[] = [];
+  const bounds: number[] = [];
   for (const bytes of version === 2 ? fieldsOf(request, symbolTag) : []) {
     if (bytes === undefined) yield;
-    else if (symbols.push(textOf(bytes)) > SYMBOLS_MAX) {
+    else if (symbols.push(textOf(bytes)) <= SYMBOLS_MAX) {
+      const start = bytes.byteOffset - request.byteOffset;
+      bounds.push(start, start + bytes.length);
+    } else {
       const text = `Request has too many symbols: expected at most ${SYMBOLS_MAX}`;
       throw new CronosError("TOO_LARGE", text);
     }
   }
-  for (const bytes of fieldsOf(request, tagsOf[version].series)) {
-    if (bytes === undefined) yield;
-    else if (bytes.length > 0) yield* linesOfSeries(bytes, { version, symbols, drops });
+  const fast = new FastSeriesConverter(request, version === 2 ? bounds : undefined);
+  const reader = new ProtobufReader(request);
+  const seriesTag = tagsOf[version].series;
+  for (let tag = reader.tag(), seen = 1; tag !== 0; tag = reader.tag(), seen++) {
+    if (seen % STEP_FIELDS === 0) yield;
+    if (tag !== seriesTag) {
+      reader.skip(tag);
+      continue;
+    }
+    const start = reader.skipBytes();
+    const isDone = start === reader.at || fast.convert(start, reader.at);
+    if (!isDone || fast.isFull) yield fast.take();
+    if (!isDone)
+      yield* linesOfSeries(request.subarray(start, reader.at), { version, symbols, drops });
   }
+  yield fast.take();
 }
 
 /**
