@@ -37,6 +37,14 @@ export interface CommitToCopy {
   readonly bytes: Buffer;
 }
 
+/** Large values that follow each other in the file, and are therefore read together. */
+interface ValueRun {
+  readonly first: number;
+  count: number;
+  /** The first page of each value, counted from `first`. */
+  readonly starts: number[];
+}
+
 /** Yields pieces of at most `pieceBytes`, a multiple of the page size, that reuse one buffer. */
 export async function* readLivePages(
   file: DiskFile,
@@ -57,8 +65,8 @@ class LivePageCopy {
   readonly #numbering: PageNumbering;
   /** The number of overflow pages according to the databases' counters. */
   #overflowCount = 0;
-  /** The first page and the number of pages of each large value found so far, in pairs. */
-  readonly #values: number[] = [];
+  /** These are read again, because a list of all large values would grow with the database. */
+  readonly #leavesWithValues: PageNumbering;
   #overflowFound = 0;
 
   constructor(file: DiskFile, commit: CommitToCopy, pieceBytes: number) {
@@ -66,6 +74,7 @@ class LivePageCopy {
     this.#commit = commit;
     this.#buffer = Buffer.allocUnsafeSlow(pieceBytes);
     this.#numbering = new PageNumbering(commit.lastPage + 1, META_PAGES);
+    this.#leavesWithValues = new PageNumbering(commit.lastPage + 1, META_PAGES);
   }
 
   async findTreePages(): Promise<void> {
@@ -91,43 +100,28 @@ class LivePageCopy {
     return pages;
   }
 
-  async *treePages(): AsyncGenerator<Buffer, void> {
-    const { pageBytes, lastPage } = this.#commit;
-    const numbering = this.#numbering;
-    const buffer = this.#buffer;
-    for (let first = META_PAGES; first <= lastPage;) {
-      if (!numbering.has(first)) {
-        first++;
-        continue;
-      }
-      let end = Math.min(lastPage + 1, first + buffer.length / pageBytes);
-      while (!numbering.has(end - 1)) end--;
-      await this.#read(buffer.subarray(0, (end - first) * pageBytes), first);
-      let length = 0;
-      for (let number = first; number < end; number++) {
-        if (!numbering.has(number)) continue;
-        const at = (number - first) * pageBytes;
-        if (at > length) buffer.copyWithin(length, at, at + pageBytes);
-        this.#renumberTreePage(buffer.subarray(length, (length += pageBytes)), number);
-      }
-      yield buffer.subarray(0, length);
-      first = end;
-    }
+  treePages(): AsyncGenerator<Buffer, void> {
+    return this.#readPages(this.#numbering, this.#buffer, (page, number) => {
+      this.#renumberTreePage(page, number);
+    });
   }
 
   async *overflowPages(): AsyncGenerator<Buffer, void> {
     const { pageBytes } = this.#commit;
     const buffer = this.#buffer;
-    const values = this.#values;
     let number = this.#numbering.end;
     let length = 0;
-    for (let at = 0; at < values.length; at += 2) {
-      const [first, count] = [values[at] as number, values[at + 1] as number];
+    for await (const { first, count, starts } of this.#valueRuns()) {
       for (let done = 0; done < count;) {
         const part = buffer.subarray(length, length + (count - done) * pageBytes);
         await this.#read(part, first + done);
-        if (done === 0) this.#renumberHeader(part, { from: first, to: number });
-        done += part.length / pageBytes;
+        const end = done + part.length / pageBytes;
+        while ((starts[0] ?? end) < end) {
+          const start = starts.shift() as number;
+          const page = part.subarray((start - done) * pageBytes);
+          this.#renumberHeader(page, { from: first + start, to: number + start });
+        }
+        done = end;
         length += part.length;
         if (length < buffer.length) continue;
         yield buffer;
@@ -138,6 +132,41 @@ class LivePageCopy {
     if (length > 0) yield buffer.subarray(0, length);
     if (this.#overflowFound !== this.#overflowCount)
       throw this.#damaged(`it has ${this.#overflowFound} of ${this.#overflowCount} overflow pages`);
+  }
+
+  /** Yields the large values in the order in which treePages() has numbered them. */
+  async *#valueRuns(): AsyncGenerator<ValueRun, void> {
+    const runs: ValueRun[] = [];
+    const buffer = Buffer.allocUnsafeSlow(this.#buffer.length);
+    const leaves = this.#readPages(this.#leavesWithValues, buffer, (page) => addValues(runs, page));
+    while ((await leaves.next()).done !== true) yield* runs.splice(0);
+  }
+
+  /** Yields the wanted pages in ascending order and in pieces, after it has visited each page. */
+  async *#readPages(
+    wanted: PageNumbering,
+    buffer: Buffer,
+    visit: (page: Buffer, number: number) => void,
+  ): AsyncGenerator<Buffer, void> {
+    const { pageBytes, lastPage } = this.#commit;
+    for (let first = META_PAGES; first <= lastPage;) {
+      if (!wanted.has(first)) {
+        first++;
+        continue;
+      }
+      let end = Math.min(lastPage + 1, first + buffer.length / pageBytes);
+      while (!wanted.has(end - 1)) end--;
+      await this.#read(buffer.subarray(0, (end - first) * pageBytes), first);
+      let length = 0;
+      for (let number = first; number < end; number++) {
+        if (!wanted.has(number)) continue;
+        const at = (number - first) * pageBytes;
+        if (at > length) buffer.copyWithin(length, at, at + pageBytes);
+        visit(buffer.subarray(length, (length += pageBytes)), number);
+      }
+      yield buffer.subarray(0, length);
+      first = end;
+    }
   }
 
   /** Only the leaves of the main database are read here, because they name the other databases. */
@@ -181,7 +210,10 @@ class LivePageCopy {
       }
       const reference = referenceOfNode(page, node);
       if (reference?.kind === "database") this.#renumberRoot(page, reference.at);
-      else if (reference !== undefined) this.#renumberValue(page, reference.at);
+      else if (reference !== undefined) {
+        this.#leavesWithValues.add(number);
+        this.#renumberValue(page, reference.at);
+      }
     }
   }
 
@@ -192,8 +224,7 @@ class LivePageCopy {
   }
 
   #renumberValue(page: Buffer, at: number): void {
-    const count = Number(page.readBigUInt64LE(at + 16));
-    this.#values.push(Number(page.readBigUInt64LE(at)), count);
+    const { count } = pagesOfValue(page, at);
     page.writeBigUInt64LE(BigInt(this.#numbering.end + this.#overflowFound), at);
     page.writeBigUInt64LE(FIRST_TRANSACTION, at + 8);
     this.#overflowFound += count;
@@ -225,4 +256,21 @@ class LivePageCopy {
       details: { file: path },
     });
   }
+}
+
+function addValues(runs: ValueRun[], leaf: Buffer): void {
+  for (const node of nodeOffsets(leaf)) {
+    const reference = referenceOfNode(leaf, node);
+    if (reference === undefined || reference.kind === "database") continue;
+    const { first, count } = pagesOfValue(leaf, reference.at);
+    const last = runs.at(-1);
+    if (last !== undefined && last.first + last.count === first) {
+      last.starts.push(last.count);
+      last.count += count;
+    } else runs.push({ first, count, starts: [0] });
+  }
+}
+
+function pagesOfValue(leaf: Buffer, at: number): Pick<ValueRun, "first" | "count"> {
+  return { first: Number(leaf.readBigUInt64LE(at)), count: Number(leaf.readBigUInt64LE(at + 16)) };
 }
