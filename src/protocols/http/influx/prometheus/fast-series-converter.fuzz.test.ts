@@ -9,7 +9,7 @@ import { timeSeriesCodec } from "./messages.ts";
 import { samplesToLineProtocol } from "./remote-write.ts";
 
 const text = fc.oneof(
-  { arbitrary: fc.constantFrom("a", "ab", "job", "le", "x y", "a,b=c", '"'), weight: 8 },
+  { arbitrary: fc.constantFrom("a", "ab", "instance", "le", "x y", "a,b=c", '"'), weight: 8 },
   fc.constantFrom("", "#", "time", "__time__", "__name__", "A", "é", "a\\", "\n", "z".repeat(9000)),
   fc.string(),
 );

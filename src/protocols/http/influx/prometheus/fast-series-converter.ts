@@ -119,16 +119,15 @@ export class FastSeriesConverter {
     this.#previousName.start = name.start;
     this.#previousName.end = name.end;
     lines.byte(COMMA);
-    if (!lines.tagText(this.#request, name.start, name.end)) return false;
+    if (!lines.tagText(this.#view, name.start, name.end)) return false;
     lines.byte(EQUALS);
-    return lines.tagText(this.#request, value.start, value.end);
+    return lines.tagText(this.#view, value.start, value.end);
   }
 
   /** Declines a name that needs escapes, because they differ from those of tags. */
   #writeMeasurement(): boolean {
     const { start, end } = this.#value;
-    if (this.#request[start] === HASH || !this.#lines.tagText(this.#request, start, end))
-      return false;
+    if (this.#request[start] === HASH || !this.#lines.tagText(this.#view, start, end)) return false;
     return this.#lines.at - this.#keyStart === end - start;
   }
 
@@ -173,9 +172,13 @@ export class FastSeriesConverter {
 
   /** Reads a field's length. Returns the field's end, or -1 if that is beyond `limit`. */
   #endOfField(limit: number): number {
-    const length = this.#reader.varint();
-    const end = this.#reader.at + length;
-    return length >= 0 && end <= limit ? end : -1;
+    const reader = this.#reader;
+    let length = this.#request[reader.at] ?? 0;
+    // Most lengths have one byte.
+    if (length < 0x80) reader.at++;
+    else length = reader.varint();
+    const end = reader.at + length;
+    return length >= 0 && end <= limit ? end | 0 : -1;
   }
 
   #text(tag: number, into: Span, limit: number): boolean {

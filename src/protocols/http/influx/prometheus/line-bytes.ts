@@ -1,4 +1,5 @@
 /** Collects line protocol as bytes. The caller checks `free` before it appends. */
+import { dataViewOfBytes } from "../../../../models/series/lines/byte-words.ts";
 
 /** What a byte of a name needs: nothing, a backslash, or the general code of series-key.ts. */
 const PLAIN = 0;
@@ -13,14 +14,23 @@ const byteKinds = Uint8Array.from({ length: 256 }, (_, code) => {
   return ", =".includes(String.fromCharCode(code)) ? ESCAPED : PLAIN;
 });
 
+/** Tests four bytes at once. It accepts those from "-" to "~", except "=" and the backslash. */
+function isPlainWord(word: number): boolean {
+  const outside = word | (word - 0x2d2d2d2d) | (word + 0x01010101);
+  const special = ((word ^ 0x3d3d3d3d) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+  return ((outside | special) & 0x80808080) === 0;
+}
+
 export class LineBytes {
   /** The position of the next byte. Lowering it discards what follows. */
   at = 0;
   readonly #bytes: Buffer;
+  readonly #words: DataView;
   #taken = 0;
 
   constructor(capacity: number) {
     this.#bytes = Buffer.allocUnsafe(capacity);
+    this.#words = dataViewOfBytes(this.#bytes);
   }
 
   get free(): number {
@@ -45,11 +55,17 @@ export class LineBytes {
   }
 
   /** Appends a tag's key or value, escaped. Returns false unless it is ordinary ASCII. */
-  tagText(source: Uint8Array, start: number, end: number): boolean {
+  tagText(source: DataView, start: number, end: number): boolean {
     const bytes = this.#bytes;
     let { at } = this;
-    for (let i = start; i < end; i++) {
-      const code = source[i] as number;
+    let i = start;
+    for (const words = this.#words; i + 4 <= end; i += 4, at += 4) {
+      const word = source.getInt32(i, true);
+      if (!isPlainWord(word)) break;
+      words.setInt32(at, word, true);
+    }
+    for (; i < end; i++) {
+      const code = source.getUint8(i);
       if (byteKinds[code] !== PLAIN) {
         if (byteKinds[code] === UNUSUAL) return false;
         bytes[at++] = BACKSLASH;
