@@ -20,6 +20,7 @@ const belowEngine = [
   "lua",
   "models",
   "influxql",
+  "promql",
   "cluster",
 ] as const;
 const belowProtocols = [...belowEngine, "engine", "sharding", "jobs"] as const;
@@ -75,6 +76,11 @@ export const layers: readonly Layer[] = [
     name: "influxql",
     mayImport: [...storageLayers, "models"],
     holds: "the query language of time series: parser, planner, executor",
+  },
+  {
+    name: "promql",
+    mayImport: baseLayers,
+    holds: "Prometheus' query language: parser and evaluator, over any source of samples",
   },
   {
     name: "cluster",
@@ -327,7 +333,7 @@ export const packageRules: readonly PackageRule[] = [
   { name: "protobufjs", layers: ["protocols"] },
   { name: "fastify", layers: ["protocols", "server"] },
   { name: "croner", layers: ["models"] },
-  { name: "re2js", layers: ["influxql", "mql"] },
+  { name: "re2js", layers: ["influxql", "promql", "mql"] },
   { name: "luaparse", layers: ["lua"] },
   { name: "s2js", layers: ["mql"] },
   { name: "@msgpack/msgpack", layers: ["protocols"] },
