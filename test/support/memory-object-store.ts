@@ -19,7 +19,10 @@ export class MemoryObjectStore implements ObjectStore {
   }
 
   read(name: string) {
-    return this.#request("read", name, () => this.objects.get(name));
+    return this.#request("read", name, () => {
+      const bytes = this.objects.get(name);
+      return bytes && Buffer.from(bytes);
+    });
   }
 
   list(folder: string, after: string) {

@@ -12,7 +12,7 @@ export interface ObjectStore {
   readonly url: string;
   /** Stores a new object. Returns false, and changes nothing, if the name is taken. */
   create(name: string, bytes: Uint8Array, signal: CancelSignal): Promise<boolean>;
-  /** Returns undefined if there is no such object. */
+  /** Returns a buffer that the caller owns, or undefined if there is no such object. */
   read(name: string, signal: CancelSignal): Promise<Buffer | undefined>;
   /**
    * Returns the first names in a folder that follow `after`, in ascending order and without the

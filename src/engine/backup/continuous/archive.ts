@@ -20,6 +20,8 @@ import type { ObjectCodec, SealedObject } from "./object-codec.ts";
 
 /** How many objects are downloaded ahead. Small increments are limited by the round trip. */
 const READ_AHEAD = 8;
+/** Parts are large, and a running database reads them back within its memory. */
+const PARTS_AHEAD = 3;
 
 export interface ArchiveDependencies {
   readonly store: ObjectStore;
@@ -74,14 +76,19 @@ export class Archive {
     return readAhead(numbers, (number) => this.entry(number));
   }
 
-  /** Yields the entry's backup file. */
+  /** Yields the entry's backup file. A chunk is valid until the next one is requested. */
   async *contentOf({ upload, parts, object }: ArchiveEntry): AsyncGenerator<Uint8Array, void> {
     const { codec } = this.#deps;
     // This comes first, so that a wrong key is reported before anything is downloaded.
     const last = await codec.open(object);
     const indexes = Array.from({ length: parts }, (_, index) => index);
-    for await (const part of readAhead(indexes, (index) => this.#read(partName(upload, index))))
-      yield await codec.open(part);
+    const read = (index: number) => this.#read(partName(upload, index));
+    for await (const part of readAhead(indexes, read, PARTS_AHEAD)) {
+      const content = await codec.open(part, { isFull: true });
+      freeBuffer(part.body);
+      yield content;
+      freeBuffer(content);
+    }
     yield last;
   }
 
@@ -147,6 +154,7 @@ export class Archive {
 async function* readAhead<Key, T>(
   keys: readonly Key[],
   fetch: (key: Key) => Promise<T>,
+  count = READ_AHEAD,
 ): AsyncGenerator<T, void> {
   const pending: Promise<T>[] = [];
   for (const key of keys) {
@@ -154,7 +162,7 @@ async function* readAhead<Key, T>(
     // A failure is reported in its turn, if the reader gets that far.
     fetching.catch(() => {});
     pending.push(fetching);
-    if (pending.length === READ_AHEAD) yield await (pending.shift() as Promise<T>);
+    if (pending.length === count) yield await (pending.shift() as Promise<T>);
   }
   for (const fetching of pending) yield await fetching;
 }

@@ -77,11 +77,20 @@ export class ObjectCodec {
   }
 
   /** Returns the content. Throws INVALID_ARGUMENT if the key does not fit. */
-  async open(object: SealedObject): Promise<Buffer> {
-    const options = { maxOutputLength: PIECE_BYTES, chunkSize: 256 * 1024 };
-    return promisify(brotliDecompress)(await this.#decrypt(object), options).catch(() => {
+  async open(object: SealedObject, { isFull = false } = {}): Promise<Buffer> {
+    // A full piece is decompressed into one buffer, so that it leaves no garbage.
+    const chunkSize = isFull ? PIECE_BYTES + 1 : 256 * 1024;
+    const compressed = await this.#decrypt(object);
+    try {
+      return await promisify(brotliDecompress)(compressed, {
+        maxOutputLength: PIECE_BYTES,
+        chunkSize,
+      });
+    } catch {
       throw damagedObjectError(object.label, "it cannot be decompressed");
-    });
+    } finally {
+      if (compressed !== object.body) freeBuffer(compressed);
+    }
   }
 
   async #decrypt({ label, salt, header, body }: SealedObject): Promise<Buffer> {
