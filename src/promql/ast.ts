@@ -4,9 +4,7 @@
  */
 import type { RE2JS } from "re2js";
 import type { Grouping, LabelMatcher } from "./labels.ts";
-import type { AggregationName, FunctionName } from "./syntax/signatures.ts";
-
-export type ValueType = "scalar" | "string" | "vector" | "matrix";
+import type { AggregationName, FunctionName, ValueType } from "./syntax/signatures.ts";
 
 export type ArithmeticOperator = "+" | "-" | "*" | "/" | "%" | "^" | "atan2";
 export type ComparisonOperator = "==" | "!=" | "<" | "<=" | ">" | ">=";

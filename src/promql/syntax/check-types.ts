@@ -1,8 +1,8 @@
 /** The type rules. The parser applies them to each node as it builds the tree. */
 import { must } from "../../base/assert.ts";
-import type { Expression, ValueType } from "../ast.ts";
+import type { Expression } from "../ast.ts";
 import type { Token } from "./scan.ts";
-import type { Signature } from "./signatures.ts";
+import type { Signature, ValueType } from "./signatures.ts";
 import { syntaxError } from "./syntax-error.ts";
 
 const typeNames: Readonly<Record<ValueType, string>> = {

@@ -2,7 +2,8 @@
  * The functions and aggregations with their types. The evaluator's tables are keyed by these names,
  * so the compiler reports a function that lacks an implementation.
  */
-import type { ValueType } from "../ast.ts";
+
+export type ValueType = "scalar" | "string" | "vector" | "matrix";
 
 export interface Signature {
   readonly takes: readonly ValueType[];
