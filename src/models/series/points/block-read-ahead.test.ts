@@ -4,7 +4,7 @@ import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { BlockReadAhead } from "./block-read-ahead.ts";
 import { encodeBlock } from "./block.ts";
 import { fieldTypeCodes } from "../columns/field-type.ts";
-import { blockKeyInWindow, windowBlocksPrefix } from "../catalog/rows.ts";
+import { blockKeyInWindow, readBlockKey, windowBlocksPrefix } from "../catalog/rows.ts";
 
 const at = { policyId: 1, startHour: 0 };
 // encodeBlock() reuses its buffer, and other test files may share this process.
@@ -70,3 +70,17 @@ for (const [name, blocks, idAt] of useless) {
     assert.ok(store.looks <= 1, `${store.looks} looks`);
   });
 }
+
+test("BlockReadAhead stops when it mostly reads large blocks of other series", () => {
+  const store = storeOf(new Map(Array.from({ length: 1000 }, (_, id) => [id + 1, 1])));
+  const large = Buffer.alloc(2000);
+  const range: ReadView["range"] = (...args) => {
+    return Array.from(store.range(...args), ([key]) => [
+      key,
+      readBlockKey(key).seriesId % 10 === 0 ? bytes : large,
+    ]);
+  };
+  const ahead = new BlockReadAhead({ ...store, range }, at);
+  for (let id = 10; id <= 1000; id += 10) ahead.blocksOf(id);
+  assert.equal(store.looks, 1);
+});

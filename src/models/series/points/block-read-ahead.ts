@@ -19,6 +19,8 @@ const ROWS_MAX = 512;
 const SPARSE_MAX = 16;
 /** With more blocks per series than this, it is faster to look up only the needed blocks. */
 const BLOCKS_OF_SERIES_MAX = 8;
+/** Reading this many bytes of other series costs about as much as a lookup. */
+const LOOKUP_BYTES = 4096;
 
 export class BlockReadAhead {
   readonly #view: ReadView;
@@ -31,6 +33,8 @@ export class BlockReadAhead {
   #next = 0;
   #end = 0;
   #used = 0;
+  /** The bytes of prefetched blocks that were not requested, less the cost of the saved lookups. */
+  #lossBytes = 0;
 
   constructor(view: ReadView, at: TimeWindowId) {
     this.#view = view;
@@ -53,9 +57,12 @@ export class BlockReadAhead {
       const id = readBlockKey(row[0]).seriesId;
       if (id > seriesId) break;
       // Do not decode the blocks of other series, so that their corruption cannot fail this read.
-      if (id === seriesId) blocks.push(openStoredBlock(row[0], row[1]));
+      if (id !== seriesId) continue;
+      blocks.push(openStoredBlock(row[0], row[1]));
+      this.#lossBytes -= row[1].length;
     }
     this.#used += blocks.length;
+    this.#lossBytes -= LOOKUP_BYTES;
     return blocks;
   }
 
@@ -63,17 +70,19 @@ export class BlockReadAhead {
     this.#rows = [];
     this.#end = 0;
     this.#rising = 0;
+    this.#lossBytes = 0;
     this.#limit = ROWS_MIN;
   }
 
-  /** Prefetches rows. Returns false if the series have too many blocks for read-ahead to help. */
+  /** Prefetches rows. Returns false if individual lookups are cheaper. */
   #readFrom(seriesId: number): boolean {
+    if (this.#lossBytes > 0) return this.#backOff();
     const isUseful = this.#end === 0 || this.#used * SPARSE_MAX >= this.#rows.length;
     this.#limit = isUseful ? Math.min(this.#limit * 2, ROWS_MAX) : ROWS_MIN;
     const { start, end } = windowBlocksKeyRange(this.#at, seriesId);
     const rows = [...this.#view.range(start, end, { limit: this.#limit })];
-    const ids = new Set(rows.map(([key]) => readBlockKey(key).seriesId));
-    const isDense = rows.length > ids.size * BLOCKS_OF_SERIES_MAX;
+    const ids = rows.map(([key]) => readBlockKey(key).seriesId);
+    const isDense = rows.length > new Set(ids).size * BLOCKS_OF_SERIES_MAX;
     const isLast = rows.length < this.#limit;
     const last = rows.at(-1);
     this.#rows = rows;
@@ -82,9 +91,16 @@ export class BlockReadAhead {
     // Unless the read reached the end, treat its last series as not prefetched, because that series
     // may have more blocks.
     this.#end = isLast || last === undefined ? Infinity : readBlockKey(last[0]).seriesId;
-    if (!isDense && seriesId < this.#end) return true;
+    this.#lossBytes = rows.reduce(
+      (sum, row, at) => sum + (ids[at] === this.#end ? 0 : row[1].length),
+      0,
+    );
+    return (!isDense && seriesId < this.#end) || this.#backOff();
+  }
+
+  /** Leaves the next requests to individual lookups. */
+  #backOff(): false {
     this.#forget();
-    // Back off before trying read-ahead again.
     this.#rising = -ROWS_MAX;
     return false;
   }
