@@ -240,6 +240,14 @@ export type {
   ZMapRange,
   ZMapScope,
 } from "./engine/keys/zmap-api.ts";
+export type {
+  PromqlOptions,
+  PromqlRangeOptions,
+  PromqlRangeResult,
+  PromqlResult,
+  PromqlSample,
+  PromqlSeries,
+} from "./engine/series/promql/promql-api.ts";
 export type { Point, PointValue } from "./engine/series/results/point-lines.ts";
 export type {
   SeriesApi,

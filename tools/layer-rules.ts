@@ -187,7 +187,7 @@ export const subfolderOrders: readonly SubfolderOrder[] = [
   },
   {
     folder: "src/engine/series/",
-    names: ["points", "state", "access", "results", "show", "standing", "statements"],
+    names: ["points", "state", "access", "results", "promql", "show", "standing", "statements"],
   },
   {
     folder: "src/sharding/",

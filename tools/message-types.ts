@@ -20,7 +20,8 @@ import type { DataValueMessage } from "./messages.ts";
 /**
  * Matches the time-series messages. No other message refers to them, so they get a separate file.
  */
-const seriesMessageNames = /^(?:(?:Write|Query|Stream)Series|SeriesRow|StatementEnd)/;
+const seriesMessageNames =
+  /^(?:(?:Write|Query|Stream)Series|(?:Query)?Promql|SeriesRow|StatementEnd)/;
 
 /**
  * The messages of the most frequent RPCs. They need no types, because client and server read and

@@ -14,7 +14,7 @@ import type { Dial } from "./local-link.ts";
 import type { Link, ServerLinkOptions } from "./server-link.ts";
 
 /** With gRPC, bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
-const bulkRpcPattern = /\/(?:Replay|QuerySeries|StreamSeries)$/;
+const bulkRpcPattern = /\/(?:Replay|QuerySeries|QueryPromql|StreamSeries)$/;
 
 export interface MultiplexingChannelOptions extends ServerLinkOptions {
   /** The set in which the channel registers each exchange until the exchange ends. */

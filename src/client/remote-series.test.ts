@@ -83,3 +83,38 @@ test("a statement that writes has an unknown outcome if its response is lost", a
     details: { outcome: "unknown" },
   });
 });
+
+test("SeriesApi.promql and promqlRange give the same results locally and remotely", async (t) => {
+  const { database, remote } = await serveDatabase(t);
+  await remote.series("db").createDatabase();
+  await remote.series("db").write("m,k=a value=1 -1\nm,k=a value=2 2", { precision: "ms" });
+  for (const series of [database.series("db"), remote.series("db")]) {
+    const labels = { __name__: "m", k: "a" };
+    const samples = [
+      { labels, time: -1, value: 1 },
+      { labels, time: 2, value: 2 },
+    ];
+    assert.deepEqual(await series.promql("m[1s]", { time: new Date(5) }), {
+      samples,
+      warnings: [],
+    });
+    assert.deepEqual((await series.promql("0/0", { time: 0 })).samples, [
+      { labels: {}, time: 0, value: NaN },
+    ]);
+    assert.notEqual((await series.promql("time()")).samples[0]?.value ?? 0, 0);
+    assert.equal((await series.promql("quantile(2, m)", { time: 2 })).warnings.length, 1);
+    const times = Array.from({ length: 10_000 }, (_, at) => at);
+    const range = await series.promqlRange("m", { start: 0, end: 9999, stepMs: 1 });
+    assert.deepEqual(range.series, [
+      { labels, times, values: times.map((at) => (at < 2 ? 1 : 2)) },
+    ]);
+    await assert.rejects(series.promqlRange("m", { start: 1, end: 0, stepMs: 1 }), /Invalid end 0/);
+    await assert.rejects(
+      series.promqlRange("m", { start: 0, end: 1e12, stepMs: 1 }),
+      /max-select-buckets/,
+    );
+    await assert.rejects(series.promql("m{"), { code: "INVALID_ARGUMENT" });
+    await assert.rejects(series.promql("m", { policy: "none" }), { code: "NOT_FOUND" });
+    await assert.rejects(series.promql("m", { signal: AbortSignal.abort() }), { code: "CLOSED" });
+  }
+});

@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import type { Metadata } from "@grpc/grpc-js";
 import { isWritingQuery } from "../engine/operations/series-operations.ts";
+import type { PromqlBackendQuery, PromqlPart } from "../engine/series/promql/promql-parts.ts";
 import { queryInterruptedError } from "../engine/series/results/query-registry.ts";
 import type { QueryResultItem } from "../engine/series/results/query-result.ts";
 import type {
@@ -15,12 +16,17 @@ import type {
 } from "../engine/series/statements/series-api.ts";
 import { grpcErrorToCronosError } from "../protocols/grpc/messages/grpc-status.ts";
 import {
+  promqlPartFromMessage,
+  promqlQueryToMessage,
+} from "../protocols/grpc/messages/promql-messages.ts";
+import {
   queryEventFromMessage,
   streamItemFromMessage,
   queryToMessage,
   initialResumeTokenHeader,
 } from "../protocols/grpc/messages/series-messages.ts";
 import type {
+  QueryPromqlPartMessage,
   QuerySeriesPartMessage,
   StreamSeriesPartMessage,
   WriteSeriesResponse,
@@ -36,6 +42,7 @@ export function createRemoteSeriesSource(calls: RpcClient): SeriesBackend {
       return { ...answer, message: answer.message === "" ? undefined : answer.message };
     },
     query: (request, signal) => runQuery(calls, request, signal),
+    promql: (request, signal) => runPromql(calls, request, signal),
     stream: (request) => openStream(calls, request),
   };
 }
@@ -50,6 +57,22 @@ async function* runQuery(
   try {
     for await (const part of calls.responses(rpc, queryToMessage(request), options)) {
       yield queryEventFromMessage(part as QuerySeriesPartMessage);
+    }
+  } catch (error) {
+    throw signal?.aborted === true ? queryInterruptedError() : error;
+  }
+}
+
+async function* runPromql(
+  calls: RpcClient,
+  request: PromqlBackendQuery,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<PromqlPart, void, undefined> {
+  const rpc = { service: "DataService", name: "QueryPromql" } as const;
+  const options = { signal, isRepeatable: true };
+  try {
+    for await (const part of calls.responses(rpc, promqlQueryToMessage(request), options)) {
+      yield promqlPartFromMessage(part as QueryPromqlPartMessage);
     }
   } catch (error) {
     throw signal?.aborted === true ? queryInterruptedError() : error;

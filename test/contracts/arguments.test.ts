@@ -361,6 +361,12 @@ const series: Table = {
   query,
   rows: query,
   stream: query,
+  promql: [
+    [["up", { time: "now" }], 'options.time "now": expected a Date, or a whole number of Unix ms'],
+  ],
+  promqlRange: [
+    [["up", { start: 0, end: 1, stepMs: 0 }], "options.stepMs 0: expected an integer, 1 or more"],
+  ],
   createDatabase: nothing,
   keys: {
     create: [[[{ nam: "a" }], 'key.nam "a": expected one of name, access, pattern']],

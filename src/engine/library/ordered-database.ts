@@ -90,6 +90,8 @@ function orderedSeries(target: Target): SeriesApi {
     write: member(seriesCalls.write),
     query: member(seriesCalls.query),
     rows: member(seriesCalls.rows),
+    promql: member(seriesCalls.promql),
+    promqlRange: member(seriesCalls.promqlRange),
     stream: member(seriesCalls.stream),
     createDatabase: member(seriesCalls.createDatabase),
     keys: {
@@ -104,6 +106,8 @@ const seriesCalls = {
   write: inTurn("write"),
   query: inTurn("query"),
   rows: iteratedInTurn("rows"),
+  promql: inTurn("promql"),
+  promqlRange: inTurn("promqlRange"),
   stream: inTurn("stream"),
   createDatabase: inTurn("createDatabase"),
   createKey: inTurn("keys.create"),

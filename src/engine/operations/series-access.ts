@@ -17,6 +17,7 @@ import { printStatement } from "../../influxql/print-statement.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import { distinctMeasurementsInLines } from "../../models/series/lines/line-measurements.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { MetricReader } from "../series/promql/promql-service.ts";
 import type { QueryCaller } from "../series/results/query-caller.ts";
 import type { SeriesCredentials } from "../series/access/series-credentials.ts";
 import type { SeriesApiKeyStore } from "../series/access/series-keys.ts";
@@ -187,6 +188,23 @@ export class SeriesAccessControl {
         `error authorizing query: ${caller.label} not authorized to execute ${text}`,
       );
     }
+  }
+
+  /**
+   * Throws PERMISSION_DENIED unless the caller may read the database. The result must be passed to
+   * the PromQL service, which hides the measurements outside the pattern of an API key.
+   */
+  authorizeMetrics(
+    caller: SeriesCaller,
+    { database, client }: { readonly database: string; readonly client: string },
+  ): MetricReader {
+    if (caller !== "nobody" && (caller.isAdmin || this.#mayRead(caller, database))) {
+      return { asker: this.queryCallerOf(caller, client), pattern: caller.pattern };
+    }
+    const user = caller === "nobody" ? caller : caller.label;
+    this.#log({ reason: "command", object: "promql", user, client });
+    const text = `${user} not authorized to read metrics, requires READ on ${database}`;
+    throw new CronosError("PERMISSION_DENIED", `error authorizing query: ${text}`);
   }
 
   /**

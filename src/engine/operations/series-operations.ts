@@ -2,6 +2,7 @@
  * The argument checks of time-series operations. Point values are validated when they are converted
  * to line protocol. Permissions come from grants rather than ACL rules; see series-access.ts.
  */
+import { types } from "node:util";
 import { isRecord, isRecordOrEmpty } from "../../base/is-record.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
@@ -15,6 +16,7 @@ import type {
   SeriesStreamOptions,
   SeriesWriteOptions,
 } from "../series/statements/series-api.ts";
+import type { PromqlOptions, PromqlRangeOptions } from "../series/promql/promql-api.ts";
 import type { Point } from "../series/results/point-lines.ts";
 import {
   markSignatureSynchronous,
@@ -91,12 +93,34 @@ const run = defineCallSignature({
     objectWithFields<SeriesRunOptions>({ ...query, signal: orNull(abortSignalShape) }),
   ),
 });
+const instant: Shape = {
+  expected: "a Date, or a whole number of Unix ms",
+  accepts: (given) => Number.isSafeInteger(types.isDate(given) ? given.getTime() : given),
+};
+const stepMs: Shape = {
+  expected: "an integer, 1 or more",
+  accepts: (given) => Number.isSafeInteger(given) && Number(given) > 0,
+};
+const promql = { policy: optional(textShape), signal: orNull(abortSignalShape) };
 type NewKey = Parameters<SeriesKeysApi["create"]>[0];
 
 export const withSeriesArgumentChecks = createArgumentCheckWrapper<SeriesApi>("series()", {
   write,
   query: run,
   rows: markSignatureSynchronous(run),
+  promql: defineCallSignature({
+    text: textShape,
+    options: optional(objectWithFields<PromqlOptions>({ time: optional(instant), ...promql })),
+  }),
+  promqlRange: defineCallSignature({
+    text: textShape,
+    options: objectWithFields<PromqlRangeOptions>({
+      start: instant,
+      end: instant,
+      stepMs,
+      ...promql,
+    }),
+  }),
   stream: defineCallSignature({
     text: textShape,
     options: optional(

@@ -25,6 +25,8 @@ export interface QueryInfo {
   readonly client?: string | undefined;
   /** The databases that the query accesses, or undefined if it needs an administrator. */
   readonly databases?: readonly string[] | undefined;
+  /** A time limit that applies if it is shorter than the limit of the registry. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface RunningQuery extends QueryInfo {
@@ -105,7 +107,8 @@ export class QueryRegistry {
    * call end().
    */
   start(query: QueryInfo, cancelled?: CancelSignal): RunningQueryHandle {
-    const { concurrentMax, timeoutMs } = this.limits;
+    const { concurrentMax } = this.limits;
+    const timeoutMs = Math.min(this.limits.timeoutMs || Infinity, query.timeoutMs ?? Infinity);
     const isFull = concurrentMax > 0 && this.#running.size >= concurrentMax;
     if (isFull && !this.evictIdle()) {
       const counts = `${this.#running.size}, ${concurrentMax}`;
@@ -139,7 +142,7 @@ export class QueryRegistry {
     const interrupt = (): void => abort(queryInterruptedError());
     cancelled?.addEventListener("abort", interrupt);
     const timer =
-      timeoutMs === 0
+      timeoutMs === Infinity
         ? undefined
         : this.#clock.after(timeoutMs, () => {
             abort(queryError("TIMEOUT", "query-timeout limit exceeded"));

@@ -1,5 +1,6 @@
 /** Implements `SeriesBackend` for db.series() in an embedded database. */
 import { parseQuery } from "../../../influxql/parse.ts";
+import { queryPromqlParts } from "../promql/promql-parts.ts";
 import { queryInterruptedError } from "../results/query-registry.ts";
 import type { QueryResultItem } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";
@@ -12,7 +13,7 @@ export const RESULT_CHUNK_ROWS = 1000;
 
 export interface SeriesServices {
   readonly writes: Pick<SeriesWriteService, "write">;
-  readonly queries: Pick<QueryService, "run">;
+  readonly queries: Pick<QueryService, "run" | "promql">;
   readonly streams: Pick<QueryStreamManager, "open">;
 }
 
@@ -24,6 +25,7 @@ export function createLocalSeriesBackend({
   return {
     write: (request) => writes.write(request),
     query: (request, signal) => runQuery(queries, request, signal),
+    promql: (request, signal) => queryPromqlParts(queries.promql, { ...request, signal }),
     stream: async ({ params, ...request }) => streams.open({ ...request, parameters: params }),
   };
 }

@@ -25,6 +25,8 @@ import {
   executeAccessControlStatement,
   auditAccessControlStatement,
 } from "./user-statements.ts";
+import { PromqlService } from "../promql/promql-service.ts";
+import { TagCache } from "../state/storage-data-source.ts";
 import { localQueryCaller } from "../results/query-caller.ts";
 import type { QueryMemoryBudget } from "../results/query-memory-budget.ts";
 import { QueryRegistry } from "../results/query-registry.ts";
@@ -69,14 +71,17 @@ export interface QueryServiceOptions extends SelectStatementDependencies {
 
 export class QueryService {
   readonly registry: QueryRegistry;
+  readonly promql: PromqlService;
   readonly #options: QueryServiceOptions;
   readonly #selects: SelectStatementRunner;
   readonly #scheduler: Scheduler;
 
   constructor(options: QueryServiceOptions) {
     this.#options = options;
-    this.#selects = new SelectStatementRunner(options);
+    const tags = new TagCache(options.models.index);
+    this.#selects = new SelectStatementRunner(options, tags);
     this.registry = new QueryRegistry(options.clock, options.limits);
+    this.promql = new PromqlService({ ...options, tags, registry: this.registry });
     this.#scheduler = schedulerOf(options.clock);
     options.memory.onFull(() => this.registry.evictIdle());
   }
@@ -85,6 +90,7 @@ export class QueryService {
   changeLimits(limits: QueryLimits): void {
     this.#selects.changeLimits(limits);
     this.registry.limits = limits;
+    this.promql.limits = limits;
   }
 
   /**

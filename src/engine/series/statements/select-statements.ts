@@ -22,8 +22,7 @@ import { createResultTable } from "../results/query-result.ts";
 import { continuousQueryWarnings } from "./continuous-query-warnings.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { openSelectSnapshot, openLocalDataSource } from "../state/select-snapshot.ts";
-import { TagCache } from "../state/storage-data-source.ts";
-import type { StorageDataSource } from "../state/storage-data-source.ts";
+import type { StorageDataSource, TagCache } from "../state/storage-data-source.ts";
 import type { ReadSpooler } from "../../common/read-spooler.ts";
 import { spoolResultsWhenIdle } from "./spooled-results.ts";
 import { statementPacingContext } from "./statement-run.ts";
@@ -50,10 +49,10 @@ export class SelectStatementRunner {
   readonly #tags: TagCache;
   #limits: QueryLimits;
 
-  constructor(options: SelectStatementDependencies) {
+  constructor(options: SelectStatementDependencies, tags: TagCache) {
     this.#options = options;
     this.#limits = options.limits;
-    this.#tags = new TagCache(options.models.index);
+    this.#tags = tags;
   }
 
   changeLimits(limits: QueryLimits): void {

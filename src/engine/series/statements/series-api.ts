@@ -9,6 +9,14 @@ import { printStatement } from "../../../influxql/print-statement.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ApiKeyInfo, NewApiKey } from "../access/series-keys.ts";
+import { createPromqlCalls } from "../promql/promql-api.ts";
+import type {
+  PromqlBackend,
+  PromqlOptions,
+  PromqlRangeOptions,
+  PromqlRangeResult,
+  PromqlResult,
+} from "../promql/promql-api.ts";
 import type { Point } from "../results/point-lines.ts";
 import { encodeLineProtocol, pointsToLineProtocol } from "../results/point-lines.ts";
 import type { QueryResultItem, ResultSeries } from "../results/query-result.ts";
@@ -114,6 +122,14 @@ export interface SeriesApi {
     text: string,
     options?: SeriesStreamOptions,
   ): Promise<AsyncIterableIterator<StreamedRows<Row>, undefined>>;
+  /**
+   * Evaluates a PromQL expression at one time. An instant vector has a sample for each series, a
+   * range vector has all their samples, and a scalar is one sample without labels. Rejects with
+   * INVALID_ARGUMENT for an invalid expression, and with TOO_LARGE for more than 1,000,000 samples.
+   */
+  promql(text: string, options?: PromqlOptions): Promise<PromqlResult>;
+  /** Evaluates a PromQL expression at each step of a range of time, as a chart does. */
+  promqlRange(text: string, options: PromqlRangeOptions): Promise<PromqlRangeResult>;
   /** Creates the database, unless it exists. */
   createDatabase(): Promise<void>;
   /** API keys of the database. */
@@ -163,7 +179,7 @@ export type SeriesBackendStreamItem =
   | { readonly kind: "gap"; readonly token: string };
 
 /** The backend of `SeriesApi`: either this process's services or a connection to a server. */
-export interface SeriesBackend {
+export interface SeriesBackend extends PromqlBackend {
   /**
    * Writes lines. If they are still being encoded, `request` is a promise, and the write already
    * counts as started.
@@ -213,6 +229,7 @@ export function createSeriesApi(source: SeriesBackend, database: string): Series
       const items = await source.stream({ ...buildRequest(text, options), ...resumed });
       return streamedRows<Row>(items, options.times);
     },
+    ...createPromqlCalls(source, database),
     createDatabase: async () => {
       await run({ kind: "create database", name: database, policy: undefined });
     },

@@ -12,6 +12,10 @@ export const otlpFieldPrefix = "otel.";
 /** The tag of series whose points are OTLP deltas. */
 export const deltaTag = ["otel.temporality", "delta"] as const;
 
+export const nameLabel = "__name__";
+
+/** A tag cannot be named `time`, so that label is stored under a name that Prometheus reserves. */
+const timeTag = "__time__";
 const nonFiniteSuffix = "_nonfinite";
 const nonFiniteValues: ReadonlyMap<unknown, number> = new Map([
   ["NaN", Number.NaN],
@@ -26,6 +30,14 @@ export interface StoredMetric {
   readonly field: string;
   /** The label that the field's name implies: `le` or `quantile`. */
   readonly label?: { readonly name: string; readonly value: string };
+}
+
+export function labelNameToTagKey(name: string): string {
+  return name === "time" ? timeTag : name;
+}
+
+export function tagKeyToLabelName(key: string): string {
+  return key === timeTag ? "time" : key;
 }
 
 /**
@@ -80,7 +92,18 @@ function metricOf(measurement: string, field: string, hasCount: boolean): Stored
 /** Returns the function that combines a field of two deltas, or undefined if it has none. */
 export function deltaCombinerOf(field: string): ((a: number, b: number) => number) | undefined {
   if (field === "min" || field === "max") return Math[field];
-  return /^(?:value|count|sum|zero_count|le_.+)$/.test(field) ? (a, b) => a + b : undefined;
+  return isAdditiveField(field) ? (a, b) => a + b : undefined;
+}
+
+/** Returns whether the field of a delta is an increase, and not a value such as the minimum. */
+export function isAdditiveField(field: string): boolean {
+  return /^(?:value|count|sum|zero_count|le_.+)$/.test(field);
+}
+
+/** Returns whether measurementsOfMetric() yields the measurement. */
+export function mayHoldMetric(measurement: string, name: string): boolean {
+  if (name === "") return measurement === namelessMeasurement;
+  return (name[measurement.length] ?? "_") === "_" && name.startsWith(measurement);
 }
 
 /** Yields the names of the measurements that can hold a metric, longest first. */

@@ -69,6 +69,7 @@ export const rpcOperations: Readonly<Record<string, RpcOperation>> = {
   WatchDocuments: documentOperations.watch,
   WriteSeries: writing,
   QuerySeries: reading,
+  QueryPromql: reading,
   StreamSeries: reading,
 };
 

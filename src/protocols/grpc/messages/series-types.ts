@@ -17,6 +17,31 @@ export interface WriteSeriesResponse {
   readonly unreadable: number;
 }
 
+export interface QueryPromqlRequest {
+  readonly database: string;
+  readonly policy: string;
+  readonly text: string;
+  readonly range: PromqlRangeMessage | null;
+}
+
+export interface PromqlRangeMessage {
+  readonly start: number;
+  readonly end: number;
+  readonly step_ms: number;
+}
+
+export interface QueryPromqlPartMessage {
+  readonly series: readonly PromqlSamplesMessage[];
+  readonly warnings: readonly string[];
+}
+
+export interface PromqlSamplesMessage {
+  readonly labels: readonly string[];
+  readonly times: readonly number[];
+  readonly values: readonly number[];
+  readonly is_continuation: boolean;
+}
+
 export interface QuerySeriesRequest {
   readonly database: string;
   readonly policy: string;

@@ -32,7 +32,7 @@ export interface GrpcEngine extends CommandItemLimitOptions {
   readonly admin?: AdminApi;
   /** The time-series rpcs are served only if this field and the next three are all set. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
-  readonly queries?: Pick<QueryService, "run">;
+  readonly queries?: Pick<QueryService, "run" | "promql">;
   readonly seriesWork?: { readonly streams: Pick<QueryStreamManager, "open"> };
   readonly seriesAccess?: SeriesAccessControl;
 }

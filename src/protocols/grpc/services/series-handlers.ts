@@ -15,12 +15,14 @@ import type {
 } from "../../../engine/operations/series-access.ts";
 import { parseSeriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
+import { queryPromqlParts } from "../../../engine/series/promql/promql-parts.ts";
 import { RESULT_CHUNK_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { enforceRequestLimits } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
+import { promqlPartToMessage, promqlQueryFromMessage } from "../messages/promql-messages.ts";
 import {
   queryEventToMessage,
   streamItemToMessage,
@@ -28,6 +30,7 @@ import {
   initialResumeTokenHeader,
 } from "../messages/series-messages.ts";
 import type {
+  QueryPromqlRequest,
   QuerySeriesRequest,
   StreamSeriesRequest,
   WriteSeriesRequest,
@@ -38,6 +41,7 @@ import { unaryHandler } from "./unary.ts";
 
 type WriteCall = ServerUnaryCall<WriteSeriesRequest, WriteSeriesResponse>;
 type QueryCall = ServerWritableStream<QuerySeriesRequest, object>;
+type PromqlCall = ServerWritableStream<QueryPromqlRequest, object>;
 type StreamCall = ServerWritableStream<StreamSeriesRequest, object>;
 
 interface SeriesDependencies extends SeriesServices {
@@ -67,6 +71,9 @@ export function seriesHandlers(
     },
     QuerySeries: (call: QueryCall) => {
       streamResponses(call, live, (stop) => queryResponses(deps, call, stop));
+    },
+    QueryPromql: (call: PromqlCall) => {
+      streamResponses(call, live, (stop) => promqlResponses(deps, call, stop));
     },
     StreamSeries: (call: StreamCall) => {
       streamResponses(call, live, (stop) => streamItemResponses(deps, call, stop));
@@ -134,6 +141,19 @@ async function* queryResponses(
     asker: access.queryCallerOf(caller, call.getPeer()),
   });
   for await (const event of events) yield queryEventToMessage(event);
+  return undefined;
+}
+
+async function* promqlResponses(
+  deps: SeriesDependencies,
+  call: PromqlCall,
+  signal: AbortSignal,
+): AsyncGenerator<object, undefined> {
+  const caller = await callerOf(deps, call);
+  const query = promqlQueryFromMessage(call.request);
+  const reader = deps.access.authorizeMetrics(caller, { ...query, client: call.getPeer() });
+  const parts = queryPromqlParts(deps.queries.promql, { ...query, ...reader, signal });
+  for await (const part of parts) yield promqlPartToMessage(part);
   return undefined;
 }
 
