@@ -88,7 +88,7 @@ export interface ServerEngine extends StatsSource, RespEngine, MemoryUseSource {
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
   readonly seriesKeys?: ApiKeyOperations;
   readonly seriesAccess?: SeriesAccessControl;
-  readonly queries?: Pick<QueryService, "run" | "registry">;
+  readonly queries?: Pick<QueryService, "run" | "registry" | "promql">;
   readonly limits?: LimitEnforcer;
   /** The status of the backup that the library's open() has started. */
   backupStatus?(): Promise<ContinuousBackupStatus | undefined>;

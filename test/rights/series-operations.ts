@@ -21,6 +21,17 @@ const prometheusQuery = encodeSnappy(
   readRequestCodec.encode({ queries: [{ from: 0, to: 2, matchers }] }),
 );
 
+const promqlEndpoints = [
+  "query?query=boiler",
+  "query_range?query=boiler&start=0&end=1&step=1",
+  "labels",
+  "label/{name=room}/values",
+  "series?match[]=boiler",
+  "status/buildinfo",
+  "metadata",
+  "query_exemplars",
+];
+
 const points: readonly PermissionRow[] = [
   {
     does: "write points of one measurement",
@@ -39,6 +50,7 @@ const points: readonly PermissionRow[] = [
     http: [
       ["POST /write?db={db}", "boiler v=1"],
       ["POST /api/v1/prom/write?db={db}", prometheusPoints],
+      ["POST /prometheus/{database}/api/v1/write", prometheusPoints],
       ["POST /v1/metrics?db={db}", { resourceMetrics: [{ scopeMetrics: [{ metrics }] }] }],
     ],
     grpc: [["DataService.WriteSeries", { database: "{db}", lines: "boiler v=1" }]],
@@ -55,10 +67,20 @@ const points: readonly PermissionRow[] = [
       "GET /query?db={db}&q=SELECT%20v%20FROM%20boiler",
       ["POST /query?db={db}&q=SELECT%20v%20FROM%20boiler", ""],
       "GET /db/{db}/series?q=select%20v%20from%20boiler",
+      ["POST /prometheus/{database}/api/v1/read", prometheusQuery],
       ["POST /api/v1/prom/read?db={db}", prometheusQuery],
     ],
     grpc: [["DataService.QuerySeries", { database: "{db}", text: "SELECT v FROM boiler" }]],
     influxql: ["SELECT v FROM boiler", "EXPLAIN SELECT v FROM boiler"],
+  },
+  {
+    does: "query in PromQL",
+    needs: "READ",
+    http: promqlEndpoints.flatMap((endpoint) => {
+      const path = `/prometheus/{database}/api/v1/${endpoint}`;
+      return [`GET ${path}`, [`POST ${path}`, ""] as const];
+    }),
+    grpc: [["DataService.QueryPromql", { database: "{db}", text: "boiler" }]],
   },
   {
     does: "have new points sent",

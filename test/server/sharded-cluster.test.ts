@@ -34,6 +34,12 @@ async function checkOldReads(node: NodeProcess, nats: NatsCluster): Promise<void
     for (const name of nats.serverNames) nats.signal(name, "SIGSTOP");
     assert.deepEqual(await read(), keys);
     assert.equal(await countPoints((path) => node.url(path)), POINTS);
+    const body = new URLSearchParams({ query: "sum(m_v)", time: "1" });
+    const promql = await fetch(node.url("/prometheus/db/api/v1/query?stale=true"), {
+      method: "POST",
+      body,
+    });
+    assert.match(await promql.text(), /"value":\[1,"20"\]/);
   } finally {
     for (const name of nats.serverNames) nats.signal(name, "SIGCONT");
     redis.disconnect();

@@ -63,5 +63,6 @@ function isStaleRead(url: string, { method, headers }: IncomingMessage): boolean
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;
   // A follower cannot wake a long poll.
   if (new URLSearchParams(query).has("waitMs")) return false;
-  return method === "GET" || method === "HEAD" || path === "/query";
+  const isPromql = path.startsWith("/prometheus/") && !path.endsWith("/write");
+  return method === "GET" || method === "HEAD" || path === "/query" || isPromql;
 }

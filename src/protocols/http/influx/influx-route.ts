@@ -30,12 +30,18 @@ export const INFLUX_BODY_BYTES_MAX = 25_000_000;
 export interface InfluxBackend extends DroppedSampleListener {
   readonly access: Pick<
     SeriesAccessControl,
-    "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "queryCallerOf" | "onChange"
+    | "verify"
+    | "authenticate"
+    | "authorizeQuery"
+    | "authorizeMetrics"
+    | "authorizeWrite"
+    | "queryCallerOf"
+    | "onChange"
   >;
   readonly writes: {
     write(request: LineWriteRequest, sender: PointWriteCaller): Promise<WriteOutcome>;
   };
-  readonly queries: Pick<QueryService, "run" | "registry">;
+  readonly queries: Pick<QueryService, "run" | "registry" | "promql">;
   readonly requests: Pick<ClientRequestCounter, "count" | "watch">;
   /** The limits of users and API keys. If omitted, requests are not limited. */
   readonly limits?: LimitEnforcer | undefined;
@@ -45,6 +51,8 @@ export interface InfluxBackend extends DroppedSampleListener {
 
 export interface InfluxRequest {
   readonly method: string;
+  /** The path and the query, as they were sent. */
+  readonly url: string;
   readonly params: Readonly<Record<string, string>>;
   /** The query parameters. A repeated parameter has its first value. */
   readonly query: ReadonlyMap<string, string>;

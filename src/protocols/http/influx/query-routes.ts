@@ -3,7 +3,6 @@
  * in write-routes.ts.
  */
 import { Readable } from "node:stream";
-import { constants, createGzip } from "node:zlib";
 import { isError } from "../../../base/any-realm.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
@@ -17,10 +16,11 @@ import { encodeCsv } from "./encode-csv.ts";
 import { indentedJson, encodeJsonChunks, encodeJsonDocument } from "./encode-json.ts";
 import { encodeMsgpack } from "./encode-msgpack.ts";
 import { coalesceChunks } from "./coalesce-chunks.ts";
-import { gzipBuffer } from "./gzip-buffer.ts";
+import { compressedResponse, joined, shortOrStream } from "./response-body.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { influxErrorResponse } from "./influx-route.ts";
 import { influxLegacyRoutes } from "./legacy-routes.ts";
+import { prometheusApiRoutes } from "./prometheus/api-routes.ts";
 import { prometheusRoutes } from "./prometheus/prometheus-routes.ts";
 import { parseBoundParameters, parseEpochUnit, readRequestParameters } from "./query-parameters.ts";
 import { isStreamFormat, streamResponse } from "./stream-response.ts";
@@ -31,7 +31,6 @@ import { writeV3Route } from "./write-lp-route.ts";
 const PIECE_ROWS = 1000;
 /** The default of the chunk_size parameter. */
 const CHUNK_ROWS = 10_000;
-const GZIP_CHUNK_BYTES = 64 * 1024;
 
 const query: InfluxRoute = {
   methods: ["GET", "POST"],
@@ -71,6 +70,7 @@ export const influxQueryRoutes: readonly InfluxRoute[] = [
   flux,
   ...debugRoutes,
   ...influxLegacyRoutes,
+  ...prometheusApiRoutes,
   ...prometheusRoutes,
   otlpRoute,
   writeV3Route,
@@ -202,53 +202,6 @@ async function encoded(
   let text = "";
   for await (const piece of document) text += piece;
   return compressedResponse({ type, body: indentedJson(text) }, request);
-}
-
-/**
- * Returns a string if the response has only one chunk, and a stream otherwise. Most responses are
- * short, and a stream would cost more than producing them.
- */
-async function shortOrStream(pieces: AsyncGenerator<string>): Promise<string | Readable> {
-  const first = await pieces.next();
-  if (first.done === true) return "";
-  const second = await pieces.next();
-  if (second.done === true) return first.value;
-  return Readable.from(joined([first.value, second.value], pieces));
-}
-
-/** Yields the items that were already taken from a generator, followed by its remaining items. */
-async function* joined<T>(taken: readonly T[], rest: AsyncGenerator<T, void>): AsyncGenerator<T> {
-  try {
-    yield* taken;
-    yield* rest;
-  } finally {
-    await rest.return(undefined);
-  }
-}
-
-/** Builds the response, compressed with gzip if the client accepts it. */
-function compressedResponse(
-  { type, body }: { readonly type: string; readonly body: string | Buffer | Readable },
-  request: InfluxRequest,
-): InfluxResponse {
-  const headers = { "content-type": type };
-  if (!/\bgzip\b/i.test(String(request.headers["accept-encoding"] ?? ""))) {
-    return { status: 200, headers, body };
-  }
-  if (!(body instanceof Readable) && body.length <= GZIP_CHUNK_BYTES) {
-    const bytes = gzipBuffer(typeof body === "string" ? Buffer.from(body) : body);
-    return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: bytes };
-  }
-  const source = body instanceof Readable ? body : Readable.from([body]);
-  // The fastest level is enough, because results are very repetitive.
-  const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: GZIP_CHUNK_BYTES });
-  source.on("error", (error) => gzip.destroy(error));
-  gzip.on("close", () => source.destroy());
-  return {
-    status: 200,
-    headers: { ...headers, "content-encoding": "gzip" },
-    body: source.pipe(gzip),
-  };
 }
 
 function chunkRows(text: string | undefined): number {

@@ -16,6 +16,7 @@ export function restrictToReadOnly(
     authenticate: (credentials, client) => access.authenticate(credentials, client),
     queryCallerOf: (caller, client) => access.queryCallerOf(caller, client),
     onChange: (listener) => access.onChange(listener),
+    authorizeMetrics: (caller, scope) => access.authorizeMetrics(caller, scope),
     authorizeWrite: refuse,
     authorizeQuery: (caller, statements, scope) => {
       if (statements.some(isWriteStatement)) refuse();

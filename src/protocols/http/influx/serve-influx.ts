@@ -165,6 +165,7 @@ function requestOf(request: FastifyRequest, signal: CancelSignal): Omit<InfluxRe
   }
   return {
     method: request.method,
+    url: request.url,
     params: request.params as Record<string, string>,
     query,
     headers: request.headers,
