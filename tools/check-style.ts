@@ -89,6 +89,7 @@ const untested: Readonly<Record<string, string>> = {
   "src/models/events/replay/replay-zones.ts": "replay-window.fuzz.test.ts",
   "src/models/keys/streams/": "stream.test.ts, as a whole",
   "src/models/keys/lists/": "lists.test.ts, as a whole",
+  "src/promql/": "as a whole, by the tests of parse.ts and evaluate.ts",
   "src/influxql/select/": "execute-select.test.ts and execute-select.fuzz.test.ts",
   "src/ports/simulated-file-data.ts": "a part of SimulatedDisk; simulated-disk.test.ts",
   "src/engine/documents/bindings/topic-to-bucket-writer.ts": "binding-manager.test.ts",
