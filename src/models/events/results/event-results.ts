@@ -34,6 +34,9 @@ import { deleteResultRowsAt, readResultRow, updateResultRow } from "./result-row
 import { ResultWaiterRegistry } from "./result-waiters.ts";
 import type { BatchChildOutcome } from "./batch-rows.ts";
 import type { RunMessage } from "./run-message.ts";
+import { eventErrorNumber } from "../messages/event-error.ts";
+import { EventList } from "../messages/event-list.ts";
+import { lastQueueNumber } from "./outbox-rows.ts";
 
 export const WORKER_GROUP_NAME_DEFAULT = "workers";
 
@@ -92,6 +95,7 @@ export class EventResultStore {
   readonly outbox: CrossShardOutbox;
   readonly #deps: EventResultStoreDependencies;
   #isReporting = true;
+  #list: EventList | undefined;
 
   constructor(deps: EventResultStoreDependencies) {
     this.#deps = deps;
@@ -102,6 +106,27 @@ export class EventResultStore {
     const stateOf: BatchCoordinatorDependencies["stateOf"] = (...args) =>
       this.find(...args)?.value.state;
     this.batches = new BatchCoordinator({ ...deps, outbox, stateOf });
+  }
+
+  /**
+   * Publishes an event exactly once if the operation commits, wherever its topic is. Such events keep
+   * their order, also while the topic moves. Duplicate ids and quotas are not checked.
+   */
+  publishOnAnyShard(
+    tx: Transaction,
+    namespaceId: number,
+    input: Parameters<EventList["encodeAll"]>[0][number],
+  ): void {
+    const list = (this.#list ??= new EventList());
+    list.encodeAll([input]);
+    if (list.error[0] !== eventErrorNumber.none) throw list.refusal(0, input);
+    const bytes = Buffer.from(list.bytes.subarray(list.start[0], list.end[0]));
+    const { topic, id } = input;
+    const event = bytes.toString("base64");
+    const message = { kind: "copy", namespaceId, topic, source: "", id, event } as const;
+    if (this.outbox.isHandledAtOnce(tx, message) && lastQueueNumber(tx) === 0)
+      this.#deps.republish(tx, topicRef(namespaceId, topic), [bytes]);
+    else this.outbox.queue(tx, message);
   }
 
   receive(tx: Transaction, message: OutboxMessage): void {
@@ -338,6 +363,7 @@ export class EventResultStore {
 
   #notCopied({ source, id, topic }: Record<"source" | "id" | "topic", string>, error: unknown) {
     if (!isCronosError(error)) throw error;
-    this.#deps.warn(`Dead letter ${source}/${id} was not published to ${topic}: ${error.message}`);
+    const title = source === "" ? `Event ${id}` : `Dead letter ${source}/${id}`;
+    this.#deps.warn(`${title} was not published to ${topic}: ${error.message}`);
   }
 }

@@ -60,7 +60,7 @@ export interface JoinProbeReply {
 
 /** A message to the shard that holds a topic. */
 export type TopicOutboxMessage = { readonly namespaceId: number; readonly topic: string } &
-  /** The copy of a dead letter of the topic `source`: an Event message, in base64. */
+  /** An Event message, in base64: a dead letter of the topic `source`, or an alert if that is "". */
   (
     | {
         readonly kind: "copy";
@@ -149,7 +149,7 @@ export class CrossShardOutbox {
   }
 
   /** Leaves the message to a later operation, even if it is for this shard. */
-  queue(tx: Transaction, message: BatchOutboxMessage): void {
+  queue(tx: Transaction, message: BatchOutboxMessage | TopicOutboxMessage): void {
     this.#addToQueue(tx, message);
     this.deliverAfter(tx);
   }
