@@ -261,6 +261,13 @@ export type {
   SeriesWriteOptions,
   StreamedRows,
 } from "./engine/series/statements/series-api.ts";
+export type {
+  ActiveAlert,
+  AlertEvent,
+  AlertRule,
+  RuleInfo,
+  SeriesRulesApi,
+} from "./engine/series/rules/rules-api.ts";
 export type { SeriesResult, SeriesRow, SeriesTimes } from "./engine/series/results/series-rows.ts";
 export type {
   ListenAddresses,

@@ -187,7 +187,17 @@ export const subfolderOrders: readonly SubfolderOrder[] = [
   },
   {
     folder: "src/engine/series/",
-    names: ["points", "state", "access", "results", "promql", "show", "standing", "statements"],
+    names: [
+      "points",
+      "state",
+      "access",
+      "results",
+      "promql",
+      "show",
+      "rules",
+      "standing",
+      "statements",
+    ],
   },
   {
     folder: "src/sharding/",
@@ -333,7 +343,7 @@ export const packageRules: readonly PackageRule[] = [
   { name: "protobufjs", layers: ["protocols"] },
   { name: "fastify", layers: ["protocols", "server"] },
   { name: "croner", layers: ["models"] },
-  { name: "re2js", layers: ["influxql", "promql", "mql"] },
+  { name: "re2js", layers: ["influxql", "promql", "mql", "engine"] },
   { name: "luaparse", layers: ["lua"] },
   { name: "s2js", layers: ["mql"] },
   { name: "@msgpack/msgpack", layers: ["protocols"] },
@@ -343,5 +353,6 @@ export const packageRules: readonly PackageRule[] = [
   { name: "@opentelemetry/api", layers: ["ports", "engine", "protocols", "client", "server"] },
   { name: "@opentelemetry/", layers: ["server"] },
   { name: "commander", layers: ["cli"] },
+  { name: "yaml", layers: ["engine"] },
   { name: "mongodb", layers: ["cli"] },
 ];

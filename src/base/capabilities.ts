@@ -25,6 +25,8 @@ const impliedCapabilities = [
 
 /** The capabilities that are newer than release 0.2.0. Add new names here. */
 export const announcedCapabilities = [
+  /** The leader evaluates alert and recording rules. */
+  "alertRules",
   /** Changes of documents can be stored in chunks, and updates without their description. */
   "changeChunks",
   /** A bucket with a collation has an implicit index on its ids. */

@@ -18,6 +18,7 @@ import type { LaunchOptions } from "./launch.ts";
 import { repairCommand } from "./repair-command.ts";
 import { resetPasswordCommand } from "./reset-password-command.ts";
 import { restoreCommand } from "./restore-command.ts";
+import { rulesCommand } from "./rules-command.ts";
 import { serveCommand } from "./serve-command.ts";
 import { shellCommand, builtinSubcommands } from "./shell-command.ts";
 import type { CliProcessContext } from "./shell-command.ts";
@@ -69,6 +70,7 @@ export function createProgram(
     .addCommand(compactCommand())
     .addCommand(importCommand())
     .addCommand(exportCommand())
+    .addCommand(rulesCommand())
     .addCommand(clusterCommand())
     .addCommand(healthCommand())
     .addCommand(benchCommand())

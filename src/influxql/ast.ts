@@ -349,6 +349,8 @@ export type ShowStatement =
   | Plain<"show shard groups">
   | (Plain<"show stats"> & { readonly module: string })
   | (Plain<"show diagnostics"> & { readonly module: string })
+  | (Plain<"show rules"> & { readonly database: string })
+  | (Plain<"show alerts"> & { readonly database: string })
   | (Plain<"show api keys"> & { readonly database: string })
   | (Plain<"show bindings"> & { readonly database: string });
 
@@ -388,6 +390,14 @@ export type CreateStatement =
       readonly access: "READ" | "WRITE";
       /** The FOR pattern that limits the key to matching measurements, if there is one. */
       readonly pattern: RegexLiteral | undefined;
+    })
+  | (Plain<"create rules"> & {
+      readonly name: string;
+      readonly database: string;
+      /** The topic of the alerts, or "". */
+      readonly topic: string;
+      /** The rule file in YAML. */
+      readonly text: string;
     })
   | (Plain<"create binding"> & {
       readonly name: string;
@@ -463,6 +473,7 @@ export type DropStatement =
   | (Plain<"drop measurement"> & { readonly name: string })
   | (Plain<"drop shard"> & { readonly id: bigint })
   | (Plain<"drop api key"> & { readonly name: string; readonly database: string })
+  | (Plain<"drop rules"> & { readonly name: string; readonly database: string })
   | (Plain<"drop binding"> & { readonly name: string; readonly database: string })
   | (Plain<"drop series"> & {
       readonly sources: readonly Measurement[];

@@ -10,6 +10,7 @@ testCanonical("parseCreate()", [
   "CREATE CONTINUOUS QUERY q ON d BACKFILL BEGIN SELECT v INTO t FROM m END",
   "CREATE API KEY k ON d FOR READ SERIES /^cpu/; CREATE API KEY k ON d FOR WRITE",
   "CREATE BINDING b ON d FROM TOPIC orders INTO p.m TAGS a, b FIELDS c",
+  "CREATE RULES r ON d TO TOPIC t AS 'groups:'; CREATE RULES r ON d AS ''",
 ]);
 
 testParseErrors("parseCreate()", [
@@ -19,7 +20,7 @@ testParseErrors("parseCreate()", [
   ],
   [
     "CREATE BINDINGS",
-    "found BINDINGS, expected CONTINUOUS, DATABASE, USER, RETENTION, SUBSCRIPTION, API, BINDING " +
+    "found BINDINGS, expected CONTINUOUS, DATABASE, USER, RETENTION, SUBSCRIPTION, API, BINDING, RULES " +
       "at line 1, char 8",
   ],
   [

@@ -13,6 +13,7 @@ import {
   parseReplicationFactor,
   parseDurationOrInf,
   parsePassword,
+  parseStringLiteral,
   parseStringLiterals,
 } from "./parse-clauses.ts";
 import { ParseError } from "./parse-error.ts";
@@ -43,8 +44,9 @@ export function parseCreate(cursor: TokenCursor): CreateStatement {
   }
   if (isContextualKeyword(token, "api")) return parseCreateApiKey(cursor);
   if (isContextualKeyword(token, "binding")) return parseCreateBinding(cursor);
+  if (isContextualKeyword(token, "rules")) return parseCreateRules(cursor);
   const words = "CONTINUOUS DATABASE USER RETENTION SUBSCRIPTION".split(" ");
-  throw cursor.unexpectedWord(token, { words, ours: ["API", "BINDING"] });
+  throw cursor.unexpectedWord(token, { words, ours: ["API", "BINDING", "RULES"] });
 }
 
 function parseCreateDatabase(cursor: TokenCursor): CreateStatement {
@@ -134,6 +136,21 @@ function parseCreateSubscription(cursor: TokenCursor): CreateStatement {
   const destinations = parseStringLiterals(cursor);
   const condition: Expression | undefined = parseWhereClause(cursor);
   return { kind: "create subscription", name, ...path, mode: mode.kind, destinations, condition };
+}
+
+/** Parses CREATE RULES name ON db [TO TOPIC t] AS 'yaml'. */
+function parseCreateRules(cursor: TokenCursor): CreateStatement {
+  const name = parseName(cursor);
+  cursor.expect("ON");
+  const database = parseName(cursor);
+  let topic = "";
+  if (cursor.accept("TO")) {
+    const word = cursor.next();
+    if (!isContextualKeyword(word, "topic")) throw cursor.unexpected(word, "TOPIC");
+    topic = parseName(cursor);
+  }
+  cursor.expect("AS");
+  return { kind: "create rules", name, database, topic, text: parseStringLiteral(cursor) };
 }
 
 /** Parses CREATE API KEY name ON db FOR READ|WRITE [SERIES /regex/]. */

@@ -11,6 +11,7 @@ testCanonical("parseShow()", [
   "SHOW SERIES EXACT CARDINALITY; SHOW MEASUREMENT CARDINALITY ON d GROUP BY host",
   "SHOW TAG VALUES EXACT CARDINALITY WITH KEY = host LIMIT 3; SHOW FIELD KEY CARDINALITY",
   "SHOW API KEYS ON d; SHOW BINDINGS",
+  "SHOW RULES ON d; SHOW ALERTS",
 ]);
 
 testParseErrors("parseShow()", [
@@ -24,7 +25,7 @@ testParseErrors("parseShow()", [
     `SHOW ${word}`,
     `found ${word}, expected CONTINUOUS, DATABASES, DIAGNOSTICS, FIELD, GRANTS, MEASUREMENT, ` +
       "MEASUREMENTS, QUERIES, RETENTION, SERIES, SHARD, SHARDS, STATS, SUBSCRIPTIONS, TAG, " +
-      "USERS, API, BINDINGS, STANDING at line 1, char 6",
+      "USERS, ALERTS, API, BINDINGS, RULES, STANDING at line 1, char 6",
   ]),
   ["SHOW TAG x", "found x, expected KEY, KEYS, VALUES at line 1, char 10"],
   ["SHOW FIELD KEY x", "found x, expected EXACT, CARDINALITY at line 1, char 16"],

@@ -71,11 +71,18 @@ export function parseShow(cursor: TokenCursor): ShowStatement {
     cursor.expect("QUERIES");
     return { kind: "show standing queries" };
   }
+  if (isContextualKeyword(token, "rules"))
+    return { kind: "show rules", database: parseOnDatabase(cursor) };
+  if (isContextualKeyword(token, "alerts"))
+    return { kind: "show alerts", database: parseOnDatabase(cursor) };
   if (isContextualKeyword(token, "api")) {
     cursor.expect("KEYS");
     return { kind: "show api keys", database: parseOnDatabase(cursor) };
   }
-  throw cursor.unexpectedWord(token, { words: showWords, ours: ["API", "BINDINGS", "STANDING"] });
+  throw cursor.unexpectedWord(token, {
+    words: showWords,
+    ours: ["ALERTS", "API", "BINDINGS", "RULES", "STANDING"],
+  });
 }
 
 function parseModule(cursor: TokenCursor): string {

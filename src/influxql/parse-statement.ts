@@ -197,8 +197,10 @@ function parseDrop(cursor: TokenCursor): DropStatement {
 function parseDropExtension(cursor: TokenCursor, token: Token): DropStatement {
   if (isContextualKeyword(token, "binding"))
     return { kind: "drop binding", ...parseNameOnDatabase(cursor) };
+  if (isContextualKeyword(token, "rules"))
+    return { kind: "drop rules", ...parseNameOnDatabase(cursor) };
   if (!isContextualKeyword(token, "api")) {
-    throw cursor.unexpectedWord(token, { words: dropWords, ours: ["API", "BINDING"] });
+    throw cursor.unexpectedWord(token, { words: dropWords, ours: ["API", "BINDING", "RULES"] });
   }
   cursor.expect("KEY");
   return { kind: "drop api key", ...parseNameOnDatabase(cursor) };

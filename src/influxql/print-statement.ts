@@ -124,6 +124,8 @@ function printShow(statement: ShowStatement): string {
       return statement.kind.toUpperCase();
     case "show retention policies":
     case "show api keys":
+    case "show rules":
+    case "show alerts":
     case "show bindings":
       return statement.kind.toUpperCase() + printOn(statement.database);
     case "show grants":
@@ -226,6 +228,11 @@ function printCreate(statement: CreateStatement): string {
       const series = pattern === undefined ? "" : ` SERIES ${printExpression(pattern)}`;
       return `CREATE API KEY ${printNameOnDatabase(name, database)} FOR ${access}${series}`;
     }
+    case "create rules": {
+      const { database, topic, text } = statement;
+      const target = topic === "" ? "" : ` TO TOPIC ${quoteName(topic)}`;
+      return `CREATE RULES ${printNameOnDatabase(name, database)}${target} AS ${quoteString(text)}`;
+    }
     case "create binding": {
       const { database, topic, into, tags, fields } = statement;
       const path = `${printNameOnDatabase(name, database)} FROM TOPIC ${quoteName(topic)}`;
@@ -270,6 +277,7 @@ function printDrop(statement: DropStatement): string {
     case "drop retention policy":
     case "drop continuous query":
     case "drop api key":
+    case "drop rules":
     case "drop binding":
       return `${kind.toUpperCase()} ${printNameOnDatabase(statement.name, statement.database)}`;
     case "drop subscription": {

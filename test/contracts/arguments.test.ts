@@ -373,6 +373,13 @@ const series: Table = {
     list: nothing,
     revoke: [[[], "name undefined: expected text"]],
   },
+  rules: {
+    set: [[[{ name: "a", query: "up", topic: "t", for: 5 }], "rule.for 5: expected text"]],
+    load: [[["a"], "yaml undefined: expected text"]],
+    remove: [[[], "name undefined: expected text"]],
+    list: nothing,
+    alerts: nothing,
+  },
 };
 const inTransactions = {
   publish,

@@ -146,6 +146,24 @@ const databases: readonly PermissionRow[] = [
     ],
   },
   {
+    does: "load rules",
+    needs: "READ and WRITE",
+    http: [["POST /prometheus/{database}/api/v1/rules/{name}", "groups: []"]],
+    influxql: ["CREATE RULES empty ON plant AS 'groups: []'"],
+  },
+  {
+    does: "list rules and alerts",
+    needs: "READ",
+    http: ["GET /prometheus/{database}/api/v1/rules", "GET /prometheus/{database}/api/v1/alerts"],
+    influxql: ["SHOW RULES", "SHOW ALERTS"],
+  },
+  {
+    does: "remove rules",
+    needs: "WRITE",
+    http: ["DELETE /prometheus/{database}/api/v1/rules/{name}"],
+    influxql: ["DROP RULES empty ON plant"],
+  },
+  {
     does: "store what a query gives",
     needs: "READ and WRITE",
     influxql: [

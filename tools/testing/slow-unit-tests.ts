@@ -66,6 +66,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/series/points/point-views.test.ts",
   "src/engine/series/points/sharded-point-store.test.ts",
   "src/engine/series/results/series-feed.test.ts",
+  "src/engine/series/rules/rule-runner.test.ts",
   "src/engine/series/standing/continuous-run.test.ts",
   "src/engine/series/standing/continuous-runner.fuzz.test.ts",
   "src/influxql/execute-select.fuzz.test.ts",

@@ -159,6 +159,7 @@ export const ownProcessByPath: ByPath<boolean> = {
       "test/libraries/",
       "test/mongo/cluster.test.ts",
       "test/mongo/layouts/",
+      "test/promises/alert-events.test.ts",
       "test/rights/",
       "test/runtimes/",
       "test/server/",

@@ -99,6 +99,13 @@ function orderedSeries(target: Target): SeriesApi {
       list: member(seriesCalls.listKeys),
       revoke: member(seriesCalls.revokeKey),
     },
+    rules: {
+      set: member(seriesCalls.setRule),
+      load: member(seriesCalls.loadRules),
+      remove: member(seriesCalls.removeRules),
+      list: member(seriesCalls.listRules),
+      alerts: member(seriesCalls.listAlerts),
+    },
   };
 }
 
@@ -113,6 +120,11 @@ const seriesCalls = {
   createKey: inTurn("keys.create"),
   listKeys: inTurn("keys.list"),
   revokeKey: inTurn("keys.revoke"),
+  setRule: inTurn("rules.set"),
+  loadRules: inTurn("rules.load"),
+  removeRules: inTurn("rules.remove"),
+  listRules: inTurn("rules.list"),
+  listAlerts: inTurn("rules.alerts"),
 };
 
 export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {

@@ -138,3 +138,18 @@ test("CREATE BINDING also needs permission to subscribe to its topic", async () 
     assert.equal(refusal(ad, "DROP BINDING b ON db"), "", rules);
   }
 });
+
+test("CREATE RULES also needs permission to publish to its topic", async () => {
+  const { access, users, caller, refusal, ask } = await setUp();
+  access.requireCredentials();
+  const names = { isCommand: () => true, isCategory: () => true };
+  await ask("GRANT ALL ON db TO rd");
+  await users.change("default", ["resetpass"], names);
+  const create = "CREATE RULES r ON db TO TOPIC pay AS ''";
+  for (const user of ["ad", "rd"]) {
+    await users.change(user, ["+@event", "%R~pay"], names);
+    assert.equal(refusal(caller(`${user}:x`), create), "the right to publish to topic pay");
+    await users.change(user, ["%W~pay"], names);
+    assert.equal(refusal(caller(`${user}:x`), create), "");
+  }
+});

@@ -24,7 +24,7 @@ import type { SeriesApiKeyStore } from "../series/access/series-keys.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import { principalForApiKey, principalForAccount } from "../series/access/series-principal.ts";
 import { measurementsReadBy, requiredPrivileges } from "../series/access/series-privileges.ts";
-import { mayConsumeTopic } from "./series-task-authorizer.ts";
+import { mayConsumeTopic, mayPublishToTopic } from "./series-task-authorizer.ts";
 import { unrestrictedUserState, UserPermissions } from "../auth/access.ts";
 import type { Account, UserStore } from "../auth/user-store.ts";
 
@@ -182,7 +182,8 @@ export class SeriesAccessControl {
       const missing = this.#missingPrivilege(caller, statement, database);
       if (missing === undefined) continue;
       this.#log({ reason: "command", object: statement.kind, user: caller.label, client });
-      const text = `statement '${printStatement(statement)}', requires ${missing}`;
+      const shown = statement.kind === "create rules" ? { ...statement, text: "..." } : statement;
+      const text = `statement '${printStatement(shown)}', requires ${missing}`;
       throw new CronosError(
         "PERMISSION_DENIED",
         `error authorizing query: ${caller.label} not authorized to execute ${text}`,
@@ -305,7 +306,7 @@ export class SeriesAccessControl {
       if (database === undefined || !caller.may(requirement.privilege, database)) return needed;
     }
     const { pattern } = caller;
-    if (pattern === undefined) return undefined;
+    if (pattern === undefined) return this.#missingTopicAccess(caller, statement);
     const isWithin = measurementsReadBy(statement)?.every(({ name, regex }) => {
       return regex === undefined && pattern.matches(name);
     });
@@ -314,9 +315,13 @@ export class SeriesAccessControl {
 
   /**
    * Creating a binding requires access to its topic, because it exposes the events to the
-   * database's readers.
+   * database's readers. Rules publish on behalf of their author.
    */
   #missingTopicAccess({ account }: SeriesPrincipal, statement: Statement): string | undefined {
+    if (statement.kind === "create rules" && statement.topic !== "" && account !== undefined) {
+      if (mayPublishToTopic(this.#options.users, account, statement.topic)) return undefined;
+      return `the right to publish to topic ${statement.topic}`;
+    }
     if (statement.kind !== "create binding" || account === undefined) return undefined;
     const { topic } = statement;
     if (mayConsumeTopic(this.#options.users, account, topic)) return undefined;

@@ -35,6 +35,7 @@ import {
   textShape,
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
+import type { AlertRule } from "../series/rules/rules-api.ts";
 
 const tagsShape: Shape = {
   expected: "an object",
@@ -138,6 +139,28 @@ export const withSeriesArgumentChecks = createArgumentCheckWrapper<SeriesApi>("s
     }),
     list: defineCallSignature(),
     revoke: defineCallSignature({ name: textShape }),
+  },
+  rules: {
+    set: defineCallSignature({
+      rule: objectWithFields<AlertRule>({
+        name: textShape,
+        query: textShape,
+        topic: textShape,
+        for: optional(textShape),
+        keepFiringFor: optional(textShape),
+        interval: optional(textShape),
+        labels: optional(objectShape),
+        annotations: optional(objectShape),
+      }),
+    }),
+    load: defineCallSignature({
+      name: textShape,
+      yaml: textShape,
+      options: optional(objectWithFields<{ topic?: string }>({ topic: optional(textShape) })),
+    }),
+    remove: defineCallSignature({ name: textShape }),
+    list: defineCallSignature(),
+    alerts: defineCallSignature(),
   },
 });
 

@@ -12,6 +12,8 @@ import type {
 import { consumerAccessRequests } from "./guarded-events.ts";
 import { principalForAccount } from "../series/access/series-principal.ts";
 import type { Account, UserStore } from "../auth/user-store.ts";
+import type { AccessRequest } from "../auth/access-request.ts";
+import { eventOperations } from "./event-operations.ts";
 
 export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
   readonly #users: UserStore;
@@ -22,7 +24,10 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
     this.#catalog = catalog;
   }
 
-  refusal(user: string, { privileges, topic }: SeriesTaskRequiredAccess): string | undefined {
+  refusal(
+    user: string,
+    { privileges, topic, publishesTo = "" }: SeriesTaskRequiredAccess,
+  ): string | undefined {
     const account = this.#users.find(user);
     const shown = fromBinaryString(user);
     if (account === undefined) return `there is no user ${shown}`;
@@ -36,6 +41,8 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
       if (database === undefined || principal.may(needed.privilege, database)) continue;
       return `${shown} has no ${needed.privilege} on ${needed.database}`;
     }
+    if (publishesTo !== "" && !mayPublishToTopic(this.#users, account, publishesTo))
+      return `${shown} may not publish to topic ${publishesTo}`;
     if (topic === undefined || mayConsumeTopic(this.#users, account, topic)) return undefined;
     return `${shown} may not subscribe to topic ${topic}`;
   }
@@ -45,16 +52,29 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
   }
 }
 
-/**
- * Returns true if the user may consume the topic. Every user also has the permissions of anonymous
- * clients.
- */
 export function mayConsumeTopic(
   users: Pick<UserStore, "default">,
   account: Account,
   topic: string,
 ): boolean {
-  const requests = consumerAccessRequests(topic, globalNamespace.name);
+  return isAllowed(users, account, consumerAccessRequests(topic, globalNamespace.name));
+}
+
+export function mayPublishToTopic(
+  users: Pick<UserStore, "default">,
+  account: Account,
+  topic: string,
+): boolean {
+  const requests = eventOperations.publish.needs([{ topic }], { namespace: globalNamespace.name });
+  return isAllowed(users, account, requests);
+}
+
+/** Every user also has the permissions of anonymous clients. */
+function isAllowed(
+  users: Pick<UserStore, "default">,
+  account: Account,
+  requests: readonly AccessRequest[],
+): boolean {
   const { isOn, noPassword } = users.default.access.state;
   const accounts = isOn && noPassword ? [account, users.default] : [account];
   return accounts.some(({ access }) => {

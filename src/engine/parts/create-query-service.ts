@@ -67,6 +67,7 @@ export function createQueryService(engine: Services, deps: QueryDependencies): Q
       state: (...work) => engine.seriesWork.users.state(...work),
       reports: () => engine.seriesWork.reports(),
     },
+    rules: engine.seriesWork.rules,
     runContinuous: (statement) => engine.seriesWork.runContinuous(statement),
     onDefined: (kind) => {
       engine.seriesWork.definitionsChanged();

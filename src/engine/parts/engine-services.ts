@@ -61,6 +61,7 @@ import { encodeDocument } from "../../bson/write.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { CrossShardServices } from "./cross-shard-services.ts";
 import type { StartedShard } from "./start-shard.ts";
+import { RESULT_CHUNK_ROWS } from "../series/statements/local-series.ts";
 
 /** The Engine members that background work uses. They must not be called during construction. */
 interface EngineMembers {
@@ -305,6 +306,15 @@ export class EngineServices {
       events: model,
       sendPoints: this.#deps.sendPoints,
       rights: new SeriesTaskAuthorizer(users, models.catalog),
+      promql: (request) => this.queries.promql.evaluate(request),
+      select: (statement, request) =>
+        this.queries.run({
+          ...request,
+          statements: [statement],
+          policy: "",
+          isReadOnly: true,
+          chunkRows: RESULT_CHUNK_ROWS,
+        }),
     });
   }
 

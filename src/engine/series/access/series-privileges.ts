@@ -25,6 +25,9 @@ export function requiredPrivileges(statement: Statement): readonly RequiredPrivi
     case "delete":
     case "drop series":
       return [write(""), ...statement.sources.map(({ database }) => write(database))];
+    case "create rules":
+      return [read(statement.database), write(statement.database)];
+    case "drop rules":
     case "drop continuous query":
     case "run continuous query":
     case "drop retention policy":
@@ -35,6 +38,8 @@ export function requiredPrivileges(statement: Statement): readonly RequiredPrivi
     case "show queries":
     case "show continuous queries":
       return [read("")];
+    case "show rules":
+    case "show alerts":
     case "show retention policies":
       return [read(statement.database)];
     case "show measurements":

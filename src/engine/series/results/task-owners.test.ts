@@ -112,3 +112,22 @@ test("a definition without an owner runs as the server, and SHOW matches InfluxD
   assert.match(await db.ask("SHOW CONTINUOUS QUERIES"), /"ann","running"/);
   await db.engine.close();
 });
+
+test("a rule stops while its author may not read the data or publish to the topic", async (t) => {
+  const { db } = await setUp();
+  t.after(() => db.engine.close());
+  const state = async () => {
+    await db.pass(2000);
+    const [rule] = await db.engine.series("db").rules.list();
+    return [rule?.state, rule?.error];
+  };
+  await db.ask("GRANT ALL ON db TO ann");
+  await db.engine.users.change("default", ["resetpass"], names);
+  const file = "groups: [{name: g, interval: 1s, rules: [{alert: A, expr: vector(1)}]}]";
+  await db.ask(`CREATE RULES r ON db TO TOPIC t AS '${file}'`, "ann");
+  assert.deepEqual(await state(), ["inactive", "stopped: ann may not publish to topic t"]);
+  await db.engine.users.change("ann", ["+@event", "~t"], names);
+  assert.deepEqual(await state(), ["firing", undefined]);
+  await db.ask("REVOKE READ ON db FROM ann");
+  assert.deepEqual(await state(), ["firing", "stopped: ann has no READ on db"]);
+});

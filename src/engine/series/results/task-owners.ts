@@ -16,6 +16,8 @@ export interface SeriesTaskRequiredAccess {
   readonly privileges: readonly RequiredPrivilege[];
   /** The topic that a binding consumes. */
   readonly topic?: string;
+  /** The topic of a rule file, or "" if it has none. */
+  readonly publishesTo?: string;
 }
 
 export interface SeriesTaskPermissions {

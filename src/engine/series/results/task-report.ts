@@ -1,7 +1,7 @@
 /** Status reports and lag warnings for continuous queries, subscriptions, bindings and streams. */
 
 export interface SeriesTaskReport {
-  readonly kind: "continuous query" | "subscription" | "binding" | "stream";
+  readonly kind: "continuous query" | "subscription" | "binding" | "stream" | "rule group";
   readonly database: string;
   /** The name of the definition, or the query text of a stream. */
   readonly name: string;

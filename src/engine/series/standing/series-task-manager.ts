@@ -1,5 +1,5 @@
 /**
- * Owns the background tasks of time series: continuous queries, streams, subscriptions and
+ * Owns the background tasks of time series: continuous queries, streams, subscriptions, rules and
  * bindings. All except streams are started and stopped when their definitions change.
  */
 import { getOrCreate } from "../../../base/maps.ts";
@@ -47,8 +47,10 @@ import { measurementsInSources } from "../results/statement-sources.ts";
 import { SeriesTaskOwnerChecker } from "../results/task-owners.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 import { WriteFeedBypassSwitch } from "./feed-bypass.ts";
+import type { RuleQueryServices } from "../rules/rule-query.ts";
+import { RuleService } from "../rules/rule-service.ts";
 
-export interface SeriesTaskManagerOptions extends StandingSelectRunnerOptions {
+export interface SeriesTaskManagerOptions extends StandingSelectRunnerOptions, RuleQueryServices {
   readonly writes: SeriesWriteService;
   /** Throws LIMIT_EXCEEDED if the database has used up its storage quota. */
   readonly checkRoom: (database: string) => void;
@@ -64,6 +66,7 @@ export interface SeriesTaskManagerOptions extends StandingSelectRunnerOptions {
 
 export class SeriesTaskManager {
   readonly streams: QueryStreamManager;
+  readonly rules: RuleService;
   readonly users: SeriesTaskOwnerChecker;
   readonly bypass: WriteFeedBypassSwitch;
   readonly #options: SeriesTaskManagerOptions;
@@ -109,11 +112,13 @@ export class SeriesTaskManager {
     this.#subscriptions = this.#openSubscriptions();
     options.writes.watch((lines, at) => this.#subscriptions?.written(lines, at));
     this.#bindings = this.#openBindings();
+    this.rules = new RuleService(options);
   }
 
   /** Starts all defined tasks. */
   start(): void {
     this.definitionsChanged();
+    this.rules.runner.start();
     this.#unwatchPermissions = this.#options.rights.onChange(() => this.#reconcile());
   }
 
@@ -122,6 +127,7 @@ export class SeriesTaskManager {
     this.#plans.clear();
     this.#selects = undefined;
     this.streams.definitionsChanged();
+    this.rules.runner.changed();
     this.#reconcile();
   }
 
@@ -158,6 +164,7 @@ export class SeriesTaskManager {
       ...bindings.list().map((each) => {
         return report("binding", each, { lagMs: 0, error: this.#bindings.problemOf(each) });
       }),
+      ...this.rules.runner.reports(),
       ...this.streams.reports,
     ];
   }
@@ -207,7 +214,7 @@ export class SeriesTaskManager {
     this.streams.close();
     this.#subscriptions?.close();
     this.#bindings.close();
-    await this.#continuous.close();
+    await Promise.all([this.#continuous.close(), this.rules.runner.close()]);
     await this.#copier.close();
     this.#feed.close();
   }

@@ -58,3 +58,35 @@ export interface StoredApiKey {
   /** The creation time in Unix ms. */
   readonly created: number;
 }
+
+/** A rule file after parsing. */
+export interface StoredRuleFile {
+  /** A hash of the other fields. */
+  readonly revision: string;
+  /** The topic of the alerts, or "" if the file has only recording rules. */
+  readonly topic: string;
+  readonly user?: string | undefined;
+  readonly groups: readonly StoredRuleGroup[];
+}
+
+export interface StoredRuleGroup {
+  readonly name: string;
+  readonly intervalMs: number;
+  readonly offsetMs: number;
+  /** The maximum number of series of each rule, or 0 for the default. */
+  readonly limit: number;
+  readonly rules: readonly StoredRule[];
+}
+
+export interface StoredRule {
+  /** A reloaded rule with the same id keeps its alerts. */
+  readonly id: string;
+  readonly kind: "alert" | "record";
+  readonly name: string;
+  readonly query: string;
+  readonly forMs: number;
+  readonly keepFiringForMs: number;
+  /** The labels of the rule and of its group. */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly annotations: Readonly<Record<string, string>>;
+}

@@ -16,6 +16,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import { ShardedPointStore } from "../points/sharded-point-store.ts";
 import type {
   StoredApiKey,
+  StoredRuleFile,
   StoredSeriesBinding,
   StoredContinuousQuery,
   StoredSubscription,
@@ -41,6 +42,7 @@ export interface SeriesModels {
   readonly subscriptions: CatalogObjectStore<StoredSubscription>;
   readonly bindings: CatalogObjectStore<StoredSeriesBinding>;
   readonly apiKeys: CatalogObjectStore<StoredApiKey>;
+  readonly ruleFiles: CatalogObjectStore<StoredRuleFile>;
 }
 
 /** The options for the models' background work. */
@@ -61,7 +63,8 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   );
   const bindings = new CatalogObjectStore<StoredSeriesBinding>(catalogObjectKindCodes.binding, tip);
   const apiKeys = new CatalogObjectStore<StoredApiKey>(catalogObjectKindCodes.apiKey, tip);
-  const definitions = { continuousQueries, subscriptions, bindings, apiKeys };
+  const ruleFiles = new CatalogObjectStore<StoredRuleFile>(catalogObjectKindCodes.ruleFile, tip);
+  const definitions = { continuousQueries, subscriptions, bindings, apiKeys, ruleFiles };
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
   // Unlike the models above, the storage calls shard.attach() itself.
   const storage = new SeriesStorage({ shard, ...background });

@@ -50,6 +50,8 @@ import { statementPacingContext } from "./statement-run.ts";
 import type { QueryRequest, RunningStatement } from "./statement-run.ts";
 import type { Scheduler } from "../../../ports/scheduler.ts";
 import { schedulerOf, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
+import { isRuleStatement } from "../rules/rule-service.ts";
+import type { RuleService } from "../rules/rule-service.ts";
 
 /** The estimated memory of one value in a buffered response, both in its row and as text. */
 const BUFFERED_CELL_BYTES = 64;
@@ -61,6 +63,7 @@ export interface QueryServiceOptions extends SelectStatementDependencies {
   /** These two functions supply the results of SHOW STATS and SHOW DIAGNOSTICS. */
   readonly stats: () => readonly ModuleStatistics[];
   readonly diagnostics: () => readonly ModuleStatistics[];
+  readonly rules?: Pick<RuleService, "execute">;
   /** Executes RUN CONTINUOUS QUERY. */
   readonly runContinuous?: (statement: StatementOf<"run continuous query">) => Promise<void>;
   /** Supplies the owners and the status of background tasks for SHOW statements. */
@@ -193,7 +196,11 @@ export class QueryService {
     const { request, query } = run;
     if (statement.kind === "explain") return yield* this.#selects.explain(statement, run);
     if (statement.kind === "kill query") return this.registry.kill(statement.id);
-    const { shard, models, access, runContinuous } = this.#options;
+    const { shard, models, access, runContinuous, rules } = this.#options;
+    if (isRuleStatement(statement) && rules !== undefined) {
+      const { database, asker } = request;
+      return yield* rules.execute(statement, { database, user: asker?.user, signal: query.signal });
+    }
     if (isAccessControlStatement(statement)) {
       const answer = await executeAccessControlStatement(statement, {
         ...access,

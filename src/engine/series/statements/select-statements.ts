@@ -211,7 +211,7 @@ export class SelectStatementRunner {
       shards,
       database: request.database,
       policy: request.policy,
-      now: BigInt(clock.now()) * 1_000_000n,
+      now: BigInt(request.time ?? clock.now()) * 1_000_000n,
       limits: this.#limitsOf(request),
       memory,
       random: () => random.next(),

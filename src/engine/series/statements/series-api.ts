@@ -28,6 +28,8 @@ import {
 import type { SeriesResult, SeriesRow, SeriesTimes } from "../results/series-rows.ts";
 import type { QueryStreamRequest } from "../standing/query-stream-manager.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../results/write-service.ts";
+import { createRulesApi } from "../rules/rules-api.ts";
+import type { SeriesRulesApi } from "../rules/rules-api.ts";
 
 /** How points are written. */
 export interface SeriesWriteOptions {
@@ -134,6 +136,8 @@ export interface SeriesApi {
   createDatabase(): Promise<void>;
   /** API keys of the database. */
   readonly keys: SeriesKeysApi;
+  /** Alert and recording rules of the database. */
+  readonly rules: SeriesRulesApi;
 }
 
 /** The API keys of one database. All methods reject with NOT_FOUND for an unknown database. */
@@ -234,6 +238,7 @@ export function createSeriesApi(source: SeriesBackend, database: string): Series
       await run({ kind: "create database", name: database, policy: undefined });
     },
     keys: keysApi(run, database),
+    rules: createRulesApi(run, database),
   };
 }
 

@@ -24,6 +24,8 @@ export interface QueryRequest {
    * Whether the whole response is buffered before it is sent. Its rows then count as query memory.
    */
   readonly isGathered?: boolean;
+  /** The value of now() in a SELECT, in Unix ms. It defaults to the current time. */
+  readonly time?: number;
   /** A signal that is aborted when the client disconnects. */
   readonly signal?: CancelSignal;
   /** The caller. It defaults to this process, which has all permissions. */

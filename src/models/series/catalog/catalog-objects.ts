@@ -27,6 +27,7 @@ export const catalogObjectKindCodes = {
   subscription: 17,
   binding: 18,
   apiKey: 19,
+  ruleFile: 20,
 } as const;
 
 /** The maximum number of definitions of one kind across all databases. */

@@ -33,6 +33,8 @@ export const catalogIdCountersKey: Key = catalogPrefix + encodeKeyU8(0);
 export const databasePrefix: Key = catalogPrefix + encodeKeyU8(1);
 export const measurementPrefix: Key = catalogPrefix + encodeKeyU8(2);
 export const fieldPrefix: Key = catalogPrefix + encodeKeyU8(3);
+/** The rows of alerts and recorded series. See engine/series/rules/rule-rows.ts. */
+export const ruleSeriesPrefix: Key = catalogPrefix + encodeKeyU8(6);
 
 export interface CatalogIdCounters {
   readonly database: number;

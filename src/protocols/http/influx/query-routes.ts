@@ -22,6 +22,7 @@ import { influxErrorResponse } from "./influx-route.ts";
 import { influxLegacyRoutes } from "./legacy-routes.ts";
 import { prometheusApiRoutes } from "./prometheus/api-routes.ts";
 import { prometheusRoutes } from "./prometheus/prometheus-routes.ts";
+import { prometheusRuleRoutes } from "./prometheus/rule-routes.ts";
 import { parseBoundParameters, parseEpochUnit, readRequestParameters } from "./query-parameters.ts";
 import { isStreamFormat, streamResponse } from "./stream-response.ts";
 import { otlpRoute } from "./otlp/otlp-route.ts";
@@ -72,6 +73,7 @@ export const influxQueryRoutes: readonly InfluxRoute[] = [
   ...influxLegacyRoutes,
   ...prometheusApiRoutes,
   ...prometheusRoutes,
+  ...prometheusRuleRoutes,
   otlpRoute,
   writeV3Route,
 ];
