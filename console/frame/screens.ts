@@ -22,6 +22,7 @@ import { Users } from "../pages/users/users.tsx";
 import { RunPage } from "../pages/workflows/run.tsx";
 import { WorkflowPage } from "../pages/workflows/workflow.tsx";
 import { Workflows } from "../pages/workflows/workflows.tsx";
+import { AlertRules } from "../pages/series/alert-rules.tsx";
 import { lazy } from "../parts/lazy.tsx";
 import { hasPermission, mayRunCommand, hasSeriesAccess } from "../state/session.ts";
 
@@ -65,6 +66,7 @@ export const screens: ReadonlyMap<string, Screen> = new Map([
     screen("Work", ["w", "Workflows", Workflows], () => hasPermission("listWorkflowRuns")),
   ],
   ["series", screen("Data", ["i", "Time series", SeriesPage], () => hasSeriesAccess("read"))],
+  ["alerts", screen("Data", ["l", "Alerts", AlertRules], () => hasSeriesAccess("read"))],
   ["keys", screen("Data", ["k", "Keys", Keys], () => hasPermission("listKeys"))],
   ["maps", screen("Data", ["m", "Maps", Maps], () => mayRunCommand("zgetrange"))],
   ["documents", screen("Data", ["b", "Documents", Documents], () => hasPermission("listBuckets"))],

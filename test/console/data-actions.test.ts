@@ -22,6 +22,20 @@ describe("console actions on data", { skip: skipWithoutBrowser }, () => {
   const databases = async () =>
     (await own.db.series("home").query("SHOW DATABASES"))[0]?.rows.map(({ name }) => name) ?? [];
 
+  test("the Alerts page shows firing alerts and failing rules", async (t) => {
+    const { visitor, db } = own;
+    const series = db.series("plant");
+    await series.createDatabase();
+    t.after(() => series.query("DROP DATABASE plant"));
+    await series.write("boiler,room=hall value=95");
+    const annotations = { summary: "{{ $value }} degrees" };
+    await series.rules.set({ name: "Hot", query: "boiler > 90", topic: "alerts", annotations });
+    await series.rules.set({ name: "Broken", query: "SELECT v FROM gone.m", topic: "alerts" });
+    await visitor.open("alerts?db=plant");
+    await visitor.sees("room: hall · summary: 95 degrees");
+    await visitor.sees(/retention policy not found/);
+  });
+
   test("a query is autocompleted, its error is underlined, and its chart follows new points", async () => {
     const { visitor, db } = own;
     const { page } = visitor;

@@ -45,6 +45,7 @@ export function shopPages(deadId: string): readonly ShopPage[] {
     },
     { path: `series?db=telemetry#${query}`, shows: "cpu host=worker-1 mean", picture: "series" },
     { path: `series?db=telemetry&view=table#${query}`, shows: "cpu host=api-1" },
+    { path: "alerts?db=telemetry", shows: "telemetry has no rules" },
     { path: `keys?key=${named}`, shows: "Download" },
     { path: "keys?prefix=customer:&key=customer:1", shows: "Customer 1" },
     { path: "maps", shows: htmlInjectionProbe },
