@@ -1,5 +1,6 @@
-/** Stores a reading per minute for a day, and hourly summaries for a year. */
-import { open } from "cronosdb";
+/** Stores a reading per minute for a day, and hourly summaries for a year. Reports silent sensors. */
+import { defineJob, open } from "cronosdb";
+import type { AlertEvent } from "cronosdb";
 
 const minute = 60_000;
 const hour = 60 * minute;
@@ -32,13 +33,29 @@ async function printSummaries(title: string): Promise<void> {
 await db.clock.advance(hour - (db.clock.now() % hour));
 const start = db.clock.now();
 
+// A sensor is silent if it has reported in the last day, but not in the last five minutes.
+await home.rules.set({
+  name: "SilentSensor",
+  query: "last_over_time(temperature_celsius[1d]) unless last_over_time(temperature_celsius[5m])",
+  topic: "sensor-alerts",
+});
+db.jobs.work(defineJob<AlertEvent>("sensor-alerts"), {}, ({ status, labels }) => {
+  const state = status === "firing" ? "silent" : "back";
+  console.log(
+    `Minute ${(db.clock.now() - start) / minute}: the ${labels["room"]} sensor is ${state}`,
+  );
+});
+
 for (let minutes = 0; minutes < 120; minutes++) {
   await record("attic", 20 + Math.floor(minutes / 10));
-  await record("cellar", 12);
+  if (minutes < 30 || minutes >= 45) await record("cellar", 12);
   await db.clock.advance(minute);
 }
 await db.clock.advance(minute);
 await printSummaries("After two hours:");
+
+// The simulated sensors stop here.
+await home.rules.remove("SilentSensor");
 
 // A reading that arrives late corrects the summary of its hour.
 await record("cellar", 18, start + minute / 2);
