@@ -184,7 +184,8 @@ export class SeriesStorageReadView implements SeriesReadView {
     const { policyId, seriesId } = series;
     const { startHour, spans } = window;
     const at = { policyId, startHour, seriesId };
-    const blocks = spans === 0 ? [] : readBlocks(this.#snapshot, at, { ...range, spans });
+    const { from, to } = range;
+    const blocks = spans === 0 ? [] : readBlocks(this.#snapshot, at, { from, to, spans });
     return [...blocks.map(({ source }) => source), ...headSources(window, seriesId, range)];
   }
 
