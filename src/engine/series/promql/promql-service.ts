@@ -12,10 +12,9 @@ import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
-import type { Expression } from "../../../promql/ast.ts";
 import { evaluatePromql } from "../../../promql/evaluate.ts";
-import type { Evaluation } from "../../../promql/evaluate.ts";
 import { parsePromql } from "../../../promql/parse.ts";
+import type { SampleSeries } from "../../../promql/sample-source.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { QueryLimits } from "../../common/settings.ts";
 import type { MeasurementPattern } from "../access/series-keys.ts";
@@ -71,12 +70,20 @@ export interface PromqlRange {
 }
 
 export interface PromqlRequest extends MetricRequest {
-  /** The parsed `text`, if the caller has it. */
-  readonly expression?: Expression | undefined;
   /** If omitted, the query is an instant query at the current time. */
   readonly range?: PromqlRange | undefined;
   readonly lookbackMs?: number | undefined;
 }
+
+/**
+ * The result of evaluatePromql(). It is not imported, because the package's declarations include
+ * this file, and those of the evaluator need a bundled package.
+ */
+type Evaluation = { warnings: string[]; infos: string[] } & (
+  | { type: "scalar"; value: number }
+  | { type: "string"; value: string }
+  | { type: "vector" | "matrix"; series: SampleSeries[] }
+);
 
 export interface MetricTask<Piece> {
   readonly names: NameSchemeChooser;
@@ -107,8 +114,8 @@ export class PromqlService {
     encode: (result: Evaluation, range: PromqlRange) => Iterable<Piece>,
   ): AsyncGenerator<Piece, void, undefined> {
     const now = this.#deps.clock.now();
-    const { expression = parsePromql(request.text), lookbackMs } = request;
-    const { range = { start: now, end: now, stepMs: 0 } } = request;
+    const expression = parsePromql(request.text);
+    const { lookbackMs, range = { start: now, end: now, stepMs: 0 } } = request;
     const { bucketsMax, rowsMax } = this.limits;
     const steps = range.stepMs === 0 ? 1 : Math.floor((range.end - range.start) / range.stepMs) + 1;
     checkQueryLimit("max-select-buckets", steps, bucketsMax);

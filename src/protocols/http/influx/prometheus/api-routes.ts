@@ -124,8 +124,7 @@ function query(
   range: PromqlRange | undefined,
 ): JsonPieces {
   const text = parameters.text("query");
-  const expression = parseParameter("query", () => parsePromql(text));
-  const { type } = expression;
+  const { type } = parseParameter("query", () => parsePromql(text));
   if ((range?.stepMs ?? 0) > 0 && (type === "matrix" || type === "string")) {
     const shown = type === "matrix" ? "range vector" : type;
     refuse(
@@ -140,7 +139,7 @@ function query(
       ? refuse(name, `got ${parameters.text(name)}, expected 0 or more`)
       : ms || undefined;
   });
-  const request = { ...scope, text, expression, range, timeoutMs, lookbackMs };
+  const request = { ...scope, text, range, timeoutMs, lookbackMs };
   return service.query(request, (result, { start }) => encodeEvaluation(result, start, limit));
 }
 
