@@ -47,7 +47,8 @@ function builtinSubcommand(word: BuiltinCommand, { machine, exit }: CliProcessCo
     // The command parses its own arguments, so that the syntax is the same as at the shell prompt.
     .allowUnknownOption()
     .allowExcessArguments();
-  if (word.hasQuery) command.option("--db <name>", "Database of the query");
+  if (word.hasQuery || word.places.includes("query"))
+    command.option("--db <name>", "Database of the query");
   return withSession(command).action(async (options: SessionOptions) => {
     const { runBuiltinInNewSession } = await import("./shell/start.ts");
     exit(await runBuiltinInNewSession(machine, options, { word, args: command.args }));

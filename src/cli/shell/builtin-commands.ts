@@ -172,6 +172,14 @@ export const builtinCommands: readonly BuiltinCommand[] = [
     load: async () => (await import("./words/watch.ts")).watch,
   },
   {
+    name: "promql",
+    summary: "Run a PromQL query, now or over a range",
+    places: ["query"],
+    clauses: ["last", "from", "to", "every"],
+    example: "promql sum(rate(http_requests_total[5m])) last 1h every 5m",
+    load: async () => (await import("./words/promql.ts")).promql,
+  },
+  {
     name: "dead",
     summary: "List dead letters or count them by error",
     places: ["topic?", "group?"],

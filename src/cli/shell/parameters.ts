@@ -74,7 +74,8 @@ export const builtinParameters = {
   count: { help: "Only count the matches; change nothing" },
   action: { form: "ACTION", choices: ["stop", "pause", "resume"], help: "Action on the task" },
   task: { form: "TASK", kind: "count", help: "Task number" },
-  every: { form: "DURATION", kind: "duration", help: "Refresh interval; default 2s" },
+  every: { form: "DURATION", kind: "duration", help: "Time between updates (default 2s) or steps" },
+  query: { form: "QUERY", help: "A PromQL expression" },
   change: { form: "CHANGE", choices: ["set", "remove"], help: "Omit to list the limits" },
   kind: {
     form: "KIND",

@@ -3,6 +3,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { ParsedArguments } from "./arguments.ts";
 import { ServerError, didYouMeanSuffix, usageError } from "./failures.ts";
+import { tokenizePromqlArguments } from "./promql-tokens.ts";
 import { readArguments } from "./read-arguments.ts";
 import { CommandContext } from "./session.ts";
 import { namesSharedWithRedis } from "./statement.ts";
@@ -48,7 +49,8 @@ function argumentsOf(
     return Object.assign(new ParsedArguments(), { query: text });
   }
   try {
-    const tokens = typeof typed === "string" ? tokenize(typed) : typed.map(tokenFromArgument);
+    const split = word.places.includes("query") ? tokenizePromqlArguments : tokenize;
+    const tokens = typeof typed === "string" ? split(typed) : typed.map(tokenFromArgument);
     return readArguments(word, tokens, { now: Date.now(), zone });
   } catch (error) {
     throw isCronosError(error) ? usageError(error.message + redisHint(word, typed)) : error;
