@@ -66,6 +66,20 @@ describe("console actions on data", { skip: skipWithoutBrowser }, () => {
     await page.locator(".cm-line", { hasText: "LIMTI" }).waitFor();
   });
 
+  test("the editor also runs PromQL, underlines its errors, and repeats it while live", async () => {
+    const { visitor, db } = own;
+    await db.series("home").write(`climate,room=attic wind=2 ${Date.now() - 60_000}000000`);
+    await visitor.open("series?db=home");
+    await run("sum(rtae(climate_wind[$step]))");
+    await visitor.page.locator(".wrong", { hasText: "rtae" }).waitFor();
+    await run("max by (room) (climate_wind)");
+    await visitor.sees("1 series,");
+    await visitor.page.getByLabel("Line chart of the result").waitFor();
+    await visitor.press("Live");
+    await db.series("home").write("climate,room=hall wind=3");
+    await visitor.sees("2 series,");
+  });
+
   test("a link never runs a modifying statement, and DROP asks for confirmation", async () => {
     const { visitor, db } = own;
     await db.series("spare").createDatabase();

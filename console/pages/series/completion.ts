@@ -6,7 +6,7 @@ import type { Completion, CompletionContext, CompletionResult } from "@codemirro
 import { urlParam } from "../../state/address.ts";
 import { quoteLiteral } from "../../text/quoting.ts";
 import { listMeasurementKeys, listMeasurements, listTagValues, quoteIfNeeded } from "./names.ts";
-import { influxqlFunctions, influxqlKeywords, tokensOf } from "./statement.ts";
+import { isPromql, influxqlFunctions, influxqlKeywords, tokensOf } from "./statement.ts";
 
 const words: readonly Completion[] = [
   ...influxqlKeywords.map((label) => ({ label, boost: -2 })),
@@ -29,6 +29,8 @@ export async function completeInfluxql(
 ): Promise<CompletionResult | null> {
   const { from, text } = context.matchBefore(/["']?[\w$]*/) ?? { from: context.pos, text: "" };
   if (text === "" && !context.explicit) return null;
+  // The first word could still become a verb of InfluxQL.
+  if (isPromql(context.state.sliceDoc(0, from))) return null;
   const place = { database: urlParam("db") };
   const tokens = tokensOf(context.state.doc.toString());
   const before = tokens.filter((token) => token.from < from);

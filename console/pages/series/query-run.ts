@@ -1,9 +1,11 @@
 /** Runs the editor's query. Starting a new run cancels the previous run. */
 import { signal } from "@preact/signals";
 import { queryResults } from "../../api/influxql.ts";
+import { promqlResults } from "../../api/promql.ts";
+import type { PromqlRange } from "../../api/promql.ts";
 import type { StatementResult } from "../../api/series-results.ts";
 import { ApiError, toApiError } from "../../api/request.ts";
-import { ResultAccumulator } from "./result-accumulator.ts";
+import { ResultAccumulator, SERIES_MAX } from "./result-accumulator.ts";
 import type { LiveUpdateOptions } from "./result-accumulator.ts";
 import { errorPosition } from "./statement.ts";
 import type { ExpandedQuery } from "./statement.ts";
@@ -21,6 +23,11 @@ export interface QueryOutcome {
   readonly errorAt?: number | undefined;
 }
 
+export interface EditorQuery extends ExpandedQuery {
+  /** It is set if the text is PromQL. */
+  readonly promql?: PromqlRange | undefined;
+}
+
 export class QueryRun {
   readonly outcome = signal<QueryOutcome>({});
   #running: AbortController | undefined;
@@ -30,7 +37,7 @@ export class QueryRun {
     this.outcome.value = { ...this.outcome.peek(), isRunning: false };
   }
 
-  async start(query: ExpandedQuery, database: string | undefined, ends: number[]): Promise<void> {
+  async start(query: EditorQuery, database: string | undefined, ends: number[]): Promise<void> {
     this.#running?.abort();
     const { signal: ended } = (this.#running = new AbortController());
     const { answer: oldAnswer, ends: oldEnds, tookMs } = this.outcome.peek();
@@ -38,8 +45,12 @@ export class QueryRun {
     this.outcome.value = { ...old, isRunning: true };
     const answer = new ResultAccumulator();
     const began = performance.now();
+    const asked = { text: query.text, database, signal: ended };
+    const results = query.promql
+      ? promqlResults(asked, { ...query.promql, limit: SERIES_MAX })
+      : queryResults(asked);
     try {
-      for await (const result of queryResults({ text: query.text, database, signal: ended })) {
+      for await (const result of results) {
         answer.add(result);
         if (answer.cut !== undefined) break;
       }

@@ -5,6 +5,7 @@ import { SeededRandom } from "../../../src/ports/seeded-random.ts";
 import { substringRegex, quoteIdentifier, quoteLiteral } from "../../text/quoting.ts";
 import { ResultAccumulator, chartLinesOf, SERIES_MAX } from "./result-accumulator.ts";
 import {
+  isPromql,
   errorPosition,
   expandVariables,
   hasSecret,
@@ -155,4 +156,25 @@ test("a relative time range ends now, wherever its last point is", () => {
       timeRangeBounds(`SELECT v FROM m WHERE ${where}`, { from: 5, to: 7, now }),
       ends,
     );
+});
+
+test("isPromql() leaves every statement of InfluxQL to InfluxQL, also a misspelled one", () => {
+  const promql = [
+    "up",
+    "select_total",
+    'drop{a="b"}',
+    "sum by (a) (b)",
+    "a * b",
+    "a offset 5m",
+    "-1",
+  ];
+  const influxql = [
+    "",
+    " show users",
+    "SELECT*FROM a",
+    "SELCT * FROM a",
+    "DORP DATABASE a",
+    "-- a\nDROP USER b",
+  ];
+  assert.deepEqual([...promql, ...influxql].filter(isPromql), promql);
 });

@@ -15,24 +15,28 @@ import { now } from "../../state/clock.ts";
 import { refreshAfterMutation } from "../../state/poll.ts";
 import { hasSeriesAccess } from "../../state/session.ts";
 import { useStream } from "../../state/stream.ts";
+import { parseDuration } from "../../text/parse-time.ts";
 import { selectedTimeRange, copyLink, TimeRange } from "../events/time-range.tsx";
 import { QueryResultView } from "./result-view.tsx";
 import { Editor } from "./editor.tsx";
 import { addRecentQuery } from "./history.ts";
 import { QueryRun } from "./query-run.ts";
+import type { EditorQuery } from "./query-run.ts";
 import {
   expandVariables,
   hasSecret,
   isDestructive,
+  isPromql,
   isReadOnlyQuery,
   timeRangeBounds,
   chooseStepInterval,
 } from "./statement.ts";
-import type { ExpandedQuery } from "./statement.ts";
 import { RecentQueries, MeasurementTree } from "./tree.tsx";
 import { useDatabases } from "./databases.ts";
 
 const HOUR_MS = 3_600_000;
+/** PromQL has no streams, so a live chart repeats its query. */
+const PROMQL_REFRESH_MS = 5000;
 
 function span(): { readonly from: number; readonly to: number } {
   const { to = now(), from = to - HOUR_MS } = selectedTimeRange();
@@ -45,7 +49,7 @@ function step(): string {
 }
 
 function endsOf(text: string): number[] {
-  return timeRangeBounds(text, { ...span(), now: now() });
+  return timeRangeBounds(isPromql(text) ? "$range" : text, { ...span(), now: now() });
 }
 
 function streamedOf(text: string) {
@@ -55,16 +59,21 @@ function streamedOf(text: string) {
 }
 
 /** Expands $range and $step. Live queries set `isOpenEnded` to omit the upper time bound. */
-function expanded(text: string, isOpenEnded = false): ExpandedQuery {
+function expanded(text: string, isOpenEnded = false): EditorQuery {
   const { from, to } = span();
+  const promql = isPromql(text)
+    ? { from, to, stepMs: parseDuration(step()) ?? HOUR_MS }
+    : undefined;
   const range = isOpenEnded ? `time >= ${from}ms` : `(time >= ${from}ms AND time < ${to}ms)`;
-  return expandVariables(
-    text,
-    new Map([
-      ["$range", range],
-      ["$step", step()],
-    ]),
-  );
+  const values = new Map([
+    ["$range", promql ? `${to - from}ms` : range],
+    ["$step", step()],
+  ]);
+  return { ...expandVariables(text, values), promql };
+}
+
+function onlyReads(text: string): boolean {
+  return isPromql(text) || isReadOnlyQuery(text);
 }
 
 /** Manages the editor's text and the execution of its query. */
@@ -75,7 +84,7 @@ function useQuery(database: string | undefined) {
   const start = (typed: string) => run.start(expanded(typed), database, endsOf(typed));
   useEffect(() => void (text.value = linked), [linked]);
   useEffect(() => {
-    if (isReadOnlyQuery(linked)) void start(linked);
+    if (onlyReads(linked)) void start(linked);
     return () => run.stop();
   }, [linked, database, urlParam("from"), urlParam("to")]);
   const submit = (typed: string): void => {
@@ -87,17 +96,39 @@ function useQuery(database: string | undefined) {
       refreshAfterMutation();
       return "";
     };
-    if (isDestructive(typed)) {
+    if (!isPromql(typed) && isDestructive(typed)) {
       openDialog(
         <Dialog title="This deletes data" action="Run it" isDanger onSubmit={change}>
           <Code>{typed}</Code>
         </Dialog>,
       );
-    } else if (!isReadOnlyQuery(typed)) void change();
+    } else if (!onlyReads(typed)) void change();
     else if (typed === linked || hasSecret(typed)) void start(typed);
     else navigate(`${currentUrlWith({}).split("#")[0]}#${new URLSearchParams({ q: typed })}`);
   };
   return { linked, text, run, submit, start };
+}
+
+function useLiveUpdates(
+  { linked, run, start }: ReturnType<typeof useQuery>,
+  database: string | undefined,
+) {
+  const isLive =
+    urlParam("live") !== undefined && onlyReads(linked) && urlParam("to") === undefined;
+  const live = useStream<StatementResult>(JSON.stringify([linked, database, step()]), {
+    open:
+      isLive && !isPromql(linked) && run.outcome.value.answer
+        ? (signal) => streamQuery({ text: expanded(linked, true).text, database, signal })
+        : undefined,
+    take: (sent) => run.update(sent, streamedOf(linked)),
+  });
+  useEffect(() => {
+    if (!isLive || !isPromql(linked)) return undefined;
+    const repeat = () => void (document.hidden || run.outcome.peek().isRunning || start(linked));
+    const timer = setInterval(repeat, PROMQL_REFRESH_MS);
+    return () => clearInterval(timer);
+  }, [isLive, linked, database]);
+  return { isLive, live };
 }
 
 export function SeriesPage() {
@@ -113,20 +144,14 @@ export function SeriesPage() {
       ),
     [database, names[0]],
   );
-  const { linked, text, run, submit, start } = useQuery(database);
+  const query = useQuery(database);
+  const { linked, text, run, submit, start } = query;
   const outcome = run.outcome.value;
-  const isLive =
-    urlParam("live") !== undefined && isReadOnlyQuery(linked) && urlParam("to") === undefined;
-  const live = useStream<StatementResult>(JSON.stringify([linked, database, step()]), {
-    open:
-      isLive && outcome.answer
-        ? (signal) => streamQuery({ text: expanded(linked, true).text, database, signal })
-        : undefined,
-    take: (sent) => run.update(sent, streamedOf(linked)),
-  });
+  const { isLive, live } = useLiveUpdates(query, database);
   const options = [
     ...new Set([...names, ...(hasSeriesAccess("admin") ? ["_server"] : []), database ?? ""]),
   ].map((name) => [name, name || "No database"] as const);
+  const explain = () => isReadOnlyQuery(text.value) && start(`EXPLAIN ANALYZE ${text.value}`);
   const liveEnds = isLive ? () => endsOf(linked) : undefined;
   const error = outcome.error ?? live.error ?? poll.error;
   return (
@@ -143,11 +168,7 @@ export function SeriesPage() {
           >
             Live
           </Button>
-          <Button
-            onClick={() => isReadOnlyQuery(text.value) && start(`EXPLAIN ANALYZE ${text.value}`)}
-          >
-            Explain
-          </Button>
+          {!isPromql(linked) && <Button onClick={explain}>Explain</Button>}
           <Button onClick={() => copyLink(span())}>Copy link</Button>
           {outcome.isRunning && <Button onClick={() => run.stop()}>Stop</Button>}
           <Button kind="primary" onClick={() => submit(text.value)}>
@@ -182,8 +203,8 @@ function FirstSteps({ isEmpty }: { readonly isEmpty: boolean }) {
   if (!isEmpty)
     return (
       <EmptyState>
-        Open a measurement and choose a field, or write a query. $range is the time range above, and
-        $step an interval that fits it.
+        Open a measurement and choose a field, or write InfluxQL or PromQL. $range is the time range
+        above, and $step an interval that fits it.
       </EmptyState>
     );
   return (

@@ -53,6 +53,17 @@ export function isReadOnlyQuery(text: string): boolean {
   return /^\s*(?:SELECT|SHOW|EXPLAIN)\b[^;]*;?\s*$/i.test(text) && !/INTO\b/i.test(text);
 }
 
+const influxqlStart =
+  /^(?:$|;|--|\/\*|(?:SELECT|SHOW|EXPLAIN|CREATE|ALTER|DROP|DELETE|GRANT|REVOKE|KILL|SET|RUN)(?![\w:{[]))/i;
+/** Matches a statement with a misspelled verb, which should get InfluxQL's error. */
+const twoNames = /^\w+\s+(?:\*\s*FROM\b|(?!(?:and|or|unless|by|without|offset|atan2)\b)[\w"])/i;
+
+/** Decides the language by the first words. PromQL only reads, so a link may run it. */
+export function isPromql(text: string): boolean {
+  const start = text.trimStart();
+  return !influxqlStart.test(start) && !twoNames.test(start);
+}
+
 export function isDestructive(text: string): boolean {
   return tokensOf(text).some(
     (token) => token.kind === "keyword" && /^(?:DROP|DELETE)$/i.test(token.text),
@@ -145,7 +156,8 @@ export function errorPosition(
   message: string,
   { text, typedAt }: ExpandedQuery,
 ): number | undefined {
-  const [, line, character] = /at line (\d+), char (\d+)/.exec(message) ?? [];
+  const [, line, character] =
+    /at line (\d+), char (\d+)/.exec(message) ?? /PromQL at (\d+):(\d+)/.exec(message) ?? [];
   if (line === undefined) return undefined;
   const before = text.split("\n").slice(0, Number(line) - 1);
   return typedAt(before.reduce((sum, each) => sum + each.length + 1, 0) + Number(character) - 1);
