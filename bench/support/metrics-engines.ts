@@ -1,6 +1,6 @@
 /**
- * Starts time series engines that accept line protocol over HTTP, each on a temporary directory:
- * CronosDB, InfluxDB and VictoriaMetrics (Debian packages influxdb and victoria-metrics).
+ * Starts time series engines, each on a temporary directory: CronosDB, and Debian's packages influxdb,
+ * victoria-metrics and prometheus.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,8 +9,9 @@ import { findServer, freePort } from "../../test/support/real-server.ts";
 import { ServerProcess } from "../../test/support/server-process.ts";
 import { withDirectory } from "./cronosdb.ts";
 
+/** The engines that accept line protocol. */
 export const engineNames = ["cronosdb", "influxdb", "victoriametrics"] as const;
-export type EngineName = (typeof engineNames)[number];
+export type EngineName = (typeof engineNames)[number] | "prometheus";
 
 export interface MetricsEngine {
   readonly name: EngineName;
@@ -26,7 +27,16 @@ export function isInstalled(name: EngineName): boolean {
   return name === "cronosdb" || findServer(programs[name]) !== undefined;
 }
 
-const programs = { influxdb: "influxd", victoriametrics: "victoria-metrics" } as const;
+const programs = {
+  influxdb: "influxd",
+  victoriametrics: "victoria-metrics",
+  prometheus: "prometheus",
+} as const;
+const readyPaths = {
+  influxdb: "/ping",
+  victoriametrics: "/health",
+  prometheus: "/-/ready",
+} as const;
 const START_MS_MAX = 30_000;
 
 /** Calls `run` with a running engine that has an empty database named "benchmark". */
@@ -68,6 +78,12 @@ async function start(name: keyof typeof programs, directory: string): Promise<St
       `-storageDataPath=${directory}`,
       "-retentionPeriod=100y",
     ],
+    prometheus: [
+      `--web.listen-address=127.0.0.1:${port}`,
+      `--storage.tsdb.path=${directory}`,
+      "--config.file=/dev/null",
+      "--web.enable-remote-write-receiver",
+    ],
   }[name];
   const child = spawn(findServer(programs[name]) ?? programs[name], arguments_, {
     stdio: "ignore",
@@ -75,7 +91,7 @@ async function start(name: keyof typeof programs, directory: string): Promise<St
   });
   const ended = once(child, "close");
   const url = `http://127.0.0.1:${port}`;
-  await answers(`${url}${name === "influxdb" ? "/ping" : "/health"}`);
+  await answers(url + readyPaths[name]);
   const hasInfluxql = name === "influxdb";
   const stop = async (): Promise<void> => {
     child.kill();
@@ -105,8 +121,9 @@ async function answers(url: string): Promise<void> {
   const end = performance.now() + START_MS_MAX;
   for (;;) {
     try {
-      await fetch(url);
-      return;
+      const { ok, status } = await fetch(url);
+      if (ok) return;
+      throw new Error(`${url} responds with ${status}`);
     } catch (error) {
       if (performance.now() > end) throw error;
       await sleep(50);

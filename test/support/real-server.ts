@@ -24,6 +24,7 @@ export type ServerName =
   | "etcd"
   | "influx"
   | "influxd"
+  | "prometheus"
   | "victoria-metrics";
 
 /** Debian puts servers into sbin, which the PATH of an ordinary user does not always have. */
