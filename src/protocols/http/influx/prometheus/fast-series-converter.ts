@@ -10,8 +10,8 @@ import {
   WIRE_TYPE_FIXED64,
   WIRE_TYPE_VARINT,
 } from "../../../../base/protobuf.ts";
+import { nameLabel } from "../../../../models/series/catalog/metric-mapping.ts";
 import { dataViewOfBytes } from "../../../../models/series/lines/byte-words.ts";
-import { nameLabel } from "./label-tags.ts";
 import { LineBytes } from "./line-bytes.ts";
 
 /** The tag of a series' labels, and of a label's name. */

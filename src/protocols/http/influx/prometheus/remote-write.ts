@@ -17,6 +17,8 @@ import {
 } from "../../../../base/protobuf.ts";
 import {
   formatSampleField,
+  labelNameToTagKey,
+  nameLabel,
   namelessMeasurement,
   staleField,
 } from "../../../../models/series/catalog/metric-mapping.ts";
@@ -26,7 +28,6 @@ import type { LineGenerator, LinePieces } from "../convert-lines.ts";
 import type { DroppedSampleCounter } from "../dropped-samples.ts";
 import { FastSeriesConverter } from "./fast-series-converter.ts";
 import { isStaleMarker } from "./stale-marker.ts";
-import { labelNameToTagKey, nameLabel } from "./label-tags.ts";
 
 /** The maximum size of the symbol table in a version 2 request. */
 const SYMBOLS_MAX = 1_000_000;
