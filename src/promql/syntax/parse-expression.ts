@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { abbreviateValue } from "../../base/invalid-argument.ts";
-import { nearestName } from "../../base/nearest-name.ts";
+import { correctObviousTypo, nearestName } from "../../base/nearest-name.ts";
 import type { Aggregation, Call, Expression, NumberLiteral } from "../ast.ts";
 import type { Grouping } from "../labels.ts";
 import { checkArguments, checkLabelArgument, checkType } from "./check-types.ts";
@@ -116,10 +116,8 @@ function unknownFunctionError(token: Token): CronosError {
   const name = token.text;
   if (experimentalFunctions.includes(name)) return experimentalError(token, `${name}()`);
   if (nativeHistogramFunctions.includes(name)) return nativeHistogramError(token, `${name}()`);
-  const nearest = nearestName(
-    name,
-    [functionSignatures, aggregationSignatures].flatMap(Object.keys),
-  );
+  const known = [functionSignatures, aggregationSignatures].flatMap(Object.keys);
+  const nearest = correctObviousTypo(name, known) ?? nearestName(name, known);
   const hint = nearest === undefined ? "" : `; did you mean ${nearest}?`;
   return syntaxError(token, `unknown function ${abbreviateValue(name)}${hint}`);
 }
