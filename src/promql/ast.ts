@@ -2,7 +2,6 @@
  * The tree of a type-checked query. It has no nodes for parentheses, and `-x` is `x * -1`.
  * Evaluation does not modify the tree, so a rule can be parsed once and evaluated many times.
  */
-import type { RE2JS } from "re2js";
 import type { Grouping, LabelMatcher } from "./labels.ts";
 import type { AggregationName, FunctionName, ValueType } from "./syntax/signatures.ts";
 
@@ -63,7 +62,7 @@ export interface Call extends Node {
   readonly name: FunctionName;
   readonly args: readonly Expression[];
   /** The compiled last argument of label_replace(). */
-  readonly pattern?: RE2JS;
+  readonly pattern?: CapturingPattern;
 }
 
 export interface Aggregation extends Node {
@@ -124,4 +123,11 @@ export function childrenOf(node: Expression): readonly Expression[] {
     default:
       return [];
   }
+}
+
+/** A part of RE2JS, which is bundled, so that the package's declarations cannot import it. */
+export interface CapturingPattern {
+  groupCount(): number;
+  namedGroups(): Record<string, number>;
+  matcher(text: string): { matches(): boolean; group(index: number): string | null };
 }

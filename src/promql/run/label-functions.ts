@@ -1,7 +1,6 @@
 /** Evaluates label_replace() and label_join(). */
-import type { RE2JS } from "re2js";
 import { must } from "../../base/assert.ts";
-import type { Call } from "../ast.ts";
+import type { Call, CapturingPattern } from "../ast.ts";
 import { labelValue, withLabel } from "../labels.ts";
 import type { Labels } from "../labels.ts";
 import { rejectingDuplicates } from "./fragments.ts";
@@ -41,7 +40,7 @@ function joiner(separator: string, sources: readonly string[]): Rewrite {
   return (labels) => sources.flatMap((name) => [separator, labelValue(labels, name)]).slice(1);
 }
 
-function replacer(pattern: RE2JS, template: string, source: string): Rewrite {
+function replacer(pattern: CapturingPattern, template: string, source: string): Rewrite {
   const parts = parseTemplate(template, pattern);
   // Consecutive series often have the same value, such as their instance.
   let previous: string | undefined;
@@ -59,7 +58,7 @@ function replacer(pattern: RE2JS, template: string, source: string): Rewrite {
 }
 
 /** Returns texts and group numbers. `$1`, `$name` and `${name}` are groups, and `$$` is `$`. */
-function parseTemplate(template: string, pattern: RE2JS): (string | number)[] {
+function parseTemplate(template: string, pattern: CapturingPattern): (string | number)[] {
   const named = new Map(Object.entries(pattern.namedGroups()));
   return template.split(/\$(\$|[\p{L}\p{Nd}_]+|\{[\p{L}\p{Nd}_]+\})/u).map((part, at) => {
     if (at % 2 === 0 || part === "$") return part;

@@ -13,8 +13,8 @@ import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
 import { evaluatePromql } from "../../../promql/evaluate.ts";
+import type { Evaluation } from "../../../promql/evaluate.ts";
 import { parsePromql } from "../../../promql/parse.ts";
-import type { SampleSeries } from "../../../promql/sample-source.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { QueryLimits } from "../../common/settings.ts";
 import type { MeasurementPattern } from "../access/series-keys.ts";
@@ -74,16 +74,6 @@ export interface PromqlRequest extends MetricRequest {
   readonly range?: PromqlRange | undefined;
   readonly lookbackMs?: number | undefined;
 }
-
-/**
- * The result of evaluatePromql(). It is not imported, because the package's declarations include
- * this file, and those of the evaluator need a bundled package.
- */
-type Evaluation = { warnings: string[]; infos: string[] } & (
-  | { type: "scalar"; value: number }
-  | { type: "string"; value: string }
-  | { type: "vector" | "matrix"; series: SampleSeries[] }
-);
 
 export interface MetricTask<Piece> {
   readonly names: NameSchemeChooser;

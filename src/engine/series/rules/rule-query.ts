@@ -3,7 +3,6 @@ import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import type { Expression } from "../../../promql/ast.ts";
 import type { Labels } from "../../../promql/labels.ts";
 import { parsePromql } from "../../../promql/parse.ts";
 import { measurementsReadBy } from "../access/series-privileges.ts";
@@ -30,13 +29,11 @@ export interface RuleQueryServices {
   select(statement: SelectStatement, request: RuleQueryRequest): AsyncIterable<QueryResultItem>;
 }
 
-/** Throws INVALID_ARGUMENT unless a rule can use the query. */
-export function parseRuleQuery(
-  text: string,
-): { readonly select: SelectStatement } | { readonly expression: Expression } {
+/** Returns undefined for PromQL. Throws INVALID_ARGUMENT unless a rule can use the query. */
+export function parseRuleQuery(text: string): SelectStatement | undefined {
   if (!/^\s*select\s/i.test(text)) {
     const expression = parsePromql(text);
-    if (["vector", "scalar"].includes(expression.type)) return { expression };
+    if (["vector", "scalar"].includes(expression.type)) return undefined;
     throw new CronosError("INVALID_ARGUMENT", "expected an instant vector or a scalar");
   }
   const [select, second] = parseQuery(text);
@@ -44,7 +41,7 @@ export function parseRuleQuery(
     throw new CronosError("INVALID_ARGUMENT", "expected one SELECT without INTO");
   // The author's permissions are checked only for the rule's database, which may also be renamed.
   const named = measurementsReadBy(select)?.find(({ database }) => database !== "");
-  if (named === undefined) return { select };
+  if (named === undefined) return select;
   const expected = "expected measurements without a database: a rule reads its own";
   throw new CronosError("INVALID_ARGUMENT", `found database ${named.database}, ${expected}`);
 }
@@ -53,10 +50,10 @@ export async function runRuleQuery(
   services: RuleQueryServices,
   request: RuleQueryRequest,
 ): Promise<RuleSample[]> {
-  const query = parseRuleQuery(request.text);
-  if ("select" in query) return newestSamples(services.select(query.select, request), request);
+  const select = parseRuleQuery(request.text);
+  if (select !== undefined) return newestSamples(services.select(select, request), request);
   const range = { start: request.time, end: request.time, stepMs: 0 };
-  const result = await services.promql({ ...request, ...query, range });
+  const result = await services.promql({ ...request, range });
   if (!("series" in result)) return [{ labels: [], value: Number(result.value) }];
   checkSeriesCount(result.series.length, request);
   return result.series.map(({ labels, values }) => ({ labels, value: Number(values[0]) }));
