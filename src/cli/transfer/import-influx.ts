@@ -10,6 +10,7 @@ import { openRepeatableInput } from "./repeatable-input.ts";
 import { listDatabases as databasesOf } from "./series-schema.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import { reportFieldTypeChangeLosses } from "./field-type-change-losses.ts";
+import { reportOmittedRuleFiles } from "./rule-files.ts";
 import { fetchSubscriptionLabels } from "./subscriptions.ts";
 import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
@@ -40,6 +41,7 @@ export async function importInflux(
         "it would send points to other hosts: use CREATE SUBSCRIPTION if needed",
       );
     }
+    await reportOmittedRuleFiles(from, database, tally);
     await reportFieldTypeChangeLosses(from, database, tally);
     const isWholeServer = database === undefined;
     return copyUsers({ from, to, databases, isWholeServer, isDryRun, isAbsent }, tally);

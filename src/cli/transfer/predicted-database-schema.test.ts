@@ -92,3 +92,13 @@ test("a live import predicts and reports all that it leaves out, and keeps -0", 
   const absent = await run({ dryRun: true, server: `127.0.0.1:${await freePort()}` });
   assert.match(absent, /assumes an empty server\n[^]*3 items written, 1 refused/);
 });
+
+test("a live import names the rule files that it leaves out", async (t) => {
+  const { http: source } = await startInProcessServer(t);
+  const { http: server } = await startInProcessServer(t);
+  const rules = "groups: [{name: g, rules: [{record: a, expr: up}, {record: b, expr: up}]}]";
+  const from = new TransferHttpClient({ server: source });
+  await runInfluxQuery(from, `CREATE DATABASE d; CREATE RULES f ON d AS '${rules}'`);
+  const summary = await runAndSummarize((tally) => importInflux(source, { server }, tally));
+  assert.equal(summary.match(/Left out: Rule file f of d;/g)?.length, 1);
+});

@@ -10,6 +10,7 @@ import { withOutputFileWriter } from "./output.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
 import type { ServerConnectionOptions } from "./transfer-http-client.ts";
 import { reportFieldTypeChangeLosses } from "./field-type-change-losses.ts";
+import { reportOmittedRuleFiles } from "./rule-files.ts";
 import { fetchSubscriptionLabels } from "./subscriptions.ts";
 import type { TransferProgressTracker } from "./transfer-progress-tracker.ts";
 
@@ -36,6 +37,7 @@ export async function runExport(
     : []) {
     tally.note(`Left out: ${itemLabel}`);
   }
+  if (format === "influx") await reportOmittedRuleFiles(link, database, tally);
   if (format === "influx" && /^https?:\/\//.test(file)) {
     const to = new TransferHttpClient({ server: file });
     await copyInflux({ from: link, to, database, isDryRun: false }, tally);
