@@ -1,4 +1,5 @@
 /** Finds the stored metrics and series that match a selector, in the catalog and the tag index. */
+import { CronosError } from "../../../base/errors.ts";
 import { memoize } from "../../../base/maps.ts";
 import { mapInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -10,6 +11,7 @@ import type {
 import type { MeasurementReadSpec } from "../../../influxql/shard-point-reader.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import {
+  exponentialBucketsField,
   mayHoldMetric,
   metricsOfMeasurement,
   nameLabel,
@@ -17,7 +19,7 @@ import {
   staleField,
 } from "../../../models/series/catalog/metric-mapping.ts";
 import type { StoredMetric } from "../../../models/series/catalog/metric-mapping.ts";
-import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
+import { fieldTypeCodes, fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import { intersectIds, subtractIds, unionIds } from "../../../models/series/index/series-ids.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import type { LabelMatcher } from "../../../promql/labels.ts";
@@ -35,6 +37,8 @@ export interface MetricScope {
   readonly measurements: () => Iterable<Measurement>;
   readonly mayRead: (measurement: string) => boolean;
   readonly names: NameSchemeChooser;
+  /** Without it, a selector of an exponential histogram's buckets finds nothing. */
+  readonly refusesNativeHistograms?: boolean;
 }
 
 export interface FoundMetric extends StoredMetric {
@@ -66,11 +70,23 @@ export class MetricFinder {
   /** Yields the metrics that can have matching series, and undefined where the caller may pause. */
   *metrics(): Generator<FoundMetric | undefined, void, undefined> {
     const meter = new StepMeter();
+    let isNative = false;
+    let hasFloats = false;
     for (const measurement of this.#scope.measurements()) {
       if (meter.add(measurement.name.length)) yield;
       if (!this.#mayHold(measurement.name) || !this.#scope.mayRead(measurement.name)) continue;
-      yield* this.#metricsOf(measurement);
+      isNative ||= this.#namesNativeHistogram(measurement);
+      for (const metric of this.#metricsOf(measurement)) {
+        hasFloats ||= metric !== undefined;
+        yield metric;
+      }
     }
+    if (!isNative || hasFloats || this.#scope.refusesNativeHistograms !== true) return;
+    const state = `${this.#exactName} is an exponential histogram, and native histograms are not supported`;
+    throw new CronosError(
+      "INVALID_ARGUMENT",
+      `${state}: query its _sum and _count, or send explicit buckets`,
+    );
   }
 
   /** Returns ids that include those of all matching series. matching() checks them. */
@@ -111,6 +127,12 @@ export class MetricFinder {
       if (!matcher.matches(labelValueFrom(origin, tags))) return undefined;
     }
     return { metric, id, tags };
+  }
+
+  #namesNativeHistogram(measurement: Measurement): boolean {
+    if (measurement.field(exponentialBucketsField)?.type !== fieldTypeCodes.string) return false;
+    const name = this.#exactName?.replace(/_bucket$/, "");
+    return name === measurement.name || name === escapeMetricName(measurement.name);
   }
 
   #mayHold(measurement: string): boolean {

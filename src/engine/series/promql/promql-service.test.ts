@@ -118,3 +118,15 @@ test("PromqlService queries are listed, can be killed, and time out", async () =
   assert.deepEqual(queries.registry.list(), []);
   await assert.rejects(late.next(), { code: "TIMEOUT" });
 });
+
+test("PromqlService refuses the buckets of an exponential histogram by name", async () => {
+  const exponential = 'count=2u,scale=0i,positive_counts="[2]" 1';
+  const { query } = await fixture([
+    `a.b ${exponential}`,
+    `c ${exponential}`,
+    "c count=3u,le_inf=3u 2",
+  ]);
+  for (const name of ["a_b", "a_b_bucket"])
+    await assert.rejects(query(`rate(${name}[1m])`), /native histograms are not supported/);
+  assert.deepEqual(await query("sum(a_b_count) + sum(c_bucket)"), ["5"]);
+});

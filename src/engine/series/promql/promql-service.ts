@@ -114,7 +114,7 @@ export class PromqlService {
       async read(context) {
         const { pacer, memory } = context;
         const result = await evaluatePromql(expression, range, {
-          source: new StoredSampleSource(context),
+          source: new StoredSampleSource({ ...context, refusesNativeHistograms: true }),
           memory,
           pace: createPace(pacer),
           ...(lookbackMs === undefined ? {} : { lookbackMs }),

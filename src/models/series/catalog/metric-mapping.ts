@@ -9,6 +9,8 @@ export const namelessMeasurement = "prom_metric_not_specified";
 export const staleField = "stale";
 /** The prefix of fields that describe an OTLP data point, and are not metrics themselves. */
 export const otlpFieldPrefix = "otel.";
+/** A field that only OTLP's exponential histograms have. Their buckets are no metrics. */
+export const exponentialBucketsField = "positive_counts";
 /** The tag of series whose points are OTLP deltas. */
 export const deltaTag = ["otel.temporality", "delta"] as const;
 
