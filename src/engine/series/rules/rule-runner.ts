@@ -181,7 +181,8 @@ export class RuleRunner {
         (values) => ({ values }),
         (error: unknown) => ({ error: toCronosError(error).message }),
       );
-      if (signal.aborted) return;
+      // The signal is aborted only when the change of the file is durable.
+      if (signal.aborted || !this.#isCurrent(file)) return;
       if ("error" in result && outcomes.get(rule.id)?.error === undefined)
         warn(`Rule "${rule.name}" on ${this.#databaseName(file)} failed: ${result.error}`);
       const evaluationMs = Math.round(clock.monotonic() - started);
@@ -211,15 +212,18 @@ export class RuleRunner {
   }
 
   #checkMayRun(file: RuleFile, database: string): void {
-    const { models, rights } = this.#deps;
-    const { revision, user, topic } = file.content;
-    const isCurrent = models.ruleFiles.get(file.databaseId, file.name)?.revision === revision;
+    const { rights } = this.#deps;
+    const { user, topic } = file.content;
     // Queries find the database by its name, so a result is unreliable after a rename.
-    if (!isCurrent || this.#databaseName(file) !== database) throw ruleChangedError();
+    if (!this.#isCurrent(file) || this.#databaseName(file) !== database) throw ruleChangedError();
     if (user === undefined) return;
     const privileges = (["READ", "WRITE"] as const).map((privilege) => ({ privilege, database }));
     const refusal = rights.refusal(user, { privileges, publishesTo: topic });
     if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `stopped: ${refusal}`);
+  }
+
+  #isCurrent({ databaseId, name, content }: RuleFile): boolean {
+    return this.#deps.models.ruleFiles.get(databaseId, name)?.revision === content.revision;
   }
 
   #databaseName({ databaseId }: RuleFile): string {
