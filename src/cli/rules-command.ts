@@ -50,7 +50,10 @@ async function loadRuleFile(file: string, { server, db, topic }: Flags): Promise
   const client = new HttpClient(url, { login: resolveLogin(parseServerUrl(url)) });
   const name = encodeURIComponent(basename(file));
   const path = `/prometheus/${encodeURIComponent(db)}/api/v1/rules/${name}`;
-  const response = await client.send({ path, query: { topic }, body: await readFile(file) });
+  const bytes = await readFile(file);
+  // An empty file is valid, but the server takes an empty body for a mistake.
+  const body = bytes.length > 0 ? bytes : "groups: []";
+  const response = await client.send({ path, query: { topic }, body });
   const text = await response.text();
   if (response.status !== 204) throw new CronosError("INVALID_ARGUMENT", extractErrorMessage(text));
 }

@@ -35,7 +35,7 @@ test("the alerts of a rule file fire once and resolve once through kill -9", asy
 
   const [bad, good] = [join(directory, "bad.yml"), join(directory, "good.yml")];
   await writeFile(bad, "group: []");
-  await writeFile(good, ruleFile);
+  await writeFile(good, `\ufeff${ruleFile}`, "utf16le");
   const exit = await runCommand([
     "rules",
     bad,
@@ -60,6 +60,12 @@ test("the alerts of a rule file fire once and resolve once through kill -9", asy
   assert.deepEqual((await get("/rules?file[]=other")).data, { groups: [] });
   assert.equal((await get("/rules?type=other")).errorType, "bad_data");
   assert.equal((await send(`${api}/rules/good.yml`, { method: "POST" })).status, 400);
+  const latin = await send(`${api}/rules/a`, {
+    method: "POST",
+    body: Buffer.from("# 20 °C", "latin1"),
+  });
+  assert.match(await latin.text(), /must be UTF-8: line 1, column 6/);
+  assert.match(await (await send("/api/v1/query?query=1")).text(), /under \/prometheus\/DATABASE/);
 
   assert.equal((await send(`${api}/rules/good.yml`, { method: "DELETE" })).status, 204);
   await crash();

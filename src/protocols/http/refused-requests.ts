@@ -52,7 +52,11 @@ export function notFoundHandler(
     const [path = ""] = request.url.split("?", 1);
     const methods = methodsOf(path);
     if (methods.length === 0) {
-      const text = `No such path: ${request.method} ${path}; see /openapi.json`;
+      const isPromql = /\/api\/v1\/(?:query|query_range|labels|status\/buildinfo)$/.test(path);
+      const advice = isPromql
+        ? "Prometheus' API is under /prometheus/DATABASE"
+        : "see /openapi.json";
+      const text = `No such path: ${request.method} ${path}; ${advice}`;
       return answer(new CronosError("NOT_FOUND", text), request, reply);
     }
     reply.header("allow", [...methods, "OPTIONS"].join(", "));

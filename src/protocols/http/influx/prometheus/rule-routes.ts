@@ -3,6 +3,7 @@ import { Readable } from "node:stream";
 import { isCronosError } from "../../../../base/errors.ts";
 import { invalidArgumentError } from "../../../../base/invalid-argument.ts";
 import { pushToMapList } from "../../../../base/maps.ts";
+import { decodeUserText } from "../../../../base/plain-text.ts";
 import { collectResultSeries } from "../../../../engine/series/results/series-rows.ts";
 import type { SeriesRow } from "../../../../engine/series/results/series-rows.ts";
 import { createRulesApi } from "../../../../engine/series/rules/rules-api.ts";
@@ -55,7 +56,10 @@ const changeRuleFile: InfluxRoute = {
     if (method === "DELETE") await api.remove(name);
     // A forgotten body would otherwise remove all rules of the file.
     else if (body.length === 0) throw invalidArgumentError("body", "", "a rule file");
-    else await api.load(name, body.toString(), { topic: query.get("topic") ?? "" });
+    else
+      await api.load(name, decodeUserText(body, "A rule file"), {
+        topic: query.get("topic") ?? "",
+      });
     return { status: 204 };
   },
 };
