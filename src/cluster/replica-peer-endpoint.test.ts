@@ -73,6 +73,16 @@ test("ReplicaPeerEndpoint forwards errors, and leaves the roster when its node s
   assert.equal(meta.roster.replicas.length, 1);
 });
 
+test("the last increment of a stopping node does not depend on other nodes", async () => {
+  const { clock, network, soon, start, meta, other } = twoShards();
+  start(1, "b");
+  for (const own of [meta, other]) own.stopping();
+  await clock.advance(500);
+  assert.equal(meta.sourceOf(1), "b");
+  network.cutOff.add("1-b");
+  assert.equal((await soon(meta.holdLog(1, 4, "b"))).newest, 9);
+});
+
 test("ReplicaPeerEndpoint sends its store to another node, and never the beginning twice", async () => {
   const { clock, network, soon, start, meta } = twoShards();
   const pieces = [

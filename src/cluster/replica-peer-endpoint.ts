@@ -188,9 +188,14 @@ export class ReplicaPeerEndpoint {
   async holdLog(
     shard: number,
     after?: number,
-    node = this.#deps.name,
+    source = this.#deps.name,
   ): Promise<Omit<LogRetentionHandle, "stream">> {
     const { name, clock, random } = this.#deps;
+    // The last increment of a stopping node needs no store. The node's own processes, which already
+    // announce that they have stopped, wait for it. Other nodes may be stopping too, and do not.
+    const isLastIncrement = this.#isStopping && after !== undefined;
+    const isLocal = isLastIncrement && nodeStoresShard(this.assignment ?? {}, shard, name);
+    const node = isLocal ? name : source;
     const id = Buffer.from(random.bytes(9)).toString("base64");
     const ask = (kind: "hold" | "release") => this.#ask({ shard, node }, { kind, id, after });
     const { held = { wholeFrom: 0, newest: 0 } } = await ask("hold");
