@@ -192,3 +192,16 @@ test("a quota of storage counts collections, and lets them shrink", async (t) =>
   await team.keys.delete("list", "set", "zset");
   await until(() => used() === empty);
 });
+
+test("the cancels of a transaction that fails make no room in a quota", async (t) => {
+  const { engine } = await setUp(t);
+  await engine.events.publishBatch(["a", "b", "c"].map(later));
+  await engine.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 3 });
+  const failing = engine.transact(({ events }) => {
+    events.cancel({ topic: "t", ids: ["a", "b", "c"] });
+    events.publish(later("d"));
+    throw new Error("Rolled back");
+  });
+  await assert.rejects(failing, /Rolled back/);
+  await assert.rejects(engine.events.publish(later("e")), refused);
+});

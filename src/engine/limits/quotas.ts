@@ -284,6 +284,7 @@ export class QuotaEnforcer {
         : computeStorageUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
     const others = operation.preparedUsage && this.#partsByOwner(operation.preparedUsage);
     const checked = Array.from(changes, ([owner, change]) => {
+      if ("topics" in owner) operation.onUndone(() => owner.topics.invalidate());
       const growth = change.growth(operation.consumedBytes, prepared?.historyBytes);
       if (prepared?.parts !== undefined && isCheckedInTotal(owner))
         prepared.parts.push(usagePartOf(owner, growth));
@@ -368,6 +369,7 @@ export class QuotaEnforcer {
     const uses = this.#usesOf(view, namespaceId);
     const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
     for (const { topics } of uses) topics.add(pending, bytes);
+    if (uses.length > 0) view.onUndone(() => uses.forEach(({ topics }) => topics.invalidate()));
     const overdrawn: NamespaceUse[] = [];
     for (const use of uses) {
       const { subject, topics } = use;

@@ -38,6 +38,7 @@ export class TopicUsageMeter {
   readonly #path: string;
   #countedAt = -Infinity;
   #cooldownMs = 0;
+  #isInvalid = false;
 
   constructor(deps: TopicUsageMeterDependencies, path: string) {
     this.#deps = deps;
@@ -45,7 +46,12 @@ export class TopicUsageMeter {
   }
 
   get isStale(): boolean {
-    return this.#deps.clock.monotonic() - this.#countedAt >= STALE_MS;
+    return this.#isInvalid || this.#deps.clock.monotonic() - this.#countedAt >= STALE_MS;
+  }
+
+  /** Must be called when an operation that may have recounted is undone, with its removals. */
+  invalidate(): void {
+    this.#isInvalid = true;
   }
 
   add(pending: number, bytes: number): void {
@@ -80,6 +86,7 @@ export class TopicUsageMeter {
     this.bytes = bytes;
     this.placement = placement;
     this.#countedAt = now;
+    this.#isInvalid = false;
     this.#cooldownMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
   }
 }

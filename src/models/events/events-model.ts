@@ -110,8 +110,8 @@ export interface EventsModelOptions {
 
 /** The events that a publish added to a namespace, as needed for quota checks. */
 export interface PublishQuotaUsage {
-  /** The stored data, including the writes of the running operation. */
-  readonly view: ReadView;
+  /** The running operation. */
+  readonly view: Transaction;
   readonly namespaceId: number;
   /** The number of added events that are not due yet. */
   readonly pending: number;
@@ -475,7 +475,7 @@ export class EventsModel implements DerivedState {
     return this.schedules.runNow(tx, { topicId: id, name });
   }
 
-  #reportStored(view: ReadView, namespaceId: number): void {
+  #reportStored(view: Transaction, namespaceId: number): void {
     const { published, pending, bytes } = this.#publisher.outcome;
     this.retention.backlog.added(published);
     if (published > 0) this.onStored?.({ view, namespaceId, pending, bytes });
