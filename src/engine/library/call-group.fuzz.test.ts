@@ -152,7 +152,8 @@ async function disturb(db: Database, random: SeededRandom): Promise<void> {
     await db.transact((tx) => void applyDeferredEventOperation(tx.events, call)).catch(String);
     const id = pick(random, [`n${random.below(60)}`, `r${random.below(6)}`]);
     const event = { topic: pick(random, workflows), id, payload: "1", in: HOUR_MS };
-    if (random.below(3) === 0) await db.events.publish(event, { allowDuplicate: true });
+    if (random.below(3) === 0)
+      await db.events.publish(event, { allowDuplicate: true }).catch(String);
   }
 }
 
@@ -208,6 +209,10 @@ async function outcomeOf(t: TestContext, seed: number, kind: Kind | "interleaved
   };
   t.mock.method(shard.drafts, "build", disturbed, { times: 2 });
   const calls = kind === "interleaved" ? interleavedCalls(random) : callsOf(random, kind);
+  if (kind === "interleaved" && random.below(2) === 0) {
+    const pendingEvents = (await db.stats()).eventsPending + random.below(150);
+    await db.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents });
+  }
   const committing = db.transactAsync(async ({ events }) => {
     for (const call of calls) {
       if (call.kind === "cancel") await events.cancel(call.selector);

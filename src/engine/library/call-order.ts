@@ -3,7 +3,7 @@
  *
  * A call overtakes another only if they commute: they are on different topics, or they have different
  * ids and one only removes or postpones an event. That holds unless a call has effects elsewhere, which depends on
- * the state at the commit: see isSelfContained().
+ * the state at the commit: see isSelfContained() and quota-room.ts.
  */
 import { forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -105,15 +105,13 @@ function mayPublish({ kind, topic }: SortableCall): boolean {
 }
 
 /**
- * Returns false if the call may affect others through a quota, a batch, a key, a parent or a child.
+ * Returns false if the call may affect others through a batch, a key, a parent or a child.
  * No sortable call links two topics, so it is enough to check before the first one.
  */
 export function isSelfContained(model: EventsModel, view: ReadView, call: SortableCall): boolean {
   const topic = model.catalog.find(topicRef(call.namespaceId, call.topic));
   if (topic !== undefined && topic.backlog.length > 0) return false;
   if (onlyAdds(call.operation)) return true;
-  // The call may free some of a quota.
-  if (model.hasQuota(view, call.namespaceId)) return false;
   // Only the end of an event or a run follows links.
   if (topic === undefined || call.kind === "startOrSignal" || call.kind === "reschedule")
     return true;
@@ -125,7 +123,7 @@ export function isSelfContained(model: EventsModel, view: ReadView, call: Sortab
   return !mayResumeText.test(run);
 }
 
-function onlyAdds(operation: DeferredEventOperation): boolean {
+export function onlyAdds(operation: DeferredEventOperation): boolean {
   if (operation.kind === "publish") return !hasReplaceOption(operation.options.replace);
   return operation.kind === "run" && operation.command.operation === "startRun";
 }

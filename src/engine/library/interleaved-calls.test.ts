@@ -5,6 +5,7 @@ import { watchGroups } from "../../../test/support/grouped-calls.ts";
 import { suspendRuns } from "../../../test/support/suspended-runs.ts";
 import { open } from "../open/open.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
+import { InterleavedCalls } from "./interleaved-calls.ts";
 
 const event = (topic: string, id: string) => ({ topic, id, payload: "1", in: 1e6 });
 const topic = "workflow.w";
@@ -123,3 +124,29 @@ test("cancels and starts of one workflow are grouped, despite another namespace'
     [[true, true], 100, 100],
   );
 });
+
+for (const [limit, isSorted] of [
+  [{ pendingEvents: 200, storageBytes: 1e7 }, true],
+  [{ pendingEvents: 199 }, false],
+] as const) {
+  test(`calls are sorted if they fit in any order: ${JSON.stringify(limit)}`, async (t) => {
+    const db = await start(t);
+    const ids = Array.from({ length: 100 }, (_, n) => `r${n}`);
+    for (const id of ids) await db.events.startRun(startRun(id).request);
+    await db.limits.set({ kind: "namespaces", name: "global" }, limit);
+    const { mock } = t.mock.method(InterleavedCalls.prototype, "apply");
+    await db.transactAsync(async ({ events }) => {
+      for (const id of ids) {
+        await events.changeRun(startRun(`new ${id}`));
+        await events.changeRun(cancelRun(id));
+      }
+    });
+    const calls = mock.calls[0]?.this;
+    assert.ok(calls instanceof InterleavedCalls);
+    const refusals = (await db.limits.list()).filter(({ refused }) => refused > 0);
+    assert.deepEqual(
+      [calls.isApplied, refusals, (await db.stats()).eventsPending],
+      [isSorted, [], 100],
+    );
+  });
+}

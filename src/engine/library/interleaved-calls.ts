@@ -12,9 +12,10 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { OpenPublishGroups } from "../events/publish-group.ts";
 import type { CallGroupDependencies } from "./call-group.ts";
 import { CallGrouper } from "./call-grouper.ts";
-import { isSelfContained, sortCalls } from "./call-order.ts";
+import { isSelfContained, onlyAdds, sortCalls } from "./call-order.ts";
 import type { SortableCall } from "./call-order.ts";
 import { PostponedEvents } from "./postponed-events.ts";
+import { withinQuotaRoom } from "./quota-room.ts";
 import { SortedPublishes } from "./sorted-publishes.ts";
 import { StartSignalGroup } from "./start-signal-group.ts";
 import { tryToApply } from "./try-to-apply.ts";
@@ -32,6 +33,8 @@ export class InterleavedCalls implements CommitPreparation {
   isApplied = false;
   readonly #deps: CallGroupDependencies;
   readonly #followsDelays: boolean;
+  readonly #namespaceIds = new Set<number>();
+  #mayFreeQuota = false;
   #alternations = 0;
   #groups: readonly SortedGroup[] = [];
   #postponed: PostponedEvents | undefined;
@@ -47,6 +50,8 @@ export class InterleavedCalls implements CommitPreparation {
     const isOtherNamespace = call.kind !== "publish" && last.namespaceId !== call.namespaceId;
     if (last.kind !== call.kind || isOtherNamespace) this.#alternations++;
     this.calls.push(call);
+    this.#namespaceIds.add(call.namespaceId);
+    this.#mayFreeQuota ||= !onlyAdds(call.operation);
   }
 
   get isNeeded(): boolean {
@@ -69,7 +74,10 @@ export class InterleavedCalls implements CommitPreparation {
     this.isApplied = tryToApply(tx, { bytesMax }, () => {
       if (this.#postponed?.areUnchanged(tx) === false) return false;
       if (!this.calls.every((call) => isSelfContained(this.#deps.model, tx, call))) return false;
-      for (const group of this.#groups) group.applyAll(tx);
+      const namespaceIds = this.#mayFreeQuota ? this.#namespaceIds : [];
+      withinQuotaRoom(this.#deps.model, { tx, namespaceIds }, () => {
+        for (const group of this.#groups) group.applyAll(tx);
+      });
       return true;
     });
     tx.onUndone(() => (this.isApplied = false));

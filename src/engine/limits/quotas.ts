@@ -12,9 +12,13 @@
  * Only new work is rejected. Consumers may exceed a limit (overdraft.ts). See docs/design/limits.md.
  */
 import { toCronosError } from "../../base/errors.ts";
-import { pushToMapList } from "../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import type { Steps } from "../../base/steps.ts";
-import type { EventsModel, PublishQuotaUsage } from "../../models/events/events-model.ts";
+import type {
+  EventsModel,
+  PublishQuotaUsage,
+  QuotaRoom,
+} from "../../models/events/events-model.ts";
 import { namespacePathFromId } from "../../models/namespaces/databases.ts";
 import { namespacePathsById } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -27,6 +31,7 @@ import type {
   WriteOutcomeListener,
 } from "../../shard/write-usage.ts";
 import type { StagedWrites } from "../../shard/staged-writes.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { WarningThrottle } from "../common/warning-throttle.ts";
@@ -158,8 +163,7 @@ export class QuotaEnforcer {
     shard.admittedGuard = this.hasStorageQuotas ? (it) => this.#countAdmitted(it) : undefined;
     shard.stager.inspect = owners.length === 0 ? undefined : (it) => this.#measureStaged(it);
     model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
-    model.hasQuota = (view, id) =>
-      model.onStored !== undefined && this.#usesOf(view, id).length > 0;
+    model.quotaRooms = (tx, namespaceIds) => this.#roomsOf(tx, namespaceIds);
     const databases = [...this.#limited("databases").values()];
     const hasPoints = databases.some(({ max }) => max.storageBytes !== undefined);
     this.#measures = hasPoints ? [...rows, ...this.#points] : rows;
@@ -384,6 +388,16 @@ export class QuotaEnforcer {
     for (const { subject } of overdrawn) subject.overdraft.note(outputBytes, { isFull: true });
   }
 
+  #roomsOf(tx: Transaction, namespaceIds: Iterable<number>): Map<number, QuotaRoom[]> {
+    const tree = this.#deps.namespaces.isChangedIn(tx) ? tx : undefined;
+    const rooms = new Map<NamespaceUse, QuotaRoom>();
+    const roomOf = (use: NamespaceUse): QuotaRoom => {
+      return getOrCreate(rooms, use, () => measureRoom(use, tree));
+    };
+    tx.onUndone(() => rooms.forEach((_, { topics }) => topics.invalidate()));
+    return new Map(Array.from(namespaceIds, (id) => [id, this.#usesOf(tx, id).map(roomOf)]));
+  }
+
   #fits(use: NamespaceUse, rowBytes: number, tree?: ReadView): boolean {
     const { topics, rows } = use;
     rows?.begin();
@@ -432,6 +446,16 @@ export class QuotaEnforcer {
 function measureRows({ rows, topics }: NamespaceUse): void {
   rows?.setTopics(topics.placement);
   rows?.begin();
+}
+
+function measureRoom(use: NamespaceUse, tree: ReadView | undefined): QuotaRoom {
+  const { max, elsewhere } = use.subject;
+  use.topics.count(tree);
+  measureRows(use);
+  return {
+    pending: (max.pendingEvents ?? Infinity) - elsewhere.pendingEvents - use.topics.pending,
+    bytes: (max.storageBytes ?? Infinity) - storageOf(use),
+  };
 }
 
 function storageOf({ subject, rows, topics }: NamespaceUse): number {

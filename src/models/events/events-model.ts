@@ -124,6 +124,9 @@ export interface PublishQuotaUsage {
   readonly outputBytes?: number;
 }
 
+/** The pending events and the bytes that a quota still allows. */
+export type QuotaRoom = Record<"pending" | "bytes", number>;
+
 export class EventsModel implements DerivedState {
   readonly capabilities: ClusterCapabilities;
   readonly catalog: TopicCatalog;
@@ -156,8 +159,9 @@ export class EventsModel implements DerivedState {
   onPublished: ((topicId: number, events: number) => void) | undefined;
   /** Called in the operation that publishes or reschedules events; may throw to undo it. */
   onStored: ((events: PublishQuotaUsage) => void) | undefined;
-  /** Returns whether `onStored` counts the events of a namespace towards a quota. */
-  hasQuota: (view: ReadView, namespaceId: number) => boolean = () => false;
+  /** Returns the room in the quotas of each namespace. A shared quota is the same object. */
+  quotaRooms: (tx: Transaction, namespaceIds: Iterable<number>) => Map<number, QuotaRoom[]> = () =>
+    new Map();
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #random: Random;

@@ -1,0 +1,33 @@
+/**
+ * Calls that free some of a quota and calls that use it commute only if the quota refuses none of
+ * them in any order. That is so if all additions fit before anything is freed.
+ */
+import { CronosError } from "../../base/errors.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+
+/** Runs `apply`, which fails if it adds more than the quotas of the namespaces have room for now. */
+export function withinQuotaRoom(
+  model: EventsModel,
+  { tx, namespaceIds }: { readonly tx: Transaction; readonly namespaceIds: Iterable<number> },
+  apply: () => void,
+): void {
+  const { onStored } = model;
+  if (onStored === undefined) return apply();
+  const rooms = model.quotaRooms(tx, namespaceIds);
+  model.onStored = (usage) => {
+    for (const room of rooms.get(usage.namespaceId) ?? []) {
+      room.pending -= usage.pending;
+      room.bytes -= usage.bytes;
+      // This comes before the real check, which would count a refusal.
+      if ((usage.pending > 0 && room.pending < 0) || room.bytes < (usage.runBytes ?? 0))
+        throw new CronosError("LIMIT_EXCEEDED", "A quota depends on the order of the calls");
+    }
+    onStored(usage);
+  };
+  try {
+    apply();
+  } finally {
+    model.onStored = onStored;
+  }
+}
