@@ -32,7 +32,9 @@ export function continuousBackupConfig(values: SettingValues): ContinuousBackupC
   const { "backup-url": url, "restore-if-empty": restoresIfEmpty } = values;
   if (url === "off") {
     if (restoresIfEmpty) throw refused("restore-if-empty", "needs --backup-url");
-    if (values["backup-key"] !== "") throw refused("backup-key", "encrypts only --backup-url");
+    // The key alone is allowed, because it stays in the environment after `cronosdb restore`.
+    if (values["backup-key"] !== "" && values["backup-dir"] !== "off")
+      throw refused("backup-key", "encrypts only --backup-url, not the files in --backup-dir");
     return undefined;
   }
   if (restoresIfEmpty && isClusterNode(values)) {

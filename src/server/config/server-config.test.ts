@@ -114,3 +114,9 @@ test("buildServerConfig: --memory is divided among processes, and explicit sizes
   assert.deepEqual(sizes, [384 * 2 ** 20, 16 * 2 ** 20, 128 * 2 ** 20]);
   assert.throws(() => configOf({ memory: "64MB" }), /from 128MB/);
 });
+
+test("buildServerConfig: an unused backup key is refused only beside unencrypted backups", () => {
+  const key = { "backup-key": "a key of enough characters" };
+  assert.equal(configOf(key).continuousBackup, undefined);
+  assert.throws(() => configOf({ ...key, "backup-dir": "/b" }), /not the files in --backup-dir/);
+});
