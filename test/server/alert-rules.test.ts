@@ -15,7 +15,7 @@ const ruleFile = `groups:\r
   interval: 1s
   rules:
   - { record: "room:temp", expr: "last_over_time(temp[1d])" }
-  - { alert: Hot, expr: "room:temp > 30", annotations: { text: "it's\\n{{ $value }}" } }
+  - { alert: Hot, expr: "room:temp > 30", labels: { team: a }, annotations: { text: "it's\\n{{ $value }}" } }
 `;
 
 test("the alerts of a rule file fire once and resolve once through kill -9", async (t) => {
@@ -58,6 +58,9 @@ test("the alerts of a rule file fire once and resolve once through kill -9", asy
   assert.deepEqual([alerts.length, alerts[0].annotations], [rooms, { text: "it's\n31" }]);
   assert.deepEqual(await get("/alerts"), { status: "success", data: { alerts } });
   assert.deepEqual((await get("/rules?file[]=other")).data, { groups: [] });
+  assert.deepEqual((await get('/rules?match[]={team="b"}')).data, { groups: [] });
+  const matched = await get('/rules?match[]={team="b"}&match[]={team=~"a.*"}');
+  assert.equal(matched.data.groups[0].rules.length, 1);
   assert.equal((await get("/rules?type=other")).errorType, "bad_data");
   assert.equal((await send(`${api}/rules/good.yml`, { method: "POST" })).status, 400);
   const latin = await send(`${api}/rules/a`, {

@@ -1,11 +1,16 @@
 /** Reads the parameters of Prometheus' HTTP API from the URL and from a form. */
+import type { CancelSignal } from "../../../../base/cancellation.ts";
 import { CronosError, isCronosError } from "../../../../base/errors.ts";
 import { parseTime } from "../../../../influxql/select/compile/time-condition.ts";
 import { tryParsePromqlDuration } from "../../../../promql/duration.ts";
+import type { LabelMatcher } from "../../../../promql/labels.ts";
+import { parseSelector } from "../../../../promql/parse.ts";
+import { forEachTimeSliced } from "../convert-lines.ts";
 import type { InfluxRequest } from "../influx-route.ts";
 
 /** A form is parsed without a pause. */
 const FORM_BYTES_MAX = 1_000_000;
+const SELECTORS_MAX = 100;
 /** The range of a Date. */
 const TIME_MS_MAX = 8.64e15;
 const decimalNumber = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
@@ -44,6 +49,19 @@ export class ApiParameters {
 
   all(name: string): string[] {
     return this.#values.getAll(name);
+  }
+
+  /** Parses each `match[]`. */
+  async selectors(signal: CancelSignal | undefined): Promise<LabelMatcher[][]> {
+    const texts = this.all("match[]");
+    if (texts.length > SELECTORS_MAX) {
+      const reason = `got ${texts.length} selectors, expected at most ${SELECTORS_MAX}`;
+      throw new BadParameterError("match[]", reason);
+    }
+    const all: LabelMatcher[][] = [];
+    const parse = (text: string) => all.push(parseParameter("match[]", () => parseSelector(text)));
+    await forEachTimeSliced(texts, parse, signal);
+    return all;
   }
 
   /** Returns Unix ms. */

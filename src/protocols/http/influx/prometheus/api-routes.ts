@@ -13,9 +13,8 @@ import type {
   PromqlService,
 } from "../../../../engine/series/promql/promql-service.ts";
 import type { MetricReadingContext } from "../../../../engine/series/promql/stored-sample-source.ts";
-import type { LabelMatcher, Labels } from "../../../../promql/labels.ts";
-import { parsePromql, parseSelector } from "../../../../promql/parse.ts";
-import { forEachTimeSliced } from "../convert-lines.ts";
+import type { Labels } from "../../../../promql/labels.ts";
+import { parsePromql } from "../../../../promql/parse.ts";
 import type { InfluxResponse, InfluxRoute } from "../influx-route.ts";
 import { compressedResponse, shortOrStream } from "../response-body.ts";
 import { encodeEvaluation, encodeList } from "./api-json.ts";
@@ -25,7 +24,6 @@ import { prometheusRoutes } from "./prometheus-routes.ts";
 const basePath = "/prometheus/{database}/api/v1";
 /** Prometheus' limit on the steps of a range query. */
 const STEPS_MAX = 11_000;
-const SELECTORS_MAX = 100;
 /** Clients choose their features by this version. */
 const buildInfo = {
   version: "3.0.0",
@@ -150,11 +148,7 @@ type Lister = (
 
 async function* list({ parameters, label, scope, service }: ApiCall, lister: Lister): JsonPieces {
   const texts = parameters.all("match[]");
-  if (texts.length > SELECTORS_MAX)
-    refuse("match[]", `got ${texts.length} selectors, expected at most ${SELECTORS_MAX}`);
-  const given: LabelMatcher[][] = [];
-  const parse = (text: string) => given.push(parseParameter("match[]", () => parseSelector(text)));
-  await forEachTimeSliced(texts, parse, scope.signal);
+  const given = await parameters.selectors(scope.signal);
   const range = {
     from: parameters.time("start") ?? -Infinity,
     to: parameters.time("end") ?? Infinity,

@@ -13,8 +13,10 @@ import type {
   SeriesRulesApi,
 } from "../../../../engine/series/rules/rules-api.ts";
 import { printStatement } from "../../../../influxql/print-statement.ts";
+import type { LabelMatcher } from "../../../../promql/labels.ts";
 import { forEachTimeSliced } from "../convert-lines.ts";
 import type { InfluxBackend, InfluxRequest, InfluxResponse, InfluxRoute } from "../influx-route.ts";
+import { ApiParameters } from "./api-parameters.ts";
 import { prometheusErrorResponse } from "./api-routes.ts";
 
 const base = "/prometheus/{database}/api/v1";
@@ -25,10 +27,11 @@ const listRules: InfluxRoute = {
   path: `${base}/rules`,
   async handle(request, backend) {
     const api = rulesApiOf(request, backend);
-    const isWanted = filterOf(request);
+    const isWanted = await filterOf(request);
     const groups = new Map<string, RuleInfo[]>();
-    for (const rule of (await api.list()).filter(isWanted))
-      pushToMapList(groups, JSON.stringify([rule.file, rule.group]), rule);
+    await forEachTimeSliced(await api.list(), (rule) => {
+      if (isWanted(rule)) pushToMapList(groups, JSON.stringify([rule.file, rule.group]), rule);
+    });
     const alerts = new Map<string, ActiveAlert[]>();
     if (request.query.get("exclude_alerts") !== "true")
       for (const alert of await api.alerts()) pushToMapList(alerts, alert.ruleId, alert);
@@ -98,18 +101,28 @@ function rulesApiOf(request: InfluxRequest, { access, queries }: InfluxBackend):
   }, database);
 }
 
-function filterOf({ url, query }: InfluxRequest): (rule: RuleInfo) => boolean {
-  const type = query.get("type") || undefined;
+async function filterOf(request: InfluxRequest): Promise<(rule: RuleInfo) => boolean> {
+  const parameters = new ApiParameters(request);
+  const type = parameters.text("type") || undefined;
   if (type !== undefined && type !== "alert" && type !== "record")
     throw invalidArgumentError("type", type, '"alert" or "record"');
-  const parameters = new URLSearchParams(url.slice(url.indexOf("?") + 1));
-  const allows = (name: string, value: string) =>
-    !parameters.has(name) || parameters.has(name, value);
-  return ({ kind, name, group, file }) =>
+  const selectors = await parameters.selectors(request.signal);
+  const allows = (name: string, value: string): boolean => {
+    const allowed = parameters.all(name);
+    return allowed.length === 0 || allowed.includes(value);
+  };
+  return ({ kind, name, group, file, labels }) =>
     (type ?? kind) === kind &&
     allows("rule_name[]", name) &&
     allows("rule_group[]", group) &&
-    allows("file[]", file);
+    allows("file[]", file) &&
+    (selectors.length === 0 || matchesAny(selectors, labels));
+}
+
+/** As in Prometheus, the rule's labels are compared before their templates are expanded. */
+function matchesAny(selectors: readonly LabelMatcher[][], labels: RuleInfo["labels"]): boolean {
+  const values = new Map(Object.entries(labels));
+  return selectors.some((all) => all.every((each) => each.matches(values.get(each.name) ?? "")));
 }
 
 /** Parts of JSON text, which are produced lazily so that a long list does not hold the thread. */
