@@ -70,6 +70,19 @@ test("the alerts of a rule file fire once and resolve once through kill -9", asy
   assert.match(await latin.text(), /must be UTF-8: line 1, column 6/);
   assert.match(await (await send("/api/v1/query?query=1")).text(), /under \/prometheus\/DATABASE/);
 
+  const earlier = "groups: [{ name: old, rules: [{ record: r, expr: up }] }]";
+  await send(`${api}/rules/x%2Fgood.yml`, { method: "POST", body: earlier });
+  await writeFile(good, "");
+  const prefixed = await runCommand([
+    "rules",
+    good,
+    "--db=db",
+    "--prefix=x/",
+    `--server=${server.url("")}`,
+  ]);
+  assert.match(prefixed.stdout, /^Loaded x\/good.yml. Removed these groups .*: old\n$/);
+  assert.equal((await get("/alerts")).data.alerts.length, rooms);
+
   assert.equal((await send(`${api}/rules/good.yml`, { method: "DELETE" })).status, 204);
   await crash();
   const db = await connect(String(server.ready.grpc));
