@@ -41,7 +41,7 @@ export function checkShape(shape: Shape, value: unknown, field: string): void {
   if (!shape.accepts(value)) throw shapeError(shape, value, field);
 }
 
-function predicateShape(expected: string, accepts: Shape["accepts"]): Shape {
+export function predicateShape(expected: string, accepts: Shape["accepts"]): Shape {
   return { expected, accepts };
 }
 

@@ -30,12 +30,15 @@ import {
   oneOf,
   optional,
   orNull,
+  predicateShape,
   shapeError,
   abortSignalShape,
   textShape,
 } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
 import type { AlertRule } from "../series/rules/rules-api.ts";
+
+const durationShape = predicateShape('a duration such as "30s"', (it) => typeof it === "string");
 
 const tagsShape: Shape = {
   expected: "an object",
@@ -146,9 +149,9 @@ export const withSeriesArgumentChecks = createArgumentCheckWrapper<SeriesApi>("s
         name: textShape,
         query: textShape,
         topic: textShape,
-        for: optional(textShape),
-        keepFiringFor: optional(textShape),
-        interval: optional(textShape),
+        for: optional(durationShape),
+        keepFiringFor: optional(durationShape),
+        interval: optional(durationShape),
         labels: optional(objectShape),
         annotations: optional(objectShape),
       }),

@@ -34,6 +34,9 @@ export async function parseRuleFile(file: RuleFileInput, pace: Pace): Promise<St
     throw new CronosError("TOO_LARGE", `The ${title} has ${bytes} bytes: ${expected}`);
   }
   const root = await parseYaml(file.text, title, pace);
+  if (/^[^\n#:]*\.ya?ml$/.test(file.text)) throw root.unexpected("the file's text, not its path");
+  if (root.entries().has("apiVersion"))
+    throw root.error("found a Kubernetes resource, expected only the contents of its spec");
   const groups = new Map<string, StoredRuleGroup>();
   for (const item of root.fields(["groups"])("groups").items()) {
     const group = await readGroup(item, file, pace);

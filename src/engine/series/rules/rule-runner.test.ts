@@ -263,3 +263,11 @@ test("rules are refused while a node runs an earlier release", async (t) => {
   Object.assign(model, { capabilities: { ...model.capabilities, nodeWithout } });
   await assert.rejects(set(), { code: "OVERLOADED", message: /node n2 runs an earlier release/ });
 });
+
+test("set() names its own fields in errors", async (t) => {
+  const { set } = await startRuleFixture(t);
+  for (const field of ["query", "for", "keepFiringFor", "interval"]) {
+    const message = new RegExp(`^Invalid rule "Hot", ${field}: `);
+    await assert.rejects(set({ [field]: "a = 1" }), { code: "INVALID_ARGUMENT", message });
+  }
+});

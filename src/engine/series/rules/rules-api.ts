@@ -2,6 +2,7 @@
  * The library's interface to alert and recording rules. It runs InfluxQL statements, so that all
  * protocols have the same behaviour and permissions.
  */
+import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import type { SeriesRow } from "../results/series-rows.ts";
 
@@ -118,7 +119,10 @@ export function createRulesApi(
     load,
     set: async ({ name, query, topic, interval, keepFiringFor, ...rest }) => {
       const rule = { alert: name, expr: query, keep_firing_for: keepFiringFor, ...rest };
-      await load(name, JSON.stringify({ groups: [{ name, interval, rules: [rule] }] }), { topic });
+      const file = JSON.stringify({ groups: [{ name, interval, rules: [rule] }] });
+      await load(name, file, { topic }).catch((error: unknown) => {
+        throw withoutFilePosition(error, name);
+      });
     },
     remove: async (name) => {
       await run({ kind: "drop rules", name, database });
@@ -126,6 +130,20 @@ export function createRulesApi(
     list: async () => (await run({ kind: "show rules", database })).map(decodeRow<RuleInfo>),
     alerts: async () => (await run({ kind: "show alerts", database })).map(decodeRow<ActiveAlert>),
   };
+}
+
+/** Rewords an error about the file that set() generates, which its caller has never seen. */
+function withoutFilePosition(error: unknown, name: string): unknown {
+  if (!isCronosError(error, "INVALID_ARGUMENT")) return error;
+  const group = `: group "${name}", `;
+  const at = error.message.indexOf(group);
+  if (at < 0) return error;
+  const problem = error.message
+    .slice(at + group.length)
+    .replace(`rule "${name}", `, "")
+    .replace(/^expr:/, "query:")
+    .replace(/^keep_firing_for:/, "keepFiringFor:");
+  return new CronosError(error.code, `Invalid rule "${name}", ${problem}`);
 }
 
 /** Reverses the encoding of show-rules.ts. */

@@ -49,7 +49,11 @@ export const templateFunctions: ReadonlyMap<string, TemplateFunction> = new Map(
     urlquery: ofText(escapeUrlQuery),
     urlQueryEscape: ofText(escapeUrlQuery),
     query: ([text], query) => query(toText(text)),
-    first: ([samples]) => memberOf(samples, 0),
+    first: ([samples]) => {
+      if (Array.isArray(samples) && samples.length === 0)
+        throw new TemplateError("first needs a query's result that is not empty");
+      return memberOf(samples, 0);
+    },
     label: ([name = "", sample]) => labelOf(sample, name),
     value: ([sample]) => memberOf(sample, "Value"),
     sortByLabel: ([name = "", samples]) => {
