@@ -374,7 +374,12 @@ const series: Table = {
     revoke: [[[], "name undefined: expected text"]],
   },
   rules: {
-    set: [[[{ name: "a", query: "up", topic: "t", for: 5 }], "rule.for 5: expected text"]],
+    set: [
+      [
+        [{ name: "a", query: "up", topic: "t", for: 5 }],
+        'rule.for 5: expected a duration such as "30s"',
+      ],
+    ],
     load: [[["a"], "yaml undefined: expected text"]],
     remove: [[[], "name undefined: expected text"]],
     list: nothing,
