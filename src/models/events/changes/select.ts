@@ -66,7 +66,7 @@ export function prefixMatcher(prefix: string): EventMatcher {
   return (bytes, start, end) => {
     const id = findEventIdByteRange(bytes, start, end);
     if (id.end - id.start < wanted.length) return false;
-    return wanted.compare(bytes, id.start, id.start + wanted.length) === 0;
+    return isAt(wanted, bytes, id.start);
   };
 }
 
@@ -84,15 +84,21 @@ export function metaMatcher(meta: NonNullable<EventSelectorInput["meta"]>): Even
     reader.over(bytes, start, end);
     while (reader.next()) {
       if (reader.field !== META || reader.wireType !== 2) continue;
-      const entry = readEntry(bytes, reader.start, reader.end);
+      const { keyStart, keyEnd, valueStart, valueEnd } = readEntry(bytes, reader.start, reader.end);
       for (const [i, { key, value }] of tags.entries()) {
-        if (key.compare(bytes, entry.keyStart, entry.keyEnd) !== 0) continue;
+        if (keyEnd - keyStart !== key.length || !isAt(key, bytes, keyStart)) continue;
         // If a key occurs twice, the last value wins.
-        holds[i] = value.compare(bytes, entry.valueStart, entry.valueEnd) === 0;
+        holds[i] = valueEnd - valueStart === value.length && isAt(value, bytes, valueStart);
       }
     }
     return holds.every(Boolean);
   };
+}
+
+/** For short texts, this is several times faster than the native call of Buffer.compare(). */
+function isAt(wanted: Buffer, bytes: Buffer, start: number): boolean {
+  for (let k = 0; k < wanted.length; k++) if (wanted[k] !== bytes[start + k]) return false;
+  return true;
 }
 
 interface MetaEntry {
