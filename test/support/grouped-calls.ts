@@ -38,6 +38,10 @@ export const groupedCalls = {
       tx.changeRun({ operation: "cancelRun", request: { topic, id }, expected: true }),
   ],
   cancel: ["0 pending, 0 moved, 0 running", (tx, topic, id) => tx.cancel({ topic, ids: [id] })],
+  "cancel of several ids": [
+    "0 pending, 0 moved, 0 running",
+    (tx, topic, id) => tx.cancel({ topic, ids: [`unknown-${id}`, id] }),
+  ],
   reschedule: [
     "100 pending, 100 moved, 0 running",
     (tx, topic, id) => tx.reschedule({ topic, ids: [id] }, FAR_TIME + ids.indexOf(id)),

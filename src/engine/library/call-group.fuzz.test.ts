@@ -6,6 +6,7 @@ import { collectItems } from "../../../test/support/library-database.ts";
 import { suspendRuns } from "../../../test/support/suspended-runs.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
+import { isCronosError } from "../../base/errors.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox-rows.ts";
 import { acceptsCancel } from "../../models/events/run-data/run-types.ts";
@@ -79,7 +80,10 @@ async function fill(db: Database, random: SeededRandom): Promise<void> {
 }
 
 function callOf(random: SeededRandom, kind: Kind, target: Target): DeferredEventOperation {
-  const selector = { topic: target.topic, ids: [target.id] };
+  const others = Array.from({ length: pick(random, [0, 0, 0, 0, 0, 0, 1, 3]) }, () =>
+    target.id.startsWith("n") ? `n${random.below(200)}` : pick(random, ids),
+  );
+  const selector = { topic: target.topic, ids: [target.id, ...others] };
   if (kind === "cancel") return { kind, selector };
   if (kind === "reschedule") {
     const delayMs = random.below(30) === 0 ? -random.below(2) : HOUR_MS + random.below(3);
@@ -153,7 +157,9 @@ async function disturb(db: Database, random: SeededRandom): Promise<void> {
     const id = pick(random, [`n${random.below(60)}`, `r${random.below(6)}`]);
     const event = { topic: pick(random, workflows), id, payload: "1", in: HOUR_MS };
     if (random.below(3) === 0)
-      await db.events.publish(event, { allowDuplicate: true }).catch(String);
+      await db.events.publish(event, { allowDuplicate: true }).catch((error: unknown) => {
+        if (!isCronosError(error, "LIMIT_EXCEEDED")) throw error;
+      });
   }
 }
 

@@ -4,6 +4,7 @@
  * by one, which also gives the client the right error. See docs/design/scheduler.md.
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
@@ -34,7 +35,7 @@ export interface GroupedCall {
   readonly kind: "cancel" | "reschedule" | "cancelRun" | "cancelRunWithoutUndo" | "startOrSignal";
   readonly namespaceId: number;
   readonly topic: string;
-  readonly id: string;
+  readonly ids: readonly string[];
   readonly operation: DeferredEventOperation;
 }
 
@@ -46,6 +47,7 @@ export abstract class CallGroup implements CommitPreparation {
   protected readonly first: GroupedCall;
   /** The first call on each id, by topic. */
   protected readonly topics = new Map<string, Map<string, GroupedCall>>();
+  #idCount = 0;
 
   constructor(deps: CallGroupDependencies, first: GroupedCall) {
     this.deps = deps;
@@ -58,24 +60,29 @@ export abstract class CallGroup implements CommitPreparation {
   /** If it returns false, its changes are undone. */
   protected abstract applyTogether(tx: Transaction): boolean;
 
-  accepts({ kind, namespaceId, topic, id }: GroupedCall): boolean {
+  accepts({ kind, namespaceId, topic, ids }: GroupedCall): boolean {
     if (kind !== this.first.kind || namespaceId !== this.first.namespaceId) return false;
+    if (this.#idCount + ids.length > SELECTED_IDS_MAX) return false;
     // The cancel of a run's event may publish another one, with which the run undoes its steps.
     const isIdempotent = kind === "cancel" && !topic.startsWith(WORKFLOW_TOPIC_PREFIX);
-    return isIdempotent || kind === "startOrSignal" || this.topics.get(topic)?.has(id) !== true;
+    if (isIdempotent || kind === "startOrSignal") return true;
+    return !ids.some((id) => this.topics.get(topic)?.has(id));
   }
 
   add(call: GroupedCall): void {
     this.calls.push(call);
+    this.#idCount += call.ids.length;
     const byId = this.topics.get(call.topic) ?? new Map<string, GroupedCall>();
-    if (!byId.has(call.id)) this.topics.set(call.topic, byId.set(call.id, call));
+    this.topics.set(call.topic, byId);
+    for (const id of call.ids) if (!byId.has(id)) byId.set(id, call);
   }
 
   removeLast(): void {
     const call = this.calls.pop();
     const byId = call && this.topics.get(call.topic);
-    if (call === undefined || byId?.get(call.id) !== call) return;
-    byId.delete(call.id);
+    if (call === undefined || byId === undefined) return;
+    this.#idCount -= call.ids.length;
+    for (const id of call.ids) if (byId.get(id) === call) byId.delete(id);
     if (byId.size === 0) this.topics.delete(call.topic);
   }
 

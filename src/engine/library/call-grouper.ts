@@ -1,5 +1,8 @@
 /** Divides the calls of an async transaction into groups (call-group.ts). */
-import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
+import {
+  PREPARED_EVENTS_MIN,
+  PREPARED_RUNS_MIN,
+} from "../../models/events/changes/prepared-change.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
 import type { AnyEventInput } from "../events/events-api.ts";
 import type { CallGroup, CallGroupDependencies, GroupedCall } from "./call-group.ts";
@@ -28,8 +31,7 @@ export class CallGrouper {
   /** Adds the call to the open group or to a new one, and returns that group. */
   add(call: GroupedCall): CallGroup {
     const open = this.#open;
-    const joins = open?.accepts(call) === true && open.calls.length < SELECTED_IDS_MAX;
-    const group = (this.#open = joins ? open : this.#newGroup(call));
+    const group = (this.#open = open?.accepts(call) === true ? open : this.#newGroup(call));
     group.add(call);
     if (group instanceof StartSignalGroup && isDelayedStart(call.operation)) {
       const first = this.#delaying.get(call.topic) ?? group;
@@ -70,17 +72,26 @@ export function groupedCallOf(
   if ("selector" in operation) {
     const { kind } = operation;
     const { topic, ids, prefix, meta } = operation.selector;
-    const id = ids?.length === 1 && prefix === undefined && meta === undefined ? ids[0] : undefined;
-    if (typeof id !== "string" || typeof topic !== "string") return undefined;
-    return { kind, namespaceId, topic, id, operation };
+    if (typeof topic !== "string" || prefix !== undefined || meta !== undefined) return undefined;
+    // A call with more ids has a draft of its own.
+    const limit = topic.startsWith(WORKFLOW_TOPIC_PREFIX) ? PREPARED_RUNS_MIN : PREPARED_EVENTS_MIN;
+    if (!Array.isArray(ids) || ids.length === 0 || ids.length >= limit) return undefined;
+    if (ids.some((id) => typeof id !== "string")) return undefined;
+    return { kind, namespaceId, topic, ids, operation };
   }
   if (operation.kind !== "run" || operation.command.seenStatus !== undefined) return undefined;
   const { operation: name, request } = operation.command;
   if (name === "startRun" || name === "signalRun")
-    return { kind: "startOrSignal", namespaceId, topic: request.topic, id: request.id, operation };
+    return {
+      kind: "startOrSignal",
+      namespaceId,
+      topic: request.topic,
+      ids: [request.id],
+      operation,
+    };
   if (name !== "cancelRun") return undefined;
   const kind = request.undo === false ? "cancelRunWithoutUndo" : "cancelRun";
-  return { kind, namespaceId, topic: request.topic, id: request.id, operation };
+  return { kind, namespaceId, topic: request.topic, ids: [request.id], operation };
 }
 
 function isDelayedStart(call: DeferredEventOperation): boolean {

@@ -13,6 +13,8 @@ const cases: [calls: string, lists: number[][]][] = [
     ],
   ],
   ["cancel t a, publish t b, cancel t b, publish t c", [[0], [1, 3], [2]]],
+  ["publish t a, cancel t b c, publish t c", [[0], [1], [2]]],
+  ["cancel t a, publish t b, cancel t c b", [[0], [1], [2]]],
   ["publish t a, cancel t b, publish t b", [[0], [1], [2]]],
   ["publish t a, reschedule t b, publish t c", [[0], [1], [2]]],
   ["publish t a, reschedule t pending, publish t c", [[0, 2], [1]]],
@@ -28,10 +30,10 @@ const cases: [calls: string, lists: number[][]][] = [
 for (const [text, expected] of cases) {
   test(`sortCalls() moves only calls that commute: ${text}`, () => {
     const calls = text.split(", ").map((call) => {
-      const [kind, topic, id] = call.split(" ");
-      return { kind, topic, id, namespaceId: 0 } as SortableCall;
+      const [kind, topic, ...ids] = call.split(" ");
+      return { kind, topic, ids, namespaceId: 0 } as unknown as SortableCall;
     });
-    const lists = finishSteps(sortCalls(calls, ({ id }) => id === "pending"));
+    const lists = finishSteps(sortCalls(calls, ({ ids }) => ids[0] === "pending"));
     assert.deepEqual(
       lists.map((list) => list.map((call) => calls.indexOf(call))),
       expected,

@@ -12,6 +12,7 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
 import { isWorkflowTopic, readTextRow, runRowKey } from "../../models/events/runs/run-keys.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { mayJoinGroup } from "../events/publish-group.ts";
 import { hasReplaceOption } from "../events/publish-options.ts";
@@ -27,6 +28,9 @@ const linkedRunText = /"(?:hasChildren|parent|slot|isUncounted)":|"hasUndo":true
 
 /** Matches the row of a finished run with a key. Its cancel may undo steps, and so take a slot. */
 const mayResumeText = /^(?=.*"key":)(?=.*"finishedAt":)/s;
+
+/** What looking up an id counts as in a StepMeter. */
+const ID_LOOKUP_BYTES = 512;
 
 interface PublishCall extends Omit<GroupedCall, "kind"> {
   readonly kind: "publish";
@@ -49,12 +53,12 @@ export function sortableCallOf(
   if (operation.kind !== "publish") return groupedCallOf(namespaceId, operation);
   if (!mayJoinGroup(operation.event)) return undefined;
   const { topic, id } = operation.event;
-  return { kind: "publish", namespaceId, topic, id: String(id), operation };
+  return { kind: "publish", namespaceId, topic, ids: [String(id)], operation };
 }
 
 /**
  * Returns lists of calls of one kind, in the order in which they must be applied. `staysInPlace`
- * decides whether a reschedule leaves its event pending at its offset, and so publishes nothing.
+ * decides whether a reschedule leaves its events pending at their offsets, and so publishes nothing.
  */
 export function* sortCalls(
   calls: readonly SortableCall[],
@@ -77,16 +81,17 @@ export function* sortCalls(
     const name = topicNameOf(call);
     const topic = topics.get(name) ?? { publishing: 0, byId: new Map<string, number>() };
     // What is known about the stored run or event holds only for the first call on its id.
-    const publishes = mayPublish(call) && (topic.byId.has(call.id) || !publishesNothing(call));
-    const earliest = Math.max(topic.byId.get(call.id) ?? 0, publishes ? topic.publishing : 0);
+    const previous = call.ids.reduce((max, id) => Math.max(max, topic.byId.get(id) ?? -1), -1);
+    const publishes = mayPublish(call) && (previous >= 0 || !publishesNothing(call));
+    const earliest = Math.max(previous, publishes ? topic.publishing : 0);
     const last = lastOfKind.get(kind) ?? -1;
     const position = last >= earliest ? last : lists.length;
     (lists[position] ??= []).push(call);
     lastOfKind.set(kind, position);
     topics.set(name, topic);
-    topic.byId.set(call.id, position);
+    for (const id of call.ids) topic.byId.set(id, position);
     if (publishes) topic.publishing = position;
-    return 0;
+    return call.ids.length * ID_LOOKUP_BYTES;
   });
   return lists;
 }
@@ -115,12 +120,14 @@ export function isSelfContained(model: EventsModel, view: ReadView, call: Sortab
   // Only the end of an event or a run follows links.
   if (topic === undefined || call.kind === "startOrSignal" || call.kind === "reschedule")
     return true;
-  const link = topic.jobs.hasBatches && view.get(batchRowKeys.link(topic.id, call.id));
-  if (link !== undefined) return false;
-  const run = isWorkflowTopic(topic) ? readTextRow(view, runRowKey(topic.id, call.id)) : undefined;
-  if (run === undefined) return true;
-  if (linkedRunText.test(run)) return false;
-  return !mayResumeText.test(run);
+  return !call.ids.some((id) => isLinked(view, topic, id));
+}
+
+function isLinked(view: ReadView, topic: Topic, id: string): boolean {
+  const link = topic.jobs.hasBatches && view.get(batchRowKeys.link(topic.id, id));
+  if (link !== undefined) return true;
+  const run = isWorkflowTopic(topic) ? readTextRow(view, runRowKey(topic.id, id)) : undefined;
+  return run !== undefined && (linkedRunText.test(run) || mayResumeText.test(run));
 }
 
 export function onlyAdds(operation: DeferredEventOperation): boolean {

@@ -1,4 +1,4 @@
-/** Calls that each cancel one run or one event. They become one cancel for each topic. */
+/** Calls that each cancel one run, or events by their ids. They become one cancel for each topic. */
 import { forEachInSteps } from "../../base/steps.ts";
 import { RunCancellation } from "../../models/events/runs/run-cancellation.ts";
 import { isWorkflowTopic, readTextRow, runRowKey } from "../../models/events/runs/run-keys.ts";
@@ -90,8 +90,8 @@ export class CancelGroup extends CallGroup {
       if (count === undefined) return false;
     }
     const events = this.eventsIn(tx);
-    for (const { topic, id, operation } of this.calls) {
-      const isCancelled = this.#drafted.get(topic)?.runs?.cancelled.has(id) === true;
+    for (const { topic, ids, operation } of this.calls) {
+      const isCancelled = ids.every((id) => this.#drafted.get(topic)?.runs?.cancelled.has(id));
       if (!isCancelled) applyDeferredEventOperation(events, operation);
     }
     return true;

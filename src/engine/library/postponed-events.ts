@@ -18,14 +18,14 @@ export class PostponedEvents {
     this.#deps = deps;
   }
 
-  /** Returns false unless the reschedule postpones the only event with its id. */
-  add({ namespaceId, topic: name, id, operation }: GroupedCall): boolean {
+  /** Returns false unless the reschedule postpones the only event with each of its ids. */
+  add({ namespaceId, topic: name, ids, operation }: GroupedCall): boolean {
     const { model, clock } = this.#deps;
     if (operation.kind !== "reschedule" || !(operation.at > clock.now())) return false;
     const topic = tryOrUndefined(() => model.catalog.find(topicRef(namespaceId, name)));
-    const event = topic && model.changes.findOnlyPending(topic, id);
-    if (event === undefined) return false;
-    this.#events.push(event);
+    const events = ids.map((id) => topic && model.changes.findOnlyPending(topic, id));
+    if (!events.every((event) => event !== undefined)) return false;
+    this.#events.push(...events);
     this.#earliestAt = Math.min(this.#earliestAt, operation.at);
     return true;
   }

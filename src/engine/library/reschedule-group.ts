@@ -1,4 +1,4 @@
-/** Calls that each reschedule one event. Each has its own time, but a block is rewritten only once. */
+/** Calls that reschedule events by their ids. Each has its own time, but a block is rewritten only once. */
 import type { LocatedIds } from "../../models/events/changes/located-ids.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { createRescheduleChange } from "../events/event-lookup-and-change.ts";
@@ -31,15 +31,14 @@ export class RescheduleGroup extends CallGroup {
 
   protected applyTogether(tx: Transaction): boolean {
     for (const [name, calls] of this.topics) {
-      const times = new Map<string, number>();
-      for (const { id, operation } of calls.values()) {
+      const times = Array.from(new Set(calls.values()), ({ ids, operation }) => {
         const { at } = operation as { readonly at: number };
         // It throws if the time is invalid.
         createRescheduleChange(at, tx.now);
-        times.set(id, at);
-      }
+        return { ids, at };
+      });
       const topic = this.findTopic(name);
-      const request = { byId: times, located: this.#located.get(name) };
+      const request = { times, located: this.#located.get(name) };
       if (!topic || !this.deps.model.changes.rescheduleEach(tx, topic, request)) return false;
     }
     return true;

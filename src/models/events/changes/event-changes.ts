@@ -63,6 +63,11 @@ interface ChangeRun {
 
 type Hooks = Omit<StepHooks, "onCancelled">;
 
+interface TimeOfIds {
+  readonly ids: readonly string[];
+  readonly at: number;
+}
+
 interface ReplacedEvents {
   readonly id: string;
   readonly places: readonly EventLocation[];
@@ -145,23 +150,28 @@ export class CancelRescheduleService {
   rescheduleEach(
     tx: Transaction,
     topic: Topic,
-    { byId, located }: { byId: ReadonlyMap<string, number>; located: LocatedIds | undefined },
+    { times, located }: { times: readonly TimeOfIds[]; located: LocatedIds | undefined },
   ): boolean {
-    compileEventSelector({ topic: topic.ref, ids: [...byId.keys()] });
-    for (const id of byId.keys()) this.#backlog.publishNow(tx, topic, id);
+    const allIds = times.flatMap(({ ids }) => ids);
+    compileEventSelector({ topic: topic.ref, ids: allIds });
+    for (const id of allIds) this.#backlog.publishNow(tx, topic, id);
     const views = { tip: tx, view: tx, blocks: new RecentBlocks() };
     const known = located && currentLookups(tx, topic, located);
     const byPartition = new Map<Partition, Map<number, number>>();
-    for (const [id, at] of byId) {
-      const { places, hasMore } =
-        known?.get(id) ?? findEventsById(views, this.#dedup, { topic, id });
-      // A run with events in several partitions must see all of them changed.
-      if (hasMore || places.some((it) => it.partition !== places[0]?.partition)) return false;
-      for (const { partition, offset } of places.toSorted((a, b) => a.offset - b.offset))
+    for (const { ids, at } of times) {
+      const events: EventLocation[] = [];
+      for (const id of ids) {
+        const { places, hasMore } =
+          known?.get(id) ?? findEventsById(views, this.#dedup, { topic, id });
+        // A run with events in several partitions must see all of them changed.
+        if (hasMore || places.some((it) => it.partition !== places[0]?.partition)) return false;
+        events.push(...places);
+      }
+      for (const { partition, offset } of events.sort((a, b) => a.offset - b.offset))
         byPartition.set(partition, (byPartition.get(partition) ?? new Map()).set(offset, at));
     }
-    return [...byPartition].every(([partition, times]) =>
-      rescheduleEach(tx, { partition, times }, this.#hooks),
+    return [...byPartition].every(([partition, byOffset]) =>
+      rescheduleEach(tx, { partition, times: byOffset }, this.#hooks),
     );
   }
 

@@ -68,9 +68,9 @@ import { compileEventSelector, idMatcher } from "./select.ts";
 import type { EventSelection, EventSelectorInput } from "./select.ts";
 
 /** Fewer events are changed within about 20 ms. */
-const PREPARED_EVENTS_MIN = 1500;
+export const PREPARED_EVENTS_MIN = 1500;
 /** A run has more rows than an event, and may send messages to a page of its children. */
-const PREPARED_RUNS_MIN = 100;
+export const PREPARED_RUNS_MIN = 100;
 /** A plan is made again if its topic has changed meanwhile, for example by getting its first batch. */
 const PLANS_MAX = 3;
 
