@@ -152,6 +152,15 @@ export const heavyWork: readonly HeavyWork[] = [
     run: (client) => query(client, "SELECT percentile(v, 90), stddev(v) FROM cpu GROUP BY host"),
   },
   {
+    name: "PromQL",
+    prepare: (client) => query(client, "CREATE DATABASE m").then(() => writePoints(client, "cpu")),
+    run: ({ http, sized }) => {
+      const text = encodeURIComponent("sum(quantile_over_time(0.9, cpu_v[1h]))");
+      const range = `start=0&end=${sized(200_000)}&step=200`;
+      return request(`http://${http}/prometheus/m/api/v1/query_range?query=${text}&${range}`);
+    },
+  },
+  {
     name: "backup",
     prepare: fillKeys,
     run: ({ http }) => request(`http://${http}/api/v1/backup`),
