@@ -122,6 +122,10 @@ export class OperationTransaction implements Transaction {
     return this.#running().byteLength - this.#startBytes;
   }
 
+  hasWritten(key: Key): boolean {
+    return this.#overlay.lookup(key) !== undefined;
+  }
+
   get staged(): StagedWrites | undefined {
     return this.#staged?.writes;
   }

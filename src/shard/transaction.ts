@@ -160,6 +160,8 @@ export interface Transaction extends ConflictCheckedView {
   useReserve(bytes?: number): void;
   /** The encoded size of the writes so far. Only operations have this property. */
   readonly writtenBytes?: number;
+  /** Whether an operation has written the row, not counting staged writes and those before them. */
+  hasWritten?(key: Key): boolean;
   /** Raises the size limit to what the log record has left, for work that cannot be refused or split. */
   useWholeRecord?(): void;
   /**

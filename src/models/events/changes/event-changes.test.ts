@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
+import { OperationTransaction } from "../../../shard/operation.ts";
 import { endOffsetOfBlocksOlderThan } from "../dedup/find-event.ts";
 
 const topic = "t";
@@ -68,5 +69,35 @@ test("CancelRescheduleService changes, in batches, the events that were pending 
   assert.ok(published > 5, "Other operations must come in between");
   assert.equal((await all).changed, 6000);
   assert.equal(db.model.catalog.get(topic).pending, published);
+  await db.close();
+});
+
+test("one operation can change the events of a large block one by one", async () => {
+  const db = await EventsShard.open({ partitions: 1 });
+  await publish(db, "e", 2000);
+  const { changes, catalog } = db.model;
+  const sooner = { kind: "reschedule", at: db.clock.now() + 1000 } as const;
+  const bytes = await db.shard.execute((tx) => {
+    for (let k = 0; k < 1000; k++)
+      changes.change(tx, { topic, ids: [`e${2 * k}`] }, k % 2 === 0 ? cancel : sooner);
+    return tx.writtenBytes ?? Infinity;
+  });
+  assert.ok(bytes < 4_000_000, `It wrote ${bytes} bytes`);
+  assert.equal(catalog.get(topic).pending, 1500);
+  await db.clock.advance(2000);
+  const states = ["e1996", "e1997", "e1998"].map((id) => changes.stateOf(topic, id));
+  assert.deepEqual(await Promise.all(states), [undefined, "pending", "ready"]);
+  assert.equal(catalog.get(topic).pending, 1000);
+  await db.close();
+});
+
+test("cancels that split their block still count as freeing space", async () => {
+  const db = await EventsShard.open({ partitions: 1 });
+  await publish(db, "e", 2000);
+  await db.shard.execute((tx) => {
+    for (let k = 1000; k < 1500; k++)
+      db.model.changes.change(tx, { topic, ids: [`e${k}`] }, cancel);
+    assert.ok(tx instanceof OperationTransaction && db.shard.fitsFullDisk(tx));
+  });
   await db.close();
 });

@@ -43,7 +43,7 @@ function changed(
   const isChanged = new Uint8Array(block.count);
   for (const position of positions) isChanged[position] = 1;
   const events: unknown[] = [];
-  const pieces = buildReplacementBlocks(block, isChanged, change);
+  const pieces = buildReplacementBlocks({ block, isChanged, change });
   for (const piece of pieces) {
     assert.equal(piece.first, events.length);
     const into = Buffer.alloc(piece.size);
@@ -85,7 +85,7 @@ for (const [name, payloadBytes, pieces] of [
 test("buildReplacementBlocks() stores equal due times once", () => {
   const block = blockOf([event(0, 1), event(1, 1)], () => 1000);
   const change = { kind: "reschedule", at: 8, due: 8 } as const;
-  const [piece] = buildReplacementBlocks(block, new Uint8Array([1, 1]), change);
+  const [piece] = buildReplacementBlocks({ block, isChanged: new Uint8Array([1, 1]), change });
   assert.equal(piece?.sameDue, true);
   assert.equal(piece?.due(0), 8);
 });

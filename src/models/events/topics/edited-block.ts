@@ -2,7 +2,8 @@
  * Rewrites a block in which some events are cancelled or rescheduled.
  *
  * A large block is split when it is rewritten, so that changing the events of a large batch one by
- * one does not rewrite the whole batch each time.
+ * one does not rewrite the whole batch each time. Every rewrite counts toward the size of an
+ * operation, so one that keeps changing the same blocks splits them further.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -11,9 +12,11 @@ import { encodedBlockBytes, writeBlock } from "./block.ts";
 import type { Partition } from "./partition.ts";
 import { withScheduleTime } from "../messages/schedule-time.ts";
 
-/** A block larger than BLOCK_BYTES_MAX is split into pieces of about PIECE_BYTES. */
-const BLOCK_BYTES_MAX = 64 * 1024;
+/** A block with more than twice this many bytes of events is split into pieces of about this size. */
 const PIECE_BYTES = 32 * 1024;
+/** The size of the pieces of a block that a large operation rewrites again. */
+const SMALL_PIECE_BYTES = 1024;
+const LARGE_OPERATION_BYTES = 1024 * 1024;
 
 export type BlockChange =
   | { readonly kind: "cancel" }
@@ -43,9 +46,8 @@ export interface ReplacementBlock extends EventBlockInput {
 
 /** Returns the blocks that replace `block`. `isChanged` is 1 at each position to change. */
 export function buildReplacementBlocks(
-  block: EventBlock,
-  isChanged: Uint8Array,
-  change: BlockChanges,
+  { block, isChanged, change }: BlockEdit,
+  pieceBytes = PIECE_BYTES,
 ): ReplacementBlock[] {
   const layout = layOut(block, isChanged, change);
   const dueOf = (k: number): number => {
@@ -53,7 +55,7 @@ export function buildReplacementBlocks(
     return own?.kind === "reschedule" ? own.due : block.due(k);
   };
   const pieces: ReplacementBlock[] = [];
-  const bytesMax = layout.eventBytes > BLOCK_BYTES_MAX ? PIECE_BYTES : Number.POSITIVE_INFINITY;
+  const bytesMax = layout.eventBytes > 2 * pieceBytes ? pieceBytes : Number.POSITIVE_INFINITY;
   for (let first = 0; first < block.count;) {
     let end = first;
     let eventBytes = 0;
@@ -95,12 +97,20 @@ export function editAndStoreBlock(tx: Transaction, partition: Partition, edit: B
 
 /** Writes only the rows, and returns the number of bytes by which they grow. */
 export function writeEditedBlock(
-  rows: Pick<Transaction, "reserve">,
+  rows: Pick<Transaction, "reserve"> &
+    Partial<Pick<Transaction, "writtenBytes" | "hasWritten" | "useReserve">>,
   partition: Partition,
   { block, isChanged, change }: BlockEdit,
 ): number {
+  const isRepeated =
+    (rows.writtenBytes ?? 0) > LARGE_OPERATION_BYTES &&
+    rows.hasWritten?.(partition.blocksPrefix + encodeKeyU48(block.firstOffset)) === true;
+  const isCancel = typeof change !== "function" && change.kind === "cancel";
+  // A full disk counts every write of a new piece as growth, but must not refuse a cancel for that.
+  if (isRepeated && isCancel) rows.useReserve?.(block.bytes.length + SMALL_PIECE_BYTES);
+  const pieceBytes = isRepeated ? SMALL_PIECE_BYTES : PIECE_BYTES;
   let added = -block.bytes.length;
-  for (const piece of buildReplacementBlocks(block, isChanged, change)) {
+  for (const piece of buildReplacementBlocks({ block, isChanged, change }, pieceBytes)) {
     const key = partition.blocksPrefix + encodeKeyU48(block.firstOffset + piece.first);
     writeBlock(rows.reserve(key, piece.size), piece, piece.sameDue);
     added += piece.size;
