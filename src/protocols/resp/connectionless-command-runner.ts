@@ -6,14 +6,14 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { ReadOnlyPermissions, readOnlyHint } from "../../engine/auth/read-only.ts";
 import type { Account } from "../../engine/auth/user-store.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { allowedCommands } from "./allowed-commands.ts";
 import { ConnectedClient } from "./client.ts";
 import { waitUntilCommandMayStart } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec } from "./command.ts";
 import { dispatchRespCommand } from "./dispatch.ts";
 import type { RespRequest } from "./dispatch.ts";
-import { respReplyToJson } from "./json-reply.ts";
-import type { JsonReply } from "./json-reply.ts";
+import { respReplyToJsonText } from "./json-reply.ts";
 import { ReplyError } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import { RespServerState } from "./resp-server.ts";
@@ -57,9 +57,10 @@ export class ConnectionlessCommandRunner {
   }
 
   /**
-   * Runs a command, and resolves once the data it read or wrote is durable. Throws error replies.
+   * Runs a command, and resolves with its reply as JSON text once the data it read or wrote is
+   * durable. Throws error replies.
    */
-  run(caller: CommandCaller, command: CommandNameAndArguments): Promise<JsonReply> {
+  run(caller: CommandCaller, command: CommandNameAndArguments): Promise<string> {
     this.#check(caller, command);
     return this.#runAll(caller, [command]);
   }
@@ -68,7 +69,7 @@ export class ConnectionlessCommandRunner {
   runAtomically(
     caller: CommandCaller,
     commands: readonly CommandNameAndArguments[],
-  ): Promise<JsonReply> {
+  ): Promise<string> {
     for (const command of commands) this.#check(caller, command);
     return this.#runAll(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
   }
@@ -101,10 +102,10 @@ export class ConnectionlessCommandRunner {
   async #runAll(
     caller: CommandCaller,
     commands: readonly CommandNameAndArguments[],
-  ): Promise<JsonReply> {
+  ): Promise<string> {
     const sent: ((isSent: boolean) => void)[] = [];
     const client = this.#clientOf(caller, (callback) => sent.push(callback));
-    let last: JsonReply = null;
+    let last = "null";
     try {
       for (const command of commands) last = await this.#runOne(client, command);
     } finally {
@@ -117,7 +118,7 @@ export class ConnectionlessCommandRunner {
   async #runOne(
     client: ConnectedClient,
     [name, ...args]: CommandNameAndArguments,
-  ): Promise<JsonReply> {
+  ): Promise<string> {
     const { table, clock, clients } = this.#server;
     const spec = table.find(name);
     const reply = new ReplyWriter();
@@ -134,7 +135,9 @@ export class ConnectionlessCommandRunner {
     const { failure } = request;
     const cause = failure instanceof ReplyError ? failure.cause : failure;
     if (isCronosError(cause, "LIMIT_EXCEEDED")) throw cause;
-    return toJsonReply(reply.take() ?? Buffer.from("_\r\n"), cause);
+    const bytes = reply.take() ?? Buffer.from("_\r\n");
+    checkReply(bytes, cause);
+    return runInSlices(respReplyToJsonText(bytes), clock);
   }
 
   #clientOf(caller: CommandCaller, whenSent: ClientConnection["whenSent"]): ConnectedClient {
@@ -171,12 +174,12 @@ function needsConnection({ flags, group }: CommandSpec): boolean {
   return flags.includes("blocking") || group === "transactions";
 }
 
-function toJsonReply(bytes: Buffer, cause: unknown): JsonReply {
+function checkReply(bytes: Buffer, cause: unknown): void {
   if (bytes.length > REPLY_BYTES_MAX) {
     const text = `Reply of ${bytes.length} bytes exceeds ${REPLY_BYTES_MAX}: request less data`;
     throw new CronosError("TOO_LARGE", `${text}, or use the Redis protocol`);
   }
-  if (bytes[0] !== 0x2d) return respReplyToJson(bytes);
+  if (bytes[0] !== 0x2d) return;
   const text = bytes.toString("utf8", 1, bytes.length - 2);
   const [word = ""] = text.split(" ", 1);
   // MISCONF also stands for a read-only shard, and other shards send only the text of their reply.

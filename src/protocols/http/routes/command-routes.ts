@@ -4,7 +4,7 @@ import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { CommandNameAndArguments } from "../../resp/connectionless-command-runner.ts";
 import { decodeBase64Field } from "../event-json.ts";
-import { jsonResponseSpec, okResponse, defineRoute, defineRouteGroup } from "../route.ts";
+import { jsonResponseSpec, defineRoute, defineRouteGroup } from "../route.ts";
 import { anyJsonSchema, arraySchema, objectSchema } from "../schema.ts";
 
 const WORDS_MAX = 10_000;
@@ -42,11 +42,17 @@ const runCommand = defineRoute({
     const { account, namespace = globalNamespace.name } = caller ?? {};
     const whose = { account, namespace, address };
     const lone = await commands();
-    if (!Array.isArray(command[0])) {
-      return okResponse({ reply: await lone.run(whose, wordsOf(command, "body.command")) });
-    }
-    const list = command.map((each, at) => wordsOf(each, `body.command.${at}`));
-    return okResponse({ reply: await lone.runAtomically(whose, list) });
+    const reply = Array.isArray(command[0])
+      ? await lone.runAtomically(
+          whose,
+          command.map((each, at) => wordsOf(each, `body.command.${at}`)),
+        )
+      : await lone.run(whose, wordsOf(command, "body.command"));
+    return {
+      status: 200,
+      body: `{"reply":${reply}}`,
+      contentType: "application/json; charset=utf-8",
+    };
   },
 });
 
