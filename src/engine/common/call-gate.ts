@@ -75,6 +75,11 @@ export class CallGate {
     return new Promise((resolve) => this.enter(() => resolve((async () => call())())));
   }
 
+  /** Returns the result of a call. A client in this process may get it in a later time slice. */
+  paced<T>(result: T): T {
+    return result;
+  }
+
   /** Makes later calls wait until `work` has succeeded or failed. */
   hold(work: Promise<unknown>): void {
     this.#hold(work);
@@ -129,7 +134,7 @@ export function gatedIterator<T>(
     });
   };
   const gated: AsyncIterableIterator<T, undefined> = {
-    next: () => (gate.isOpen ? next() : inTurn(next)),
+    next: () => gate.paced(gate.isOpen ? next() : inTurn(next)),
     // A step that is still waiting could otherwise open a cursor that nothing closes.
     return: () => (waiting === 0 ? end() : inTurn(end)),
     [Symbol.asyncIterator]: () => gated,

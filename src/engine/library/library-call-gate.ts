@@ -1,8 +1,22 @@
 /** The gate of an embedded client. It finds the lane of each call from the call's async context. */
+import { pacerOf } from "../../ports/call-pacer.ts";
+import type { CallPacer } from "../../ports/call-pacer.ts";
+import type { SchedulerClock } from "../../ports/scheduler.ts";
 import { CallGate } from "../common/call-gate.ts";
 import { isInReservingTransaction } from "./transaction-limiter.ts";
 
 export class LibraryCallGate extends CallGate {
+  readonly #pacer: CallPacer;
+
+  constructor(clock: SchedulerClock) {
+    super(clock);
+    this.#pacer = pacerOf(clock);
+  }
+
+  override paced<T>(result: T): T {
+    return result instanceof Promise ? (this.#pacer.paced(result) as T) : result;
+  }
+
   override get isOpen(): boolean {
     return super.isOpen || (isInReservingTransaction() && this.priorityLane.isOpen);
   }

@@ -4,6 +4,7 @@
  * take several ticks of the event loop.
  */
 import { CronosError } from "../../base/errors.ts";
+import { pacerOf } from "../../ports/call-pacer.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { BucketCallExecutor } from "../documents/library/bucket-call-executor.ts";
@@ -35,6 +36,9 @@ import { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { LibrarySession } from "./library-session.ts";
 import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
 import type { CommandItemLimitOptions } from "../operations/item-limit.ts";
+
+/** A short transaction does not pause, because others could conflict with it meanwhile. */
+const UNPACED_CALLS = 16;
 
 interface Target {
   readonly conversation: LibrarySession;
@@ -81,11 +85,14 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
     this.#limit = limit;
   }
 
-  lend(tracksCalls = true): TransactionAttempt<AsyncTransactionWithoutJobs> {
+  lend(tracksCalls = true, mayPause = false): TransactionAttempt<AsyncTransactionWithoutJobs> {
     const calls = tracksCalls ? new TransactionCallTracker() : undefined;
     let isOver = false;
+    let count = 0;
     const enqueue: Target["enqueue"] = (name, call) => {
       if (isOver) return Promise.reject(transactionEndedError(name));
+      if (mayPause && ++count > UNPACED_CALLS)
+        this.#lastCall = this.#lastCall.then(() => pacerOf(this.#clock).pause());
       return this.#enqueue(() => {
         const result = call();
         const mayHaveRead = result instanceof Promise && !isDeferredOperation(name);
@@ -121,7 +128,7 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
    * Commits without storing a token for outcome lookups, since an in-process reply cannot be lost.
    */
   commit(): Promise<void> {
-    return this.#enqueue(() => this.#session.commit());
+    return pacerOf(this.#clock).paced(this.#enqueue(() => this.#session.commit()));
   }
 
   async rollback(): Promise<boolean> {

@@ -47,7 +47,7 @@ interface Target {
 function inTurn(name: string): OperationRunner<Target> {
   const call = createMethodInvoker(name);
   return ({ gate, api }, args) => {
-    if (gate.isOpen) return call(api, args);
+    if (gate.isOpen) return gate.paced(call(api, args));
     const copied = copyArguments(args);
     return gate.pass(async () => call(api, copied));
   };
@@ -163,7 +163,7 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
     bucket: (name) => db.bucket(name, gate),
     zmap: (name) => orderedZMap({ gate, api: db.zmap(name, gate) }),
     series: (name) => orderedSeries({ gate, api: db.series(name) }),
-    transact: (operation) => gate.pass(() => db.transact(operation, gate)),
+    transact: (operation) => gate.paced(gate.pass(() => db.transact(operation, gate))),
     transactAsync: (operation, options) => gate.pass(() => db.transactAsync(operation, options)),
     transactAtomic: (bind, options) => gate.pass(() => db.transactAtomic(bind, options)),
     compact: (options) => gate.pass(() => db.compact(options)),

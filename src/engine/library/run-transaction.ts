@@ -22,6 +22,8 @@ import { RealRandom } from "../../ports/real-random.ts";
 import { sleep } from "../../ports/sleep.ts";
 
 const TRIES_DEFAULT = 20;
+/** The last of these reserves its rows (shard/row-reservations.ts). */
+const PAUSING_TRIES_MAX = 4;
 /**
  * The minimum time spent querying a commit's outcome. The limit is a duration rather than a count,
  * because each query to a frozen server lasts until its connection times out.
@@ -87,8 +89,11 @@ export interface TransactionConnection<Tx> {
    * reply needs all shards.
    */
   readonly avoidsMetaShard?: boolean;
-  /** A caller that awaits each call can pass false, so that allDone() has nothing to track. */
-  lend(tracksCalls?: boolean): TransactionAttempt<Tx>;
+  /**
+   * A caller that awaits each call needs no tracking for allDone(). With `mayPause`, an embedded
+   * database lets other work run between the calls.
+   */
+  lend(tracksCalls?: boolean, mayPause?: boolean): TransactionAttempt<Tx>;
   begin(isExclusive: boolean): Promise<void>;
   /**
    * Commits the open transaction. If none is open, queries the outcome for `token` instead. If the
@@ -128,6 +133,9 @@ export async function runTransaction<Tx, Result>(
   if (!(retryMs >= 0)) {
     throw new CronosError("INVALID_ARGUMENT", `Option retryMs must be 0 or more: ${retryMs}`);
   }
+  // A pause lets others conflict with the transaction, which must not make it run out of tries. All
+  // writers wait for an exclusive one, so a pause would only delay them further.
+  let pausingTries = exclusive ? 0 : Math.min(tries - 1, PAUSING_TRIES_MAX);
   // A function may rely on running only once, or on other writers being blocked when it starts.
   const eager = exclusive || tries === 1 ? undefined : provider.pipelining?.();
   let done = eager && (await tryOnce(eager, eager.begin(false)));
@@ -161,7 +169,7 @@ export async function runTransaction<Tx, Result>(
       () => true,
       () => false,
     );
-    const transactionAttempt = connection.lend();
+    const transactionAttempt = connection.lend(true, pausingTries-- > 0);
     let result: Result;
     try {
       result = await run(transactionAttempt.lent);

@@ -5,7 +5,7 @@ import type { BucketCallExecutor } from "./bucket-call-executor.ts";
 
 export function gatedBucketCalls(source: BucketCallExecutor, gate: CallGate): BucketCallExecutor {
   return {
-    call: (call) => gate.pass(() => source.call(call)),
+    call: (call) => gate.paced(gate.pass(() => source.call(call))),
     read: (call) => gatedIterator(gate, () => source.read(call)),
     watch: (bucket, after) => gatedIterator(gate, () => source.watch(bucket, after)),
   };
