@@ -5,6 +5,7 @@ import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { SeriesModel } from "../../../../test/support/series-model.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
+import { BlockMerger } from "./merger.ts";
 import { SeriesStorage } from "./storage.ts";
 
 const all = { from: -(2n ** 62n), to: 2n ** 62n };
@@ -122,5 +123,16 @@ test("BlockMerger skips overlapping blocks that are too large to merge", async (
   const [window] = storage.windows(1);
   assert.deepEqual([window?.stats.blocks, window?.stats.seals], [4, 0]);
   check(1);
+  await close();
+});
+
+test("BlockMerger rewrites only a few hundred small blocks in one step", async (t) => {
+  const { storage, write, close } = await opened();
+  const ids = Array.from({ length: 1000 }, (_, i) => i + 1);
+  for (const time of [1, 2]) await write(ids.flatMap((id) => series(id, 1, () => time)));
+  const step = t.mock.method(BlockMerger.prototype, "step");
+  await storage.merge();
+  assert.equal(storage.windows(1)[0]?.stats.blocks, 1000);
+  assert.ok(step.mock.callCount() >= 7);
   await close();
 });

@@ -43,6 +43,8 @@ const SMALL_POINTS = 64;
  */
 const ROWS_PER_OPERATION = 2048;
 const ROWS_OF_SERIES = 256;
+/** Decoding and rewriting a row takes about as long as passing this many. */
+const MERGED_ROW_COST = 8;
 
 /** Merges the blocks of one window, step by step. */
 export class BlockMerger {
@@ -97,11 +99,11 @@ export class BlockMerger {
       const { seriesId: next } = readBlockKey(row[0]);
       if (next !== seriesId) {
         if (mergeRows(edit, seriesId, rows)) return seriesId;
+        read += rows.length > 1 ? rows.length * MERGED_ROW_COST : 1;
         if (read >= ROWS_PER_OPERATION || edit.isFull) return next;
         rows = [];
         seriesId = next;
       }
-      read++;
       rows.push(row);
       if (rows.length > ROWS_OF_SERIES) return this.#mergeFrom(tx, edit, seriesId);
     }
