@@ -32,7 +32,7 @@ export const RETRY_PRIORITY_WAITS_MAX = 3;
  * PRIORITY_MS_MAX.
  */
 const IDLE_MS_MAX = 1_000;
-const PRIORITY_MS_MAX = 10_000;
+export const PRIORITY_MS_MAX = 10_000;
 /**
  * Each condition extends the idle time. A client prepares thousands of calls on runs before it sends
  * the first, and the commit drafts them before it tests the conditions.

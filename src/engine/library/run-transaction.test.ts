@@ -208,3 +208,22 @@ test("runTransaction() rethrows an UNAVAILABLE of the function's own", async () 
   const failed = runTransaction(serverWith([]).lane, () => Promise.reject(down), {});
   await assert.rejects(failed, (error) => error === down);
 });
+
+for (const [attemptMs, pausing] of [
+  [9000, 4],
+  [11_000, 1],
+] as const) {
+  test(`of conflicting attempts that take ${attemptMs} ms, ${pausing} may pause`, async (t) => {
+    const clock = new SimulatedClock();
+    const connection = await serverWith(Array<Fate>(5).fill("conflict")).lane.connected();
+    const lend = t.mock.method(connection, "lend");
+    const work = () => new Promise<void>((resolve) => clock.after(attemptMs, resolve));
+    const running = runTransaction({ clock, connected: async () => connection }, work, {});
+    await clock.advance(100_000);
+    await running;
+    assert.deepEqual(
+      lend.mock.calls.map((call) => call.arguments[1]),
+      Array.from({ length: 6 }, (_, n) => n < pausing),
+    );
+  });
+}

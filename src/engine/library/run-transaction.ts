@@ -20,6 +20,7 @@ import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { sleep } from "../../ports/sleep.ts";
+import { PRIORITY_MS_MAX } from "../../shard/retry-priorities.ts";
 
 const TRIES_DEFAULT = 20;
 /** The last of these reserves its rows (shard/row-reservations.ts). */
@@ -143,8 +144,11 @@ export async function runTransaction<Tx, Result>(
   let outages = 0;
   let outageEnd: number | undefined;
   for (let count = 1; ; count++) {
+    const startedAt = clock.monotonic();
     done ??= must(await tryOnce(await beginOn(provider, exclusive, retryMs)));
     if ("result" in done) return done.result;
+    // No priority or reservation would last for another such attempt.
+    if (clock.monotonic() - startedAt > PRIORITY_MS_MAX) pausingTries = 0;
     if (done.isOutage === true) {
       outages++;
       outageEnd ??= clock.monotonic() + retryMs;
