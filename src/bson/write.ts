@@ -25,6 +25,8 @@ import type { BsonArray, BsonDocument, BsonValue } from "./types.ts";
 const FIRST_BYTES = 512;
 const OLD_BINARY = 2;
 const SHORT_TEXT = 24;
+/** A loop copies this many bytes faster than subarray() and set(). */
+const SHORT_COPY_BYTES = 32;
 const DIGIT_ZERO = 0x30;
 
 /**
@@ -53,17 +55,27 @@ export class BsonWriter {
    * the cost.
    */
   item(index: number, value: BsonValue): void {
+    this.#itemHeader(bsonTypeOf(value), index);
+    this.#value(value);
+  }
+
+  /** Writes an array element with a value that is in BSON already. */
+  rawItem(index: number, value: RawValue): void {
+    this.#itemHeader(value.type, index);
+    this.#copy(value.bytes, value.at, value.end);
+  }
+
+  #itemHeader(type: number, index: number): void {
     let digits = 1;
     for (let next = 10; next <= index; next *= 10) digits++;
     this.#reserve(digits + 2);
     const bytes = this.#bytes;
-    bytes[this.#at] = bsonTypeOf(value);
+    bytes[this.#at] = type;
     for (let at = digits, left = index; at > 0; at--, left = Math.floor(left / 10)) {
       bytes[this.#at + at] = DIGIT_ZERO + (left % 10);
     }
     bytes[this.#at + digits + 1] = 0;
     this.#at += digits + 2;
-    this.#value(value);
   }
 
   /** Writes a field with a value that is in BSON already. */
@@ -278,6 +290,13 @@ export class BsonWriter {
 
   #copy(bytes: Uint8Array, at: number, end: number): void {
     this.#reserve(end - at);
+    if (end - at <= SHORT_COPY_BYTES) {
+      const into = this.#bytes;
+      let to = this.#at;
+      for (let from = at; from < end; from++) into[to++] = bytes[from] as number;
+      this.#at = to;
+      return;
+    }
     this.#bytes.set(at === 0 && end === bytes.length ? bytes : bytes.subarray(at, end), this.#at);
     this.#at += end - at;
   }

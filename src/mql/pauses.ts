@@ -137,6 +137,12 @@ export function shouldYieldToEventLoop(): boolean {
   return true;
 }
 
+/** Counts `units` of work, and then works like shouldYieldToEventLoop(). */
+export function shouldYieldAfter(units: number): boolean {
+  cpuWorkMeter.done += units;
+  return shouldYieldToEventLoop();
+}
+
 /** Whether the running call can be interrupted, and so needs no limit. */
 export function isCurrentCallInterruptible(): boolean {
   return state.stopAt !== NEVER || state.frame !== undefined;

@@ -7,7 +7,8 @@ import type { Key } from "../../base/key.ts";
 import { ElementCursor, findElement, readDocument, readField } from "../../bson/read.ts";
 import { Binary, BsonDate, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { encodeDocument } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
+import type { BsonWriter } from "../../bson/write.ts";
 import type { PathSegments } from "../../mql/update/described-path.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -149,7 +150,9 @@ export function trimChangeToWriteLimit(change: StoredChange): StoredChange {
   const old = before?.length ?? 0;
   // The update description is never larger than the new document, so it need not be measured.
   if (old + after.length <= bytesLeft) return change;
-  const described = description ? encodeDocument(description.updatedFields).length : 0;
+  const described = description
+    ? buildBsonDocument((writer) => writeUpdatedFields(writer, description)).length
+    : 0;
   if (old + described <= bytesLeft) return change;
   return { ...change, before: undefined, after: described <= bytesLeft ? after : undefined };
 }
@@ -278,16 +281,29 @@ export function encodeChange(change: StoredChange, now: number): Buffer {
   setBytes("w", change.was && encodeBucket(change.was));
   setBytes("s", change.is && encodeBucket(change.is));
   if (to !== undefined) fields.set("r", [to.namespace, to.bucket]);
-  if (description !== undefined) {
-    const { updatedFields, removedFields, truncatedArrays, ambiguousPaths } = description;
-    const truncated = truncatedArrays.map(({ field, newSize }) => [field, newSize]);
-    const descriptionFields = [updatedFields, [...removedFields], truncated];
-    fields.set(
-      "u",
-      ambiguousPaths === undefined ? descriptionFields : [...descriptionFields, ambiguousPaths],
-    );
-  }
-  return encodeDocument(fields);
+  return buildBsonDocument((writer) => {
+    for (const [name, value] of fields) writer.field(name, value);
+    if (description !== undefined) writeDescription(writer, description);
+  });
+}
+
+function writeDescription(writer: BsonWriter, description: UpdateDescription): void {
+  const { removedFields, truncatedArrays, ambiguousPaths } = description;
+  const truncated = truncatedArrays.map(({ field, newSize }) => [field, newSize]);
+  writer.beginArray("u");
+  writer.beginDocument("0");
+  writeUpdatedFields(writer, description);
+  writer.end();
+  writer.item(1, removedFields);
+  writer.item(2, truncated);
+  if (ambiguousPaths !== undefined) writer.item(3, ambiguousPaths);
+  writer.end();
+}
+
+function writeUpdatedFields(writer: BsonWriter, description: UpdateDescription): void {
+  const { rawFields } = description;
+  if (rawFields !== undefined) for (const [path, value] of rawFields) writer.rawField(path, value);
+  else for (const [path, value] of description.updatedFields) writer.field(path, value);
 }
 
 export function decodeChange(

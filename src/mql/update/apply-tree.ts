@@ -8,10 +8,13 @@ import { readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { formatFieldForError } from "../format-value-for-error.ts";
+import { shouldYieldAfter } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 import { checkNestingDepth, rejectDollarPrefixedFields } from "./check-document.ts";
 import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";
-import type { FieldModifier, FieldErrorContext } from "./modifier.ts";
+import type { PausableChange, ValueChange, FieldModifier, FieldErrorContext } from "./modifier.ts";
+import { elementWork } from "./modifier.ts";
 import { createSetModifier } from "./operators/set.ts";
 import { encodePatchedValue, nullValue, PatchedDocument } from "./patched-document.ts";
 import type { PatchEntry } from "./patched-document.ts";
@@ -38,8 +41,8 @@ export function applyUpdateTree(
   tree: ObjectUpdateNode,
   document: PatchedDocument,
   options: ApplyUpdateOptions,
-): void {
-  new TreeWalk(document, options).start(tree);
+): Pausable<void> {
+  return new TreeWalk(document, options).start(tree);
 }
 
 /** An entry that has not been removed. */
@@ -52,6 +55,16 @@ type PathTarget =
   | { readonly kind: "missing"; readonly parent: PatchedDocument; readonly name: string }
   /** The field cannot be created, because the path leads through a value that cannot contain it. */
   | { readonly kind: "blocked"; readonly name: string; readonly by: () => string };
+
+type PresentTarget = PathTarget & { readonly kind: "present" };
+
+/** The work that a call has left to its caller. Most paths leave none, which saves a generator. */
+type Remainder = Pausable<void> | undefined;
+
+/** The `cpuWorkMeter` units for following a path by one field and changing the value. */
+const FIELD_WORK = 16;
+/** "$[]" encodes the changed elements whenever it has changed this many. */
+const FLUSHED_ELEMENTS = 512;
 
 const idName = parseFieldName("_id");
 
@@ -78,16 +91,24 @@ class TreeWalk implements FieldErrorContext {
     return entry === undefined ? "no id" : showEntry(entry as Present);
   }
 
-  start(tree: ObjectUpdateNode): void {
-    this.#children(tree, (name) => targetIn(this.#root, name, () => ""));
+  start(tree: ObjectUpdateNode): Pausable<void> {
+    return this.#children(tree, (name) => targetIn(this.#root, name, () => ""), this.#root);
   }
 
-  #children(node: ObjectUpdateNode, spotOf: (name: FieldName) => PathTarget): void {
+  *#children(
+    node: ObjectUpdateNode,
+    spotOf: (name: FieldName) => PathTarget,
+    parent?: PatchedDocument,
+  ): Pausable<void> {
     const children = node.positional === undefined ? node.children : this.#withPositional(node);
+    if (parent?.shouldLocate(children.length))
+      yield* parent.locate(children.map(({ name }) => name));
     for (const { name, node: child } of children) {
       this.#path.push(name.text);
-      this.#walk(child, spotOf(name));
+      const remainder = this.#walk(child, spotOf(name));
+      if (remainder !== undefined) yield* remainder;
       this.#path.pop();
+      if (shouldYieldAfter(FIELD_WORK)) yield;
     }
   }
 
@@ -102,30 +123,31 @@ class TreeWalk implements FieldErrorContext {
     return mergeChildren([matched], children, this.path);
   }
 
-  #walk(node: UpdateNode, spot: PathTarget): void {
-    if (node.kind === "leaf") this.#act(node.action, spot);
-    else if (node.kind === "elements") this.#elements(node, spot);
-    else if (spot.kind === "blocked") this.#children(node, () => spot);
-    else if (spot.kind === "missing") this.#make(node, spot);
-    else if (isNested(spot.entry)) {
-      const { parent, entry } = spot;
-      const opened = parent.open(entry);
-      this.#children(node, (name) => targetIn(opened, name, () => showEntry(entry)));
-    } else {
-      const by = (): string => showEntry(spot.entry);
-      this.#children(node, ({ text }) => ({ kind: "blocked", name: text, by }));
-    }
+  #walk(node: UpdateNode, spot: PathTarget): Remainder {
+    if (node.kind === "leaf") return this.#act(node.action, spot);
+    if (node.kind === "elements") return this.#elements(node, spot);
+    if (spot.kind === "blocked") return this.#children(node, () => spot);
+    if (spot.kind === "missing") return this.#make(node, spot);
+    const { parent, entry } = spot;
+    const by = (): string => showEntry(entry);
+    if (!isNested(entry))
+      return this.#children(node, ({ text }) => ({ kind: "blocked", name: text, by }));
+    const opened = parent.open(entry);
+    return this.#children(node, (name) => targetIn(opened, name, by), opened);
   }
 
   /** Creates a missing subdocument, but only if the update adds a field to it. */
-  #make(node: ObjectUpdateNode, { parent, name }: PathTarget & { readonly kind: "missing" }): void {
+  *#make(
+    node: ObjectUpdateNode,
+    { parent, name }: PathTarget & { readonly kind: "missing" },
+  ): Pausable<void> {
     const made = PatchedDocument.empty();
-    this.#children(node, (inner) => targetIn(made, inner, () => ""));
+    yield* this.#children(node, (inner) => targetIn(made, inner, () => ""));
     if (made.isChanged) parent.add(name, made);
   }
 
   /** Applies "$[]" and "$[name]" to the array elements that their filters match. */
-  #elements(node: ArrayUpdateNode, spot: PathTarget): void {
+  *#elements(node: ArrayUpdateNode, spot: PathTarget): Pausable<void> {
     if (spot.kind !== "present") {
       const message = `The path '${this.path}' must exist in the document in order to apply array updates.`;
       throw mqlError("BadValue", message);
@@ -136,23 +158,28 @@ class TreeWalk implements FieldErrorContext {
       throw mqlError("BadValue", message);
     }
     const array = parent.open(place);
+    // Two spellings of an index, such as "1" and "01", can lead to the same array.
+    const mayFlush = !array.isChanged;
     let matched = 0;
     let changed = 0;
     let first: PatchEntry | undefined;
     for (const entry of array.entries()) {
       this.#path.push(entry.name);
-      const child = this.#matching(node, entry.part);
+      const { part } = entry;
+      const child = this.#matching(node, part);
       if (child !== undefined) {
         matched++;
-        const { part } = entry;
-        this.#walk(child, { kind: "present", parent: array, entry });
+        const remainder = this.#walk(child, { kind: "present", parent: array, entry });
+        if (remainder !== undefined) yield* remainder;
         if (isChanged(entry, part)) {
-          changed++;
           first ??= entry;
-        }
+          if (++changed % FLUSHED_ELEMENTS === 0 && mayFlush) array.flush();
+        } else if (entry.part !== part) array.close(entry);
       }
       this.#path.pop();
+      if (shouldYieldAfter(node.children.length * (FIELD_WORK + elementWork(part)))) yield;
     }
+    if (changed >= FLUSHED_ELEMENTS) parent.replace(place, encodePatchedValue(array));
     // Change streams show an array with several changed elements as a whole.
     if (changed > 1) parent.markReportedWhole(place);
     else if (matched > 1 && first !== undefined) array.markReportedWhole(first);
@@ -168,16 +195,21 @@ class TreeWalk implements FieldErrorContext {
     return node;
   }
 
-  #act(action: UpdateAction, spot: PathTarget): void {
-    if (action.kind === "modify") this.#modify(action.modifier, spot);
-    else if (action.kind === "move") this.#move(action, spot);
+  #act(action: UpdateAction, spot: PathTarget): Remainder {
+    if (action.kind === "modify") return this.#modify(action.modifier, spot);
+    if (action.kind === "move") this.#move(action, spot);
+    return undefined;
   }
 
-  #modify(modifier: FieldModifier, spot: PathTarget): void {
-    if (modifier.isForInsert === true && !this.#options.isInsert) return;
-    if (spot.kind === "present") {
-      this.#change(modifier, spot);
-    } else if (spot.kind === "missing") {
+  #modify(modifier: FieldModifier, spot: PathTarget): Remainder {
+    if (modifier.isForInsert === true && !this.#options.isInsert) return undefined;
+    if (spot.kind === "present") return this.#change(modifier, spot);
+    this.#create(modifier, spot);
+    return undefined;
+  }
+
+  #create(modifier: FieldModifier, spot: Exclude<PathTarget, PresentTarget>): void {
+    if (spot.kind === "missing") {
       const value = modifier.create?.();
       if (value === undefined) return;
       this.#checkNewValue(value);
@@ -195,13 +227,22 @@ class TreeWalk implements FieldErrorContext {
     }
   }
 
-  #change(
-    modifier: FieldModifier,
-    { parent, entry }: PathTarget & { readonly kind: "present" },
-  ): void {
-    const { part } = entry;
+  #change(modifier: FieldModifier, spot: PresentTarget): Remainder {
+    const { part } = spot.entry;
     assert(!(part instanceof PatchedDocument), "Operators have paths of their own");
     const change = modifier.change(part, this);
+    if (typeof change === "object" && "next" in change) return this.#patchAfter(change, spot, part);
+    this.#patch(change, spot, part);
+    return undefined;
+  }
+
+  *#patchAfter(change: PausableChange, spot: PresentTarget, part: RawValue): Pausable<void> {
+    const result = yield* change;
+    if (shouldYieldAfter(0)) yield;
+    this.#patch(result, spot, part);
+  }
+
+  #patch(change: ValueChange | undefined, { parent, entry }: PresentTarget, part: RawValue): void {
     if (change === undefined) return;
     if (this.#path[0] === "_id") throw this.#idChanges();
     if (change === "removed") {

@@ -2,15 +2,17 @@
  * Builds the change stream description of an operator update: the changed fields, by dotted path.
  */
 import { readValue } from "../../bson/read.ts";
-import type { BsonValue } from "../../bson/types.ts";
+import type { RawValue } from "../../bson/read.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { LARGE_VALUE_BYTES } from "../large-values.ts";
 import { UpdateDescriptionPath } from "./described-path.ts";
 import type { PathSegments } from "./described-path.ts";
 import { encodePatchedValue, PatchedDocument } from "./patched-document.ts";
-import type { PatchedValue } from "./patched-document.ts";
 import type { UpdateDescription } from "./update.ts";
 
 export function describeChanges(document: PatchedDocument): UpdateDescription {
-  const updatedFields = new Map<string, BsonValue>();
+  const rawFields = new Map<string, RawValue>();
+  let bytes = 0;
   const removedFields: string[] = [];
   const ambiguousPaths = new Map<string, PathSegments>();
   const describe = (changed: PatchedDocument, parent?: UpdateDescriptionPath): void => {
@@ -20,15 +22,38 @@ export function describeChanges(document: PatchedDocument): UpdateDescription {
       const isOpened = part instanceof PatchedDocument && start > 0 && !isReportedWhole;
       if (part === undefined) removedFields.push(path.report(ambiguousPaths));
       else if (isOpened) inner.push([part, path]);
-      else updatedFields.set(path.report(ambiguousPaths), valueOf(part));
+      else {
+        const value = part instanceof PatchedDocument ? encodePatchedValue(part) : part;
+        rawFields.set(path.report(ambiguousPaths), value);
+        bytes += value.end - value.at;
+      }
     }
     for (const [part, path] of inner) describe(part, path);
   };
   describe(document);
-  const description = { updatedFields, removedFields, truncatedArrays: [] };
-  return ambiguousPaths.size === 0 ? description : { ...description, ambiguousPaths };
+  const description =
+    bytes <= LARGE_VALUE_BYTES
+      ? { updatedFields: decodeFields(rawFields), removedFields, truncatedArrays: [] }
+      : describeLazily(rawFields, removedFields);
+  return ambiguousPaths.size === 0 ? description : Object.assign(description, { ambiguousPaths });
 }
 
-function valueOf(part: NonNullable<PatchedValue>): BsonValue {
-  return readValue(part instanceof PatchedDocument ? encodePatchedValue(part) : part);
+function describeLazily(
+  rawFields: ReadonlyMap<string, RawValue>,
+  removedFields: readonly string[],
+): UpdateDescription {
+  return {
+    get updatedFields() {
+      return decodeFields(rawFields);
+    },
+    rawFields,
+    removedFields,
+    truncatedArrays: [],
+  };
+}
+
+function decodeFields(rawFields: ReadonlyMap<string, RawValue>): BsonDocument {
+  const fields = new Map<string, BsonValue>();
+  for (const [path, value] of rawFields) fields.set(path, readValue(value));
+  return fields;
 }

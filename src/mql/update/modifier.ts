@@ -4,7 +4,10 @@
  */
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { buildBsonDocument } from "../../bson/write.ts";
+import { bsonTypes } from "../../bson/types.ts";
+import { BsonWriter } from "../../bson/write.ts";
+import { shouldYieldAfter } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 import type { UpdateContext } from "./update-context.ts";
 
 /** Identifies a field in error messages. */
@@ -19,6 +22,8 @@ export interface FieldErrorContext {
 /** The change to a value: a replacement, elements appended to an array, or removal. */
 export type ValueChange = RawValue | AppendedElements | "removed";
 
+export type PausableChange = Pausable<ValueChange | undefined>;
+
 export interface AppendedElements {
   readonly appended: readonly RawValue[];
   /** Whether change streams report the whole array instead of only the new elements. */
@@ -26,8 +31,11 @@ export interface AppendedElements {
 }
 
 export interface FieldModifier {
-  /** Returns the change to an existing value, or undefined if it stays the same. */
-  change(value: RawValue, place: FieldErrorContext): ValueChange | undefined;
+  /**
+   * Returns the change to an existing value, or undefined if it stays the same. A modifier that
+   * visits the elements of an array returns a generator, so that it can pause.
+   */
+  change(value: RawValue, place: FieldErrorContext): ValueChange | undefined | PausableChange;
   /** Returns the value for a missing field. If omitted, a missing field stays missing. */
   readonly create?: (() => RawValue) | undefined;
   /** Whether the modifier does nothing, instead of throwing, if its path leads through a scalar. */
@@ -43,16 +51,26 @@ export type UpdateOperatorParser = (
   context: UpdateContext,
 ) => FieldModifier;
 
+/** Returns the `cpuWorkMeter` units for testing or copying an array element. */
+export function elementWork({ at, end }: RawValue): number {
+  return 2 + ((end - at) >> 4);
+}
+
 /** Builds an encoded array from encoded values. */
-export function encodeRawArray(values: readonly RawValue[]): RawValue {
-  const bytes = buildBsonDocument((writer) => {
-    writer.beginArray("");
-    for (let at = 0; at < values.length; at++) {
-      writer.rawField(String(at), values[at] as RawValue);
-    }
-    writer.end();
-  });
-  return { bytes, type: bytes[4] as number, at: 6, end: bytes.length - 1 };
+export function* encodeRawArray(values: readonly RawValue[]): Pausable<RawValue> {
+  const writer = new BsonWriter();
+  for (let at = 0; at < values.length; at++) {
+    const value = values[at] as RawValue;
+    writer.rawItem(at, value);
+    if (shouldYieldAfter(elementWork(value))) yield;
+  }
+  return finishRawArray(writer);
+}
+
+/** Returns the elements that were written at the top level of `writer` as an array. */
+export function finishRawArray(writer: BsonWriter): RawValue {
+  const bytes = writer.finish();
+  return { bytes, type: bsonTypes.array, at: 0, end: bytes.length };
 }
 
 /**

@@ -1,12 +1,15 @@
 /** Updates that consist of operators. */
+import { finishSteps } from "../../base/steps.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import type { Pausable } from "../steps.ts";
 import { applyUpdateTree } from "./apply-tree.ts";
 import { describeChanges } from "./describe-changes.ts";
 import { withIdFirst } from "./id-first.ts";
 import { parseOperators } from "./parse-operators.ts";
 import { PatchedDocument } from "./patched-document.ts";
 import type { UpdateContext } from "./update-context.ts";
-import type { CompiledUpdate } from "./update.ts";
+import type { ObjectUpdateNode } from "./update-tree.ts";
+import type { ChangedDocument, CompiledUpdate } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
 /** Compiles an update such as { $set: { a: 1 }, $inc: { "b.c": 2 } }. */
@@ -17,19 +20,26 @@ export function compileOperatorUpdate(
   const { filter } = context;
   const tree = parseOperators(update, context);
   return {
-    apply: (document) => {
-      const patched = PatchedDocument.of(document);
-      applyUpdateTree(tree, patched, {
-        isInsert: false,
-        position: () => filter.positionIn(document),
-      });
-      if (!patched.isChanged) return undefined;
-      return { document: patched.encode(), description: describeChanges(patched) };
-    },
+    apply: (document) => finishSteps(applyInSteps(tree, document, context)),
+    applyInSteps: (document) => applyInSteps(tree, document, context),
     insert: (newId) => {
       const patched = PatchedDocument.of(documentFromFilter(filter.node));
-      applyUpdateTree(tree, patched, { isInsert: true, position: () => undefined });
+      finishSteps(applyUpdateTree(tree, patched, { isInsert: true, position: () => undefined }));
       return withIdFirst(patched.encode(), newId);
     },
   };
+}
+
+function* applyInSteps(
+  tree: ObjectUpdateNode,
+  document: Buffer,
+  { filter }: UpdateContext,
+): Pausable<ChangedDocument | undefined> {
+  const patched = PatchedDocument.of(document);
+  yield* applyUpdateTree(tree, patched, {
+    isInsert: false,
+    position: () => filter.positionIn(document),
+  });
+  if (!patched.isChanged) return undefined;
+  return { document: patched.encode(), description: describeChanges(patched) };
 }

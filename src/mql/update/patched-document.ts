@@ -6,12 +6,15 @@
  *   patches  elements of the source that were replaced, removed or opened
  *   added    new fields in order, or new array elements by index, with gaps filled by null
  */
+import { countCpuWork } from "../../base/work-meter.ts";
 import { ElementCursor, int32At } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
-import { encodeDocument, encodeValue, buildBsonDocument } from "../../bson/write.ts";
-import type { BsonWriter } from "../../bson/write.ts";
+import { BsonWriter, encodeDocument, encodeValue, buildBsonDocument } from "../../bson/write.ts";
+import { LARGE_VALUE_BYTES } from "../large-values.ts";
 import { mqlError } from "../mql-error.ts";
+import { shouldYieldAfter } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 import type { FieldName } from "./field-name.ts";
 
 /** The maximum size of a stored document, in bytes. */
@@ -22,6 +25,9 @@ const PADDING_MAX = 1_500_000;
 
 /** After this many linear searches, a document builds an index of its fields. */
 const SEARCHES_MAX = 16;
+
+/** The `cpuWorkMeter` units for looking up the name of an element in a map. */
+const LOOKUP_WORK = 4;
 
 export const nullValue = encodeValue(null);
 const emptyDocument = encodeDocument(new Map());
@@ -67,6 +73,10 @@ export class PatchedDocument {
   #addedLength = 0;
   #searches = 0;
   #starts: ReadonlyMap<string, number> | undefined;
+  /** The start offsets that locate() has searched for. A missing element has none. */
+  #located: ReadonlyMap<string, number | undefined> | undefined;
+  /** The output of flush(), and the offset in the source at which it ends. */
+  #flushed: { readonly chunks: Buffer[]; bytes: number; end: number } | undefined;
 
   constructor({ bytes, type, at }: Pick<RawValue, "bytes" | "type" | "at">) {
     this.isArray = type === bsonTypes.array;
@@ -120,10 +130,34 @@ export class PatchedDocument {
     return { name, start, end: elements.end, part: elements.toRawValue(), isReportedWhole: false };
   }
 
-  #search(name: FieldName, key: string): ElementCursor | undefined {
+  /** Whether locate() should precede this many calls of find(). */
+  shouldLocate(count: number): boolean {
+    return count > SEARCHES_MAX && int32At(this.#bytes, this.#at) > LARGE_VALUE_BYTES;
+  }
+
+  /** Searches for many names in one pass, so that find() need not index all elements at once. */
+  *locate(names: readonly FieldName[]): Pausable<void> {
+    const starts = new Map<string, number | undefined>();
+    for (const { index, text } of names) starts.set(this.isArray ? String(index) : text, undefined);
+    const elements = new ElementCursor(this.#bytes, this.#at);
+    for (let index = 0; elements.next(); index++) {
+      const key = this.isArray ? String(index) : elements.name;
+      if (starts.has(key)) starts.set(key, starts.get(key) ?? elements.nameAt - 1);
+      if (shouldYieldAfter(LOOKUP_WORK)) yield;
+    }
+    this.#located = starts;
+  }
+
+  #indexFor(key: string): ReadonlyMap<string, number | undefined> | undefined {
+    if (this.#located?.has(key) === true) return this.#located;
     if (this.#starts === undefined && ++this.#searches > SEARCHES_MAX) this.#starts = this.#index();
-    if (this.#starts !== undefined) {
-      const start = this.#starts.get(key);
+    return this.#starts;
+  }
+
+  #search(name: FieldName, key: string): ElementCursor | undefined {
+    const starts = this.#indexFor(key);
+    if (starts !== undefined) {
+      const start = starts.get(key);
       if (start === undefined) return undefined;
       // Start the cursor 4 bytes before the element, because ElementCursor skips a document's
       // 4-byte length prefix.
@@ -132,12 +166,14 @@ export class PatchedDocument {
       return found;
     }
     const elements = new ElementCursor(this.#bytes, this.#at);
-    if (!this.isArray) {
-      while (elements.next()) if (elements.isNamed(name.utf8)) return elements;
-      return undefined;
+    const wanted = this.isArray ? Number(name.index) : undefined;
+    let isFound = false;
+    let count = 0;
+    for (; !isFound && elements.next(); count++) {
+      isFound = wanted === undefined ? elements.isNamed(name.utf8) : count === wanted;
     }
-    for (let left = Number(name.index); elements.next(); left--) if (left === 0) return elements;
-    return undefined;
+    countCpuWork(count >> 1);
+    return isFound ? elements : undefined;
   }
 
   #index(): ReadonlyMap<string, number> {
@@ -239,10 +275,31 @@ export class PatchedDocument {
     return bytes;
   }
 
-  /** Writes all elements. */
-  write(writer: BsonWriter): void {
+  /** Forgets an element of the source that was opened but not changed. */
+  close({ start }: PatchEntry): void {
+    this.#patches?.delete(start);
+  }
+
+  /**
+   * Encodes the patches so far and forgets them, so that a pass over a long array does not keep an
+   * object for each element. Afterwards, only later elements may be used, and `patches` is incomplete.
+   */
+  flush(): void {
+    const writer = new BsonWriter();
+    const end = this.#writePatches(writer);
+    const flushed = (this.#flushed ??= { chunks: [], bytes: 0, end });
+    const chunk = writer.finish().subarray(4, -1);
+    flushed.chunks.push(chunk);
+    flushed.bytes += chunk.length;
+    flushed.end = end;
+    checkUpdatedSize(flushed.bytes);
+    this.#patches = undefined;
+  }
+
+  /** Writes the elements up to the last patch, and returns the offset of the rest of the source. */
+  #writePatches(writer: BsonWriter): number {
     const bytes = this.#bytes;
-    let from = this.#at + 4;
+    let from = this.#flushed?.end ?? this.#at + 4;
     const { patches } = this;
     const sorted = patches.length > 1 ? patches.toSorted((a, b) => a.start - b.start) : patches;
     for (const { name, start, end, part } of sorted) {
@@ -250,6 +307,14 @@ export class PatchedDocument {
       from = end;
       if (part !== undefined) writePart(writer, name, part);
     }
+    return from;
+  }
+
+  /** Writes all elements. */
+  write(writer: BsonWriter): void {
+    const bytes = this.#bytes;
+    this.#flushed?.chunks.forEach((chunk) => writer.elements(chunk, 0, chunk.length));
+    const from = this.#writePatches(writer);
     writer.elements(bytes, from, this.#at + int32At(bytes, this.#at) - 1);
     const added = this.#added;
     if (added === undefined) return;

@@ -1,11 +1,18 @@
 /** An update that is ready to be applied to documents. */
+import type { RawValue } from "../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import type { Pausable } from "../steps.ts";
 import type { PathSegments } from "./described-path.ts";
 
 /** The changes that an update made to a document, as change streams report them. */
 export interface UpdateDescription {
   /** The new values, keyed by dotted path. */
   readonly updatedFields: BsonDocument;
+  /**
+   * The same values in encoded form. It is present if they are large, and reading
+   * `updatedFields` then decodes them.
+   */
+  readonly rawFields?: ReadonlyMap<string, RawValue>;
   readonly removedFields: readonly string[];
   readonly truncatedArrays: readonly { readonly field: string; readonly newSize: number }[];
   /**
@@ -28,6 +35,8 @@ export interface CompiledUpdate {
   readonly hasExpressions?: boolean;
   /** Returns the updated document, or undefined if nothing changes. */
   readonly apply: (document: Buffer) => ChangedDocument | undefined;
+  /** Works like apply(), but can pause. Only an update with operators has it. */
+  readonly applyInSteps?: (document: Buffer) => Pausable<ChangedDocument | undefined>;
   /**
    * Returns the document that an upsert inserts. `newId` generates an _id if neither the filter nor
    * the update provides one.

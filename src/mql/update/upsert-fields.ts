@@ -1,6 +1,7 @@
 /**
  * Derives the initial fields of an upserted document from the equality conditions of its filter.
  */
+import { finishSteps } from "../../base/steps.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
@@ -20,7 +21,9 @@ export function documentFromFilter(filter: FilterNode): Buffer {
       kind: "modify",
       modifier: createSetModifier(encodeValue(value)),
     });
-    applyUpdateTree(tree.finish(), document, { isInsert: true, position: () => undefined });
+    finishSteps(
+      applyUpdateTree(tree.finish(), document, { isInsert: true, position: () => undefined }),
+    );
   }
   return document.encode();
 }

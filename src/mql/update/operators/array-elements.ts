@@ -1,4 +1,5 @@
 /** Implements $addToSet, $pop, $pull and $pullAll. */
+import { finishSteps } from "../../../base/steps.ts";
 import { ElementCursor } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import {
@@ -11,18 +12,18 @@ import {
   typeNameOfValue,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { encodeValue, buildBsonDocument } from "../../../bson/write.ts";
+import { BsonWriter, encodeValue, buildBsonDocument } from "../../../bson/write.ts";
 import { compileFilter, compileFilterNode } from "../../filter/compile-filter.ts";
 import { parseFilter } from "../../filter/parse-filter.ts";
 import { compileMembershipTest } from "../../filter/in-test.ts";
 import { mqlError } from "../../mql-error.ts";
+import { shouldYieldAfter } from "../../pauses.ts";
 import { encodeGroupKey } from "../../pipeline/group-key.ts";
 import type { QueryContext } from "../../query-context.ts";
 import { formatFieldForError, formatValueForError } from "../../format-value-for-error.ts";
-import { rawArrayElements } from "../../values-at-path.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
-import { encodeRawArray } from "../modifier.ts";
-import type { FieldModifier, UpdateOperatorParser } from "../modifier.ts";
+import { elementWork, finishRawArray, encodeRawArray } from "../modifier.ts";
+import type { PausableChange, FieldModifier, UpdateOperatorParser } from "../modifier.ts";
 
 export const parseAddToSet: UpdateOperatorParser = (argument, _field, { collation }) => {
   const values = new Map<string, RawValue>();
@@ -40,18 +41,30 @@ export const parseAddToSet: UpdateOperatorParser = (argument, _field, { collatio
           typeNameOfCode(value.type);
         throw mqlError("BadValue", message);
       }
-      const missing = new Map(values);
-      const elements = new ElementCursor(value.bytes, value.at);
-      while (elements.next()) {
-        const isPresent = isWanted(elements.bytes, elements.type, elements.at);
-        if (isPresent) missing.delete(encodeGroupKey(elements.value, collation));
-      }
-      if (missing.size === 0) return undefined;
-      return { appended: [...missing.values()], isReportedWhole: false };
+      return appendMissing(value, new Map(values), (element) => {
+        const isPresent = isWanted(element.bytes, element.type, element.at);
+        return isPresent ? encodeGroupKey(element.value, collation) : undefined;
+      });
     },
-    create: () => encodeRawArray([...values.values()]),
+    create: () => finishSteps(encodeRawArray([...values.values()])),
   };
 };
+
+/** `keyOf` returns an element's key in `missing`, or undefined if it is not one of those values. */
+function* appendMissing(
+  array: RawValue,
+  missing: Map<string, RawValue>,
+  keyOf: (element: ElementCursor) => string | undefined,
+): PausableChange {
+  const elements = new ElementCursor(array.bytes, array.at);
+  while (missing.size > 0 && elements.next()) {
+    const key = keyOf(elements);
+    if (key !== undefined) missing.delete(key);
+    if (shouldYieldAfter(elementWork(elements))) yield;
+  }
+  if (missing.size === 0) return undefined;
+  return { appended: [...missing.values()], isReportedWhole: false };
+}
 
 function parseEach(argument: BsonValue): readonly BsonValue[] {
   if (!isDocument(argument)) return [argument];
@@ -78,9 +91,9 @@ export const parsePop: UpdateOperatorParser = (argument, field) => {
         const message = `Path '${path}' contains an element of non-array type '${type}'`;
         throw mqlError("TypeMismatch", message);
       }
-      const elements = rawArrayElements(value);
-      if (elements.length === 0) return undefined;
-      return encodeRawArray(isFirst ? elements.slice(1) : elements.slice(0, -1));
+      return removeElements(value, ({ end }, index) =>
+        isFirst ? index === 0 : end === value.end - 1,
+      );
     },
   };
 };
@@ -106,11 +119,24 @@ function removing(test: ElementTest): FieldModifier {
       if (value.type !== bsonTypes.array) {
         throw mqlError("BadValue", "Cannot apply $pull to a non-array value");
       }
-      const before = rawArrayElements(value);
-      const after = before.filter((element) => !test(element));
-      return after.length === before.length ? undefined : encodeRawArray(after);
+      return removeElements(value, test);
     },
   };
+}
+
+function* removeElements(
+  array: RawValue,
+  test: (element: RawValue, index: number) => boolean,
+): PausableChange {
+  const elements = new ElementCursor(array.bytes, array.at);
+  const writer = new BsonWriter();
+  let count = 0;
+  let kept = 0;
+  while (elements.next()) {
+    if (!test(elements, count++)) writer.rawItem(kept++, elements);
+    if (shouldYieldAfter(elementWork(elements))) yield;
+  }
+  return kept === count ? undefined : finishRawArray(writer);
 }
 
 export const parsePullAll: UpdateOperatorParser = (argument, _field, { collation }) => {

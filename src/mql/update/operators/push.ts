@@ -1,7 +1,8 @@
 /** Implements $push, which inserts elements into an array, then sorts it, and then slices it. */
+import { finishSteps } from "../../../base/steps.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import type { StringComparator } from "../../../bson/compare.ts";
-import { findElement, readValue } from "../../../bson/read.ts";
+import { ElementCursor, findElement, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import {
   bsonTypes,
@@ -15,10 +16,12 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
 import { mqlError } from "../../mql-error.ts";
-import { rawArrayElements } from "../../values-at-path.ts";
+import { shouldYieldAfter } from "../../pauses.ts";
+import { mergeSortInSteps } from "../../sorted-runs.ts";
+import type { Pausable } from "../../steps.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
-import { areIdentical, encodeRawArray } from "../modifier.ts";
-import type { ValueChange, UpdateOperatorParser } from "../modifier.ts";
+import { elementWork, areIdentical, encodeRawArray } from "../modifier.ts";
+import type { PausableChange, UpdateOperatorParser } from "../modifier.ts";
 
 interface Push {
   readonly values: readonly RawValue[];
@@ -26,7 +29,7 @@ interface Push {
    * The insertion index. A negative index counts from the end. If omitted, the values are appended.
    */
   readonly position?: number | undefined;
-  readonly sort?: ((values: readonly RawValue[]) => RawValue[]) | undefined;
+  readonly sort?: ((values: readonly RawValue[]) => Pausable<RawValue[]>) | undefined;
   /** The number of elements to keep. A negative number keeps the last elements. */
   readonly slice?: number | undefined;
 }
@@ -44,18 +47,22 @@ export const parsePush: UpdateOperatorParser = (argument, _field, { collation })
         `in document {${id}}`;
       throw mqlError("BadValue", message);
     },
-    create: () => encodeRawArray(pushed([], push)),
+    create: () => finishSteps(encodeRawArray(finishSteps(pushed([], push)))),
   };
 };
 
-function pushInto(array: RawValue, push: Push): ValueChange | undefined {
+function* pushInto(array: RawValue, push: Push): PausableChange {
   const { values, position, sort, slice } = push;
   if (position === undefined && sort === undefined && slice === undefined) {
     const isEmpty = array.bytes[array.at + 4] === 0;
     return values.length === 0 ? undefined : { appended: values, isReportedWhole: isEmpty };
   }
-  const before = rawArrayElements(array);
-  const after = pushed(before, push);
+  const before: RawValue[] = [];
+  for (const elements = new ElementCursor(array.bytes, array.at); elements.next();) {
+    before.push(elements.toRawValue());
+    if (shouldYieldAfter(1)) yield;
+  }
+  const after = yield* pushed(before, push);
   const isAppended =
     sort === undefined &&
     (position === undefined || position > before.length) &&
@@ -63,17 +70,20 @@ function pushInto(array: RawValue, push: Push): ValueChange | undefined {
   if (isAppended && values.length > 0) {
     return { appended: values, isReportedWhole: before.length === 0 };
   }
-  const changed = encodeRawArray(after);
+  const changed = yield* encodeRawArray(after);
   return areIdentical(array, changed) ? undefined : changed;
 }
 
-function pushed(before: readonly RawValue[], { values, position, sort, slice }: Push): RawValue[] {
+function* pushed(
+  before: readonly RawValue[],
+  { values, position, sort, slice }: Push,
+): Pausable<RawValue[]> {
   // A negative position counts from the end, as in slice().
   const placed =
     position === undefined
-      ? [...before, ...values]
-      : [...before.slice(0, position), ...values, ...before.slice(position)];
-  const sorted = sort?.(placed) ?? placed;
+      ? before.concat(values)
+      : before.slice(0, position).concat(values, before.slice(position));
+  const sorted = sort === undefined ? placed : yield* sort(placed);
   if (slice === undefined) return sorted;
   if (slice >= 0) return sorted.slice(0, slice);
   return sorted.slice(slice);
@@ -127,21 +137,33 @@ interface SortPart {
 function parseSort(
   sort: BsonValue,
   compareText: StringComparator | undefined,
-): (values: readonly RawValue[]) => RawValue[] {
+): (values: readonly RawValue[]) => Pausable<RawValue[]> {
   const parts = isDocument(sort) ? parseSortFields(sort) : [{ path: [], sign: parseSign(sort) }];
-  return (values) => {
-    const keyed = values.map((value) => {
-      return { value, keys: parts.map(({ path }) => valueAt(value, path)) };
-    });
-    keyed.sort((a, b) => {
-      for (const [at, { sign }] of parts.entries()) {
-        const order = compareValues(a.keys[at], b.keys[at], compareText);
-        if (order !== 0) return order * sign;
-      }
-      return 0;
-    });
-    return keyed.map(({ value }) => value);
-  };
+  return (values) => sortElements(values, parts, compareText);
+}
+
+function* sortElements(
+  values: readonly RawValue[],
+  parts: readonly SortPart[],
+  compareText: StringComparator | undefined,
+): Pausable<RawValue[]> {
+  // One flat list of keys causes much less garbage collection than a list for each element.
+  const keys: (BsonValue | undefined)[] = [];
+  const positions: number[] = [];
+  for (const value of values) {
+    positions.push(positions.length);
+    for (const { path } of parts) keys.push(valueAt(value, path));
+    if (shouldYieldAfter(elementWork(value))) yield;
+  }
+  const { length } = parts;
+  const sorted = yield* mergeSortInSteps(positions, (a, b) => {
+    for (let at = 0; at < length; at++) {
+      const order = compareValues(keys[a * length + at], keys[b * length + at], compareText);
+      if (order !== 0) return order * (parts[at] as SortPart).sign;
+    }
+    return 0;
+  });
+  return sorted.map((position) => values[position] as RawValue);
 }
 
 function parseSign(value: BsonValue): number {
