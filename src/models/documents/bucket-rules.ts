@@ -6,13 +6,17 @@ import type { Key } from "../../base/key.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
+import { LARGE_VALUE_BYTES } from "../../mql/large-values.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import type { TextAndGeoIndexes } from "../../mql/filter/search-indexes.ts";
+import { shouldYieldAfter } from "../../mql/pauses.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import { indexStoresEntryRows } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
-import { IndexKeyExtractor } from "./index-keys.ts";
+import { KEY_WORK, IndexKeyExtractor } from "./index-keys.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
 import { usableTextAndGeoIndexes } from "./search-definition.ts";
+import { createFieldsEqualPredicate } from "./search/same-fields.ts";
 import { createSearchKeyExtractor } from "./search/search-keys.ts";
 import type { SearchKeyExtractor } from "./search/search-keys.ts";
 import { DocumentValidator } from "./validator.ts";
@@ -25,6 +29,14 @@ const noKeys: DocumentIndexKeys = {
   isMissing: true,
 };
 
+/** How a write changes the keys of a document in one index. */
+export interface IndexKeyChange {
+  /** The keys after the write. */
+  readonly found: DocumentIndexKeys;
+  readonly added: readonly Key[];
+  readonly removed: readonly Key[];
+}
+
 export class CompiledIndexRules {
   readonly index: Index;
   readonly finder: IndexKeyExtractor;
@@ -32,6 +44,10 @@ export class CompiledIndexRules {
   /** The key extractor of a text or geo index. Such an index has no `fields`. */
   readonly search: SearchKeyExtractor | undefined;
   readonly #partial: Filter | undefined;
+  #hasSameFields: ((a: Buffer, b: Buffer) => boolean) | undefined;
+  /** The results of prepare(). The changes are keyed by the new document. */
+  #preparedKeys: WeakMap<Buffer, DocumentIndexKeys> | undefined;
+  #preparedChanges: WeakMap<Buffer, IndexKeyChange & { readonly before: Buffer }> | undefined;
 
   constructor(index: Index) {
     this.index = index;
@@ -46,23 +62,76 @@ export class CompiledIndexRules {
 
   /** Returns the document's keys in the index, or no keys if the index excludes the document. */
   keysOf(document: Buffer): DocumentIndexKeys {
-    const { fields, isSparse } = this.index;
-    if (this.#partial?.matches(document) === false) return noKeys;
-    if (this.search !== undefined) {
-      const keys = this.search.keysOf(document);
-      return { keys, multikey: undefined, hasLongKeys: false, isMissing: keys.length === 0 };
+    const prepared = this.#preparedKeys?.get(document);
+    if (prepared !== undefined) return prepared;
+    if (this.#excludes(document)) return noKeys;
+    if (this.search !== undefined) return searchKeys(this.search.keysOf(document));
+    return this.#unlessSparse(this.finder.keysOf(document));
+  }
+
+  *#keysInSteps(document: Buffer): Pausable<DocumentIndexKeys> {
+    const { search } = this;
+    if (this.#excludes(document)) return noKeys;
+    if (search?.keysInSteps !== undefined) return searchKeys(yield* search.keysInSteps(document));
+    if (search !== undefined) return searchKeys(search.keysOf(document));
+    const found = this.finder.keysOrSteps(document);
+    return this.#unlessSparse("multikey" in found ? found : yield* found);
+  }
+
+  #excludes(document: Buffer): boolean {
+    if (this.#partial?.matches(document) === false) return true;
+    return this.search === undefined && this.index.fields.length === 0;
+  }
+
+  #unlessSparse(found: DocumentIndexKeys): DocumentIndexKeys {
+    return this.index.isSparse && found.isMissing ? noKeys : found;
+  }
+
+  /** Returns the change from `before` to `after`, or undefined if a cheap test shows none. */
+  changeOf(before: Buffer | undefined, after: Buffer): IndexKeyChange | undefined {
+    const prepared = this.#preparedChanges?.get(after);
+    if (prepared !== undefined && prepared.before === before) return prepared;
+    if (before !== undefined && this.hasSameKeys(before, after)) return undefined;
+    const found = this.keysOf(after);
+    const old = before === undefined ? noKeys.keys : this.storedKeysOf(before);
+    return { found, added: keysNotIn(found.keys, old), removed: keysNotIn(old, found.keys) };
+  }
+
+  /**
+   * Precomputes keysOf() and changeOf() for an insert, update or delete. The results stay in memory
+   * as long as these Buffer objects do.
+   */
+  *prepare(before: Buffer | undefined, after: Buffer | undefined): Pausable<void> {
+    if (before && after && this.hasSameKeys(before, after)) return;
+    for (const document of [after, before]) {
+      if (document === undefined) continue;
+      const keys = yield* this.#keysInSteps(document);
+      (this.#preparedKeys ??= new WeakMap()).set(document, keys);
     }
-    if (fields.length === 0) return noKeys;
-    const found = this.finder.keysOf(document);
-    return isSparse && found.isMissing ? noKeys : found;
+    if (before === undefined || after === undefined) return;
+    const found = this.keysOf(after);
+    const old = this.keysOf(before).keys;
+    const added = yield* keysNotInSteps(found.keys, old);
+    const removed = yield* keysNotInSteps(old, found.keys);
+    (this.#preparedChanges ??= new WeakMap()).set(after, { before, found, added, removed });
+  }
+
+  #hasSameSource(a: Buffer, b: Buffer): boolean {
+    if (this.search !== undefined) return this.search.hasSameSource(a, b);
+    const { fields, state } = this.index;
+    // An index that is being built may not have checked the stored document yet.
+    if (a.length <= LARGE_VALUE_BYTES || state !== "ready") return false;
+    if (!fields.some(({ isMultikey }) => isMultikey)) return false;
+    this.#hasSameFields ??= createFieldsEqualPredicate(fields.map(({ path }) => path));
+    return this.#hasSameFields(a, b);
   }
 
   /**
    * Returns true if a cheap test shows that both documents have the same keys, and false if the
-   * keys may differ. This saves work for text and geo indexes, whose keys are expensive to compute.
+   * keys may differ. This saves work for text, shapes and long arrays, whose keys are expensive.
    */
   hasSameKeys(a: Buffer, b: Buffer): boolean {
-    if (this.search?.hasSameSource(a, b) !== true) return false;
+    if (!this.#hasSameSource(a, b)) return false;
     return this.#partial?.matches(a) === this.#partial?.matches(b);
   }
 
@@ -78,6 +147,10 @@ export class CompiledIndexRules {
       return noKeys.keys;
     }
   }
+}
+
+function searchKeys(keys: readonly Key[]): DocumentIndexKeys {
+  return { keys, multikey: undefined, hasLongKeys: false, isMissing: keys.length === 0 };
 }
 
 export class CompiledBucketRules {
@@ -157,8 +230,22 @@ const LINEAR_SEARCH_MAX = 16;
 
 /** Returns the elements of `keys` that are not in `others`. */
 export function keysNotIn(keys: readonly Key[], others: readonly Key[]): readonly Key[] {
-  if (others.length === 0) return keys;
+  if (keys.length === 0 || others.length === 0) return keys;
   if (others.length <= LINEAR_SEARCH_MAX) return keys.filter((key) => !others.includes(key));
   const all = new Set(others);
   return keys.filter((key) => !all.has(key));
+}
+
+function* keysNotInSteps(keys: readonly Key[], others: readonly Key[]): Pausable<readonly Key[]> {
+  const all = new Set<Key>();
+  for (const key of others) {
+    all.add(key);
+    if (shouldYieldAfter(KEY_WORK)) yield;
+  }
+  const missing: Key[] = [];
+  for (const key of keys) {
+    if (!all.has(key)) missing.push(key);
+    if (shouldYieldAfter(KEY_WORK)) yield;
+  }
+  return missing;
 }

@@ -16,7 +16,7 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { compiledRulesOfBucket, keysNotIn } from "./bucket-rules.ts";
+import { compiledRulesOfBucket } from "./bucket-rules.ts";
 import type { CompiledBucketRules, CompiledIndexRules } from "./bucket-rules.ts";
 import { withArrayDepth, withIndex } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
@@ -292,11 +292,10 @@ export class BucketWriter {
   ): void {
     const { tx } = this.#options;
     const { idKey, document, before } = change;
-    if (before !== undefined && rules.hasSameKeys(before, document)) return;
-    const found = rules.keysOf(document);
-    const old = before === undefined ? noKeys : rules.storedKeysOf(before);
+    const keyChange = rules.changeOf(before, document);
+    if (keyChange === undefined) return;
+    const { found, added, removed } = keyChange;
     const head = indexEntryPrefix(rules.index.id);
-    const added = keysNotIn(found.keys, old);
     if (added.length > 0) {
       const { isUnique, preparesUnique } = rules.index;
       if ((isUnique || preparesUnique) && change.isOld !== true && rules.search === undefined) {
@@ -305,7 +304,7 @@ export class BucketWriter {
       const value = encodeIndexEntryValue(idKey);
       for (const key of added) tx.put(joinKey(head, key + idKey), value);
     }
-    for (const key of keysNotIn(old, found.keys)) this.#removeEntry(rules.index, key + idKey);
+    for (const key of removed) this.#removeEntry(rules.index, key + idKey);
     this.#recordIndexFlags(rules, found);
   }
 
@@ -385,7 +384,6 @@ export class BucketWriter {
 }
 
 const noValue = Buffer.alloc(0);
-const noKeys: readonly Key[] = [];
 const idPattern: BsonDocument = new Map([["_id", 1]]);
 
 /** Returns the order-preserving key of the document's _id, which must exist. */

@@ -6,6 +6,7 @@
  * the end of a path is indexed as undefined, and a missing value as null.
  */
 import type { Key } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { mapStrings } from "../../bson/map-strings.ts";
 import {
   toDescendingKey,
@@ -18,6 +19,8 @@ import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, typeNameOfCode, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import { shouldYieldAfter } from "../../mql/pauses.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { Index } from "./bucket.ts";
 import { INDEX_KEY_BYTES_MAX, truncateKeyWithHash } from "./rows.ts";
 
@@ -63,6 +66,9 @@ const widerTypes: ReadonlyMap<number, readonly number[]> = new Map([
   [bsonTypes.double, [bsonTypes.decimal128]],
 ]);
 
+/** The `cpuWorkMeter` units for making a key and adding it to a set. */
+export const KEY_WORK = 8;
+
 const emptyArrayKey = encodeOrderedKey(undefinedValue);
 
 /** Finds the keys of documents in one index. */
@@ -88,6 +94,12 @@ export class IndexKeyExtractor {
 
   /** Returns the document's keys. Throws on parallel arrays or a type that the index rejects. */
   keysOf(document: Buffer): DocumentIndexKeys {
+    const found = this.keysOrSteps(document);
+    return "multikey" in found ? found : finishSteps(found);
+  }
+
+  /** Works like keysOf(), but returns a generator if there is an array to expand. */
+  keysOrSteps(document: Buffer): DocumentIndexKeys | Pausable<DocumentIndexKeys> {
     const pathPositions = this.#positionsIn(document);
     const isMissing = pathPositions.every(({ value }) => value === undefined);
     if (!pathPositions.some(({ isAtArray }) => isAtArray)) {
@@ -99,10 +111,17 @@ export class IndexKeyExtractor {
         isMissing,
       };
     }
+    return this.#keysOfArrays(pathPositions, isMissing);
+  }
+
+  *#keysOfArrays(
+    pathPositions: readonly PathPosition[],
+    isMissing: boolean,
+  ): Pausable<DocumentIndexKeys> {
     const found = new Set<Key>();
     let hasLongKeys = false;
     const multikey = pathPositions.map(this.#depthInArray);
-    this.#expand(pathPositions, multikey, (key, from) => {
+    yield* this.#expand(pathPositions, multikey, (key, from) => {
       // Skip an array element that has none of the fields of a sparse index, as MongoDB does.
       if (this.#index.isSparse && from.every(this.#isMissing)) return;
       hasLongKeys ||= key.length > INDEX_KEY_BYTES_MAX;
@@ -124,18 +143,19 @@ export class IndexKeyExtractor {
   valuesOf(document: Buffer, key: Key): readonly (BsonValue | undefined)[] {
     const pathPositions = this.#positionsIn(document);
     let found = pathPositions;
-    this.#expand(pathPositions, [], (each, from) => {
+    const steps = this.#expand(pathPositions, [], (each, from) => {
       if (truncateKeyWithHash(each, INDEX_KEY_BYTES_MAX) === key) found = [...from];
     });
+    finishSteps(steps);
     return found.map(({ value }) => value && readValue(value));
   }
 
   /** Calls `add` for each element of the array that the fields have reached, recursively. */
-  #expand(
+  *#expand(
     pathPositions: readonly PathPosition[],
     multikey: number[],
     add: (key: Key, from: readonly PathPosition[]) => void,
-  ): void {
+  ): Pausable<void> {
     const first = pathPositions.findIndex(({ isAtArray }) => isAtArray);
     if (first < 0) {
       add(this.#join(pathPositions), pathPositions);
@@ -157,7 +177,9 @@ export class IndexKeyExtractor {
           ? enter(this.#paths[at] as Path, pathPosition, element)
           : pathPosition;
       });
-      this.#expand(next, multikey, add);
+      if (next.some(({ isAtArray }) => isAtArray)) yield* this.#expand(next, multikey, add);
+      else add(this.#join(next), next);
+      if (shouldYieldAfter(KEY_WORK + ((element.end - element.at) >> 5))) yield;
     }
     if (isEmpty) add(this.#join(pathPositions), pathPositions);
   }

@@ -1,5 +1,6 @@
 /** The common interface through which the document model uses text and geo indexes. */
 import type { Key } from "../../../base/key.ts";
+import type { Pausable } from "../../../mql/steps.ts";
 import type { Index } from "../bucket.ts";
 import type { RowRange } from "../rows.ts";
 import { isTextKeyPattern } from "../text-definition.ts";
@@ -13,6 +14,8 @@ export interface SearchKeyExtractor {
    * Returns the document's keys. It never throws, as documents older than the index may be invalid.
    */
   keysOf(document: Buffer): readonly Key[];
+  /** Works like keysOf(), but can pause. */
+  keysInSteps?(document: Buffer): Pausable<readonly Key[]>;
   /** Throws if the index rejects the document. `before` is the document's stored version. */
   check(document: Buffer, before?: Buffer): void;
   /** Whether the fields that the keys come from are the same in both documents. */

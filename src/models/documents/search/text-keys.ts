@@ -8,8 +8,10 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyBytes } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { TextIndex } from "../../../mql/filter/text/text-index.ts";
 import { compileTextSearch } from "../../../mql/filter/text/text-search.ts";
+import type { Pausable } from "../../../mql/steps.ts";
 import type { Index } from "../bucket.ts";
 import { rowRangeOfPrefix } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
@@ -42,7 +44,11 @@ export class TextKeyExtractor {
   }
 
   keysOf(document: Buffer): readonly Key[] {
-    const terms = this.#texts.termsOf(document);
+    return finishSteps(this.keysInSteps(document));
+  }
+
+  *keysInSteps(document: Buffer): Pausable<readonly Key[]> {
+    const terms = yield* this.#texts.termsInSteps(document, TERMS_PER_DOCUMENT_MAX);
     const group = this.#groups.groupOf(document);
     return termKeys(terms.size > TERMS_PER_DOCUMENT_MAX ? [TOO_MANY] : terms).map(
       (key) => group + key,

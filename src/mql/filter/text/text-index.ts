@@ -2,10 +2,18 @@
  * Applies a text index definition to documents: it finds the indexed strings with their weights and
  * languages. A document or subdocument can override the language in a field.
  */
+import { StepMeter } from "../../../base/steps.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { ElementCursor, findElement, readValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
+import type { Pausable } from "../../steps.ts";
 import { textIndexSensitivity, isTextSearchLanguage, TermExtractor } from "./words.ts";
+
+/** A long text is split into terms this many characters at a time. */
+const STEP_CHARACTERS = 8_192;
+/** The `cpuWorkMeter` units for a text, in addition to one for each character. */
+const TEXT_WORK = 16;
 
 /** An indexed string of a document, with its weight and language. */
 export interface IndexedText {
@@ -71,12 +79,19 @@ export class TextIndex {
     return texts;
   }
 
-  /** Returns the terms under which a document is indexed. */
-  termsOf(document: Buffer): ReadonlySet<string> {
+  /** Returns the terms under which a document is indexed. It stops once it has more than `max`. */
+  *termsInSteps(document: Buffer, max: number): Pausable<ReadonlySet<string>> {
+    const meter = new StepMeter();
     const terms = new Set<string>();
     for (const { text, language } of this.textsOf(document)) {
-      for (const term of TermExtractor.of(language, textIndexSensitivity).termsOf(text))
-        terms.add(term);
+      const extractor = TermExtractor.of(language, textIndexSensitivity);
+      for (let at = 0, end = 0; at < text.length; at = end) {
+        end = extractor.cutAfter(text, at + STEP_CHARACTERS);
+        for (const term of extractor.termsOf(text.slice(at, end))) terms.add(term);
+        if (terms.size > max) return terms;
+        countCpuWork(TEXT_WORK + end - at);
+        if (meter.add(end - at)) yield;
+      }
     }
     return terms;
   }

@@ -40,3 +40,16 @@ test("TermExtractor.termsOf() keeps capitals and diacritics on request", () => {
   };
   assert.deepEqual([termsOf(true, false), termsOf(false, true)], ["Cafe", "café"]);
 });
+
+test("TermExtractor.cutAfter() never changes the terms", () => {
+  const rules = TermExtractor.of("english", textIndexSensitivity);
+  const text = "Ann's  cafés,a𝒳𝒴b\u{1039f}running -- ";
+  for (let from = 0; from <= text.length + 1; from++) {
+    const cut = rules.cutAfter(text, from);
+    const parts = [text.slice(0, cut), text.slice(cut)];
+    assert.deepEqual(
+      parts.flatMap((part) => rules.termsOf(part)),
+      rules.termsOf(text),
+    );
+  }
+});

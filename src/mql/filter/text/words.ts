@@ -111,6 +111,13 @@ export class TermExtractor {
     return terms;
   }
 
+  /** Returns an offset from `from` on at which the text can be cut without changing its terms. */
+  cutAfter(text: string, from: number): number {
+    if (from >= text.length) return text.length;
+    this.#words.lastIndex = from;
+    return this.#words.test(text) ? this.#words.lastIndex : text.length;
+  }
+
   /** Normalizes case and diacritics for phrase matching. */
   normalize(text: string): string {
     return this.#unaccented(this.#sensitivity.isCaseSensitive ? text : this.#lowerCase(text));
