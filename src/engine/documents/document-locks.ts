@@ -47,6 +47,8 @@ export class DocumentLocks {
   /** The held locks. The size limit of transactions bounds their number. */
   readonly #locks = new Map<Key, Lock>();
   readonly #locking = new WeakMap<Transaction, InteractiveTransaction>();
+  /** The end of the last turn in each queue of enqueue(). */
+  readonly #lastTurns = new Map<Key, Promise<void>>();
   /** Whether the running operation can wait for a lock. */
   #canWait = false;
 
@@ -115,6 +117,26 @@ export class DocumentLocks {
    */
   tryLock(transaction: InteractiveTransaction, row: Key): void {
     if (!this.#locks.has(row)) this.#lock(row, transaction);
+  }
+
+  hasQueue(row: Key): boolean {
+    return this.#lastTurns.has(row);
+  }
+
+  /**
+   * Joins the queue of writes that pause before they change a document, so that they do not
+   * invalidate each other's work. The caller must call `end`, and only after `begun`.
+   */
+  enqueue(row: Key): { readonly begun: Promise<void> | undefined; readonly end: () => void } {
+    const begun = this.#lastTurns.get(row);
+    let wake: (() => void) | undefined;
+    const ended = new Promise<void>((resolve) => (wake = resolve));
+    this.#lastTurns.set(row, ended);
+    const end = (): void => {
+      if (this.#lastTurns.get(row) === ended) this.#lastTurns.delete(row);
+      wake?.();
+    };
+    return { begun, end };
   }
 
   #acquire(keys: readonly Key[], transaction: InteractiveTransaction | undefined): void {

@@ -109,6 +109,11 @@ export interface BaseBucketRequest {
   /** The _id uniqueness check, which a shard of a divided bucket sets for upserts and $merge. */
   readonly newIds?: IdUniquenessCheck | undefined;
   readonly keyChange?: ShardKeyChange | undefined;
+  /**
+   * Whether the write of a large document may pause before it takes effect. A gate is held
+   * meanwhile, and cannot be sent to another shard. See large-write-preparer.ts.
+   */
+  readonly pausesIfLarge?: boolean | Pick<CallGate, "after"> | undefined;
 }
 
 export interface FindRequest extends BaseBucketRequest {
@@ -164,7 +169,10 @@ export interface RetryableWriteAttempt extends RetryableWriteId {
   readonly mayBeDone: boolean;
 }
 
-export interface InsertRequest extends Pick<BaseBucketRequest, "bucket" | "newIds"> {
+export interface InsertRequest extends Pick<
+  BaseBucketRequest,
+  "bucket" | "newIds" | "pausesIfLarge"
+> {
   readonly documents: readonly Buffer[];
   /** Makes the insert retryable. Each document counts as one statement. */
   readonly once?: RetryableWriteAttempt | undefined;

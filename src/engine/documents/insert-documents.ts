@@ -4,6 +4,7 @@
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { partlyAppliedError } from "../../base/outcome.ts";
 import type { Steps } from "../../base/steps.ts";
 import { findElement, readValue } from "../../bson/read.ts";
@@ -22,6 +23,7 @@ import type { SessionCallContext } from "../sessions/call-context.ts";
 import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
 import { documentIdOf } from "./bucket-manager.ts";
 import type { BucketManager } from "./bucket-manager.ts";
+import { LARGE_DOCUMENT_BYTES, LargeWritePreparer } from "./large-write-preparer.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type {
@@ -64,6 +66,43 @@ export function insertDocuments(
   deps: DocumentWriteDependencies,
   context: SessionCallContext,
   request: InsertRequest,
+): MaybePromise<InsertResult> {
+  const { documents, pausesIfLarge, isAtomic } = request;
+  const mayPrepare = pausesIfLarge && (isAtomic !== true || documents.length === 1);
+  if (!mayPrepare || !documents.some(isLarge)) return runInsert(deps, context, request);
+  const { buckets, shard } = deps;
+  const preparer = new LargeWritePreparer(deps, context, request);
+  let withIds: PreparedInsertRequest["withIds"];
+  return preparer.run(() => {
+    const { id } = buckets.namespaceToWrite(context);
+    const bucket = buckets.catalog.find(context.transaction ?? shard.tip, id, request.bucket);
+    if (bucket === undefined) return runInsert(deps, context, request);
+    const newId = buckets.localIdGenerator(bucket);
+    // An invalid _id is reported when its document is written.
+    withIds ??= documents.map((it) =>
+      isLarge(it) ? tryOrUndefined(() => withIdFirst(it, newId)) : undefined,
+    );
+    preparer.prepareInsert(
+      bucket,
+      withIds.filter((it) => it !== undefined),
+    );
+    return runInsert(deps, context, { ...request, withIds });
+  });
+}
+
+function isLarge(document: Buffer): boolean {
+  return document.length >= LARGE_DOCUMENT_BYTES;
+}
+
+interface PreparedInsertRequest extends InsertRequest {
+  /** The documents whose index keys are prepared, with _id as their first field. */
+  readonly withIds?: readonly (Buffer | undefined)[];
+}
+
+function runInsert(
+  deps: DocumentWriteDependencies,
+  context: SessionCallContext,
+  request: PreparedInsertRequest,
 ): MaybePromise<InsertResult> {
   const insert = new InsertExecution(deps, context, request);
   if (request.isAtomic !== true) return andThen(insert.validate(), () => insert.inSlices());
@@ -149,8 +188,8 @@ class InsertExecution {
    */
   #done: ReadonlyMap<number, number>;
   readonly #repeated: number[] = [];
-  /** The documents for which the validator was already evaluated, with _id as their first field. */
-  readonly #validated: (Buffer | undefined)[] = [];
+  /** The documents that were validated or prepared in advance, with _id as their first field. */
+  readonly #validated: (Buffer | undefined)[];
   #inserted = 0;
   /** BucketWriter.movedBytes after the previous batch of an atomic insert. */
   #movedBytes = 0;
@@ -164,8 +203,9 @@ class InsertExecution {
   constructor(
     deps: DocumentWriteDependencies,
     context: SessionCallContext,
-    request: InsertRequest,
+    request: PreparedInsertRequest,
   ) {
+    this.#validated = request.withIds?.slice() ?? [];
     this.#deps = deps;
     this.#context = context;
     this.#request = request;
@@ -199,7 +239,7 @@ class InsertExecution {
   *#validating(validator: DocumentValidator, newId: () => BsonValue): Pausable<void> {
     for (const [at, given] of this.#request.documents.entries()) {
       try {
-        const document = withIdFirst(given, newId);
+        const document = this.#validated[at] ?? withIdFirst(given, newId);
         yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {

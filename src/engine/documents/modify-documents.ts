@@ -24,6 +24,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import { PreparationNeeded } from "./large-write-preparer.ts";
+import type { LargeWritePreparer } from "./large-write-preparer.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
@@ -56,6 +58,7 @@ export interface PreselectedIds {
 }
 
 export interface UpdateOrDeleteTask {
+  readonly preparer: LargeWritePreparer;
   readonly keyChange?: ShardKeyChange | undefined;
   readonly listed?: PreselectedIds | undefined;
   /** In a transaction, the ids of the only documents that may match. */
@@ -137,7 +140,7 @@ function modifyUnlocked(
     return writeOrForget(deps, { context, modification }, (tx) => {
       const bucket = deps.buckets.findIn(tx, modification.namespace, modification.bucket);
       if (bucket === undefined) return 0;
-      const prepared = modification.prepare(bucket);
+      let prepared = modification.prepare(bucket);
       const { clock } = deps;
       // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
       const { maxTimeMs = 0 } = modification;
@@ -150,9 +153,21 @@ function modifyUnlocked(
       const find = (): readonly Buffer[] => {
         return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
       };
-      const matches = context.isAtomic
-        ? find().map((document) => ({ document }))
-        : withYieldingEnabled(deps.memory, () => quickMatches(prepared, find()));
+      if (context.isAtomic) {
+        const matches = find().map((document) => ({ document }));
+        return change(deps, tx, { modification, bucket, prepared, matches });
+      }
+      let found = withYieldingEnabled(deps.memory, find);
+      const { preparer } = modification;
+      const only = found.length === 1 ? found[0] : undefined;
+      if (only !== undefined && preparer.accepts(prepared, only)) {
+        const large = preparer.prepare(bucket, prepared.update, only);
+        if (large !== undefined) {
+          prepared = { ...prepared, update: large.update };
+          found = [large.document];
+        }
+      }
+      const matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found));
       return change(deps, tx, { modification, bucket, prepared, matches });
     });
   } catch (error) {
@@ -201,9 +216,12 @@ function collect(
 ): readonly Buffer[] {
   const found: Buffer[] = [];
   let bytes = 0;
+  let pauses = 0;
   for (const document of documents) {
     if (document === undefined) {
-      if (isLate()) throw new TimeSliceExceeded();
+      // Reading one large document can take a whole slice. Giving up then would only read it again,
+      // and let the client's later calls overtake the write.
+      if (++pauses > 1 && isLate()) throw new TimeSliceExceeded();
       continue;
     }
     found.push(document);
@@ -331,7 +349,11 @@ class TimeSlicedUpdateOrDelete {
     try {
       while (at < keys.length) {
         if (at > 0) await this.#nextTick();
-        at = savepoint.write(() => this.#writeFrom(keys, at));
+        const from = at;
+        const next = this.#modification.preparer.run(() =>
+          savepoint.write(() => this.#writeFrom(keys, from)),
+        );
+        at = typeof next === "number" ? next : await next;
         if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
       }
     } catch (error) {
@@ -395,7 +417,9 @@ class TimeSlicedUpdateOrDelete {
       await pace.next();
       if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.#deadline);
       this.#locked = undefined;
-      at = this.#writeFrom(keys, at);
+      const from = at;
+      const next = this.#modification.preparer.run(() => this.#writeFrom(keys, from));
+      at = typeof next === "number" ? next : await next;
       if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
     }
   }
@@ -453,6 +477,8 @@ class TimeSlicedUpdateOrDelete {
           this.#locked = error;
           return at;
         }
+        // The caller repeats this call after the preparation, so it must not have written anything.
+        if (error instanceof PreparationNeeded && at > from) return at;
         // An update can make documents much larger, so retry with fewer documents.
         if (count === 1 || !isRecordTooLarge(error)) throw error;
         count = Math.ceil(count / 4);
@@ -471,13 +497,13 @@ class TimeSlicedUpdateOrDelete {
    */
   #write(keys: readonly Key[], bytesMax: number): number {
     const modification = this.#modification;
-    const { namespace } = modification;
+    const { namespace, preparer } = modification;
     let done = 0;
     this.#found += writeOrForget(this.#deps, { context: this.#context, modification }, (tx) => {
       done = keys.length;
       const bucket = this.#deps.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;
-      const prepared = modification.prepare(bucket);
+      let prepared = modification.prepare(bucket);
       const judge = (document: Buffer): MatchedDocument | undefined => {
         if (!prepared.selection.filter.matches(document)) return undefined;
         return precomputeUpdate(prepared, document);
@@ -486,25 +512,38 @@ class TimeSlicedUpdateOrDelete {
       const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
-        const document = readDocumentByIdKey(tx, bucket.id, key);
+        let document = readDocumentByIdKey(tx, bucket.id, key);
         if (document === undefined) {
           this.#missing?.add(key);
           continue;
         }
         this.#missing?.delete(key);
+        const isLarge = preparer.accepts(prepared, document);
         const isFull = bytes + document.length > bytesMax && matches.length > 0;
-        const isOver = isFull || cpuWorkMeter.done > workMax;
+        // A large document gets an operation of its own.
+        const isOver = isFull || (isLarge ? at > 0 : cpuWorkMeter.done > workMax);
+        const large =
+          isLarge && !isOver ? preparer.prepare(bucket, prepared.update, document) : undefined;
+        if (large !== undefined) {
+          prepared = { ...prepared, update: large.update };
+          document = large.document;
+        }
         const match = isOver ? workBudgetExceeded : this.#evaluator.evaluate(document, judge);
         if (match === workBudgetExceeded) {
           done = at;
           break;
         }
-        if (match === undefined) continue;
-        bytes += document.length;
-        matches.push(match);
+        if (match !== undefined) {
+          bytes += document.length;
+          matches.push(match);
+        }
+        if (!isLarge) continue;
+        done = 1;
+        break;
       }
       return change(this.#deps, tx, { modification, bucket, prepared, matches });
     });
+    if (done > 0) preparer.reset();
     const totals = { matched: this.#found, modified: modification.changedCount() };
     this.#progress.add(this.#deps.shard.pending, totals);
     return done;

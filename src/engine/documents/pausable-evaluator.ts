@@ -38,12 +38,14 @@ export interface CompiledUpdateOrDelete {
   readonly selection: DocumentQueryExecutor;
   /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: CompiledUpdate | undefined;
+  /** Whether the update can make a small document large. */
+  readonly hasLargeValues?: boolean | undefined;
   readonly validator?: DocumentValidator | undefined;
 }
 
 /**
  * Computes and validates the update of a matching document. An update without expressions or a
- * validator is always fast, so it is deferred until the write.
+ * validator is deferred until the write: it is fast, or large-write-preparer.ts has computed it.
  */
 export function precomputeUpdate(
   { update, validator }: CompiledUpdateOrDelete,

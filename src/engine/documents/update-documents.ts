@@ -1,6 +1,7 @@
 /** Implements update, delete and findAndModify, including upserts and retried writes. */
 import { must } from "../../base/assert.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { tryWithoutYielding } from "../../mql/pauses.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
@@ -34,6 +35,7 @@ import type {
   UpdateResult,
 } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { LARGE_DOCUMENT_BYTES, LargeWritePreparer } from "./large-write-preparer.ts";
 import { modifyDocuments } from "./modify-documents.ts";
 import type { PreselectedIds, PreparedUpdateOrDelete } from "./modify-documents.ts";
 import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
@@ -48,6 +50,8 @@ export type UpdateDependencies = DocumentWriteDependencies & QueryDependencies;
 const UPSERT_TRIES = 5;
 /** Compiling and planning a filter with more ids, which cannot pause, would take too long. */
 const FILTERED_IDS_MAX = 1_000;
+/** Compiling an update encodes its values. About 128 KB take this many `cpuWorkMeter` units. */
+const LARGE_VALUES_WORK = 4_096;
 
 export function updateDocuments(
   deps: UpdateDependencies,
@@ -211,6 +215,7 @@ class UpdateOrDeleteExecution {
   readonly #deps: UpdateDependencies;
   readonly #context: SessionCallContext;
   readonly #request: UpdateOrDeleteRequest;
+  readonly #preparer: LargeWritePreparer;
   readonly #listed: PreselectedIds | undefined;
   /** The request's ids, if they are looked up one by one instead of joining the filter. */
   readonly #manyIds: readonly BsonValue[] | undefined;
@@ -223,6 +228,7 @@ class UpdateOrDeleteExecution {
   ) {
     this.#deps = deps;
     this.#context = context;
+    this.#preparer = new LargeWritePreparer(deps, context, request);
     const { ids = [], isListed, isMulti } = request;
     const mayPause = context.transaction !== undefined && !context.isAtomic;
     const hasManyIds = mayPause && isMulti && !isListed && ids.length > FILTERED_IDS_MAX;
@@ -237,6 +243,10 @@ class UpdateOrDeleteExecution {
 
   /** Returns how many documents matched. */
   run(change: Change, isUpsert = this.#request.isUpsert === true): MaybePromise<number> {
+    return this.#preparer.run(() => this.#attempt(change, isUpsert));
+  }
+
+  #attempt(change: Change, isUpsert: boolean): MaybePromise<number> {
     const { buckets } = this.#deps;
     const { bucket, isMulti, maxTimeMs, once } = this.#request;
     const context = this.#context;
@@ -252,6 +262,7 @@ class UpdateOrDeleteExecution {
       isMulti,
       maxTimeMs,
       keyChange: this.#request.keyChange,
+      preparer: this.#preparer,
       mark: () => this.#mark(),
       changedCount: () => this.changedIds.length,
       listed: this.#listed,
@@ -259,9 +270,9 @@ class UpdateOrDeleteExecution {
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedUpdateOrDelete => {
-        const { selection, update } = this.#compile(current);
+        const { selection, update, hasLargeValues } = this.#compile(current);
         const validator = validatorOf(current, this.#request.bypassValidation);
-        return { selection, change, update, validator };
+        return { selection, change, update, hasLargeValues, validator };
       },
       onChanged: once && ((tx) => this.#putReceipt(tx, once)),
     });
@@ -334,6 +345,7 @@ class UpdateOrDeleteExecution {
       const validator = validatorOf(bucket, skipsValidator);
       if (validator)
         this.#deps.slowValues?.getOrCompute("validator", () => validator.prepare(document));
+      if (document.length >= LARGE_DOCUMENT_BYTES) this.#preparer.prepareInsert(bucket, [document]);
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
       this.#request.newIds?.check(document, isGenerated);
       this.written = { kind: "upsert", of: document, answer: this.answerOf?.(document) };
@@ -389,6 +401,7 @@ interface Compiled {
   readonly environment: QueryContext;
   readonly selection: DocumentQueryExecutor;
   readonly update: CompiledUpdate | undefined;
+  readonly hasLargeValues: boolean;
 }
 
 function compile(
@@ -403,12 +416,11 @@ function compile(
     ids === undefined || isListed ? request.filter : restrictFilterToIds(request.filter, ids);
   const selection = new DocumentQueryExecutor(bucket, { ...request, filter, limit }, environment);
   const { arrayFilters } = request;
-  return {
-    environment,
-    selection,
-    update:
-      update && compileUpdate(update, { ...environment, filter: selection.filter, arrayFilters }),
-  };
+  const workBefore = cpuWorkMeter.done;
+  const compiled =
+    update && compileUpdate(update, { ...environment, filter: selection.filter, arrayFilters });
+  const hasLargeValues = cpuWorkMeter.done - workBefore >= LARGE_VALUES_WORK;
+  return { environment, selection, update: compiled, hasLargeValues };
 }
 
 export function restrictFilterToIds(filter: BsonDocument, ids: readonly BsonValue[]): BsonDocument {

@@ -6,9 +6,11 @@ import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import {
   BucketShards,
   keyedDocuments,
+  retryableWriteFields,
   updateCommand,
 } from "../../../test/support/sharded-buckets.ts";
 import { CallGate } from "../../engine/common/call-gate.ts";
+import { DocumentLocks } from "../../engine/documents/document-locks.ts";
 import { DocumentQueryExecutor } from "../../engine/documents/document-query-executor.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
@@ -140,4 +142,33 @@ test("a large routed insert pauses while it assigns shards, and begins with few 
   assert.equal((await db.all.until(Promise.resolve(inserted))).inserted, COUNT);
   const first = written.calls.find((call) => Array.isArray(call.result))?.result as unknown[];
   assert.deepEqual([pausesBefore, first.length], [1, 16]);
+});
+
+test("an update of a large document pauses on its shard, and is applied once despite a retry and a move", async (t) => {
+  const db = await BucketShards.start(t, { count: 2 });
+  await db.run({
+    insert: "b",
+    documents: [{ _id: 1, a: Array.from({ length: 15_000 }, () => 0) }],
+  });
+  await db.move("b", 1);
+  const { enqueue } = DocumentLocks.prototype;
+  let moved: Promise<void> | undefined;
+  t.mock.method(DocumentLocks.prototype, "enqueue", function (this: DocumentLocks, row: string) {
+    moved ??= db.beginMove("b", 0);
+    return enqueue.call(this, row);
+  });
+  const command = {
+    ...updateCommand({ _id: 1 }, { $inc: { "a.$[]": 1 } }),
+    ...retryableWriteFields(1, 1),
+  };
+  const replies = await db.all.until(Promise.all([db.send(command), db.send(command, 1)]));
+  await db.all.until(moved ?? assert.fail("It did not pause"));
+  assert.deepEqual(
+    replies.map((reply) => reply["nModified"]),
+    [1, 1],
+  );
+  assert.deepEqual(await db.find("b", { projection: { sum: { $sum: "$a" } } }), [
+    { _id: 1, sum: 15_000 },
+  ]);
+  assert.deepEqual(db.stored(), [1, 0]);
 });

@@ -72,18 +72,36 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   }
 
   #runAtOnce(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
-    const run = (): MaybePromise<Buffer | undefined> => {
-      checkNamespace(this.#deps);
-      const { reservations } = this.#deps.documents.shardParts.parts.shard;
-      const { refusals } = reservations;
-      const answer = runBucketCall(this.#deps, call);
-      // Later calls must not overtake a write that waits for a reservation.
-      if (reservations.refusals > refusals && answer instanceof Promise)
-        this.#deps.gate?.hold(answer);
-      return answer;
+    const { documents, context } = this.#deps;
+    const run = (pausesIfLarge: BucketCallContext["pausesIfLarge"]) => {
+      return this.#attempt(() => runBucketCall({ documents, context, pausesIfLarge }, call));
     };
-    const room = this.#deps.writes(call) ? this.#deps.context.room() : undefined;
-    return room === undefined ? run() : room.then(run);
+    if (!this.#deps.writes(call)) return run(false);
+    const room = context.room();
+    // Later calls pass the gate while this one waits for room, and would overtake it in a pause.
+    return room === undefined ? run(this.#pausesIfLarge()) : room.then(() => run(false));
+  }
+
+  #attempt<T>(run: () => T): T {
+    checkNamespace(this.#deps);
+    const { reservations } = this.#deps.documents.shardParts.parts.shard;
+    const { refusals } = reservations;
+    const answer = run();
+    // Later calls must not overtake a write that waits for a reservation.
+    if (reservations.refusals > refusals && answer instanceof Promise)
+      this.#deps.gate?.hold(answer);
+    return answer;
+  }
+
+  #pausesIfLarge(): BucketCallContext["pausesIfLarge"] {
+    const { documents, context, gate } = this.#deps;
+    // The calls of a transaction run one at a time.
+    if (context.transaction !== undefined) return true;
+    // Another shard cannot hold the gate, so later calls would overtake the write.
+    if (documents.shardParts.parts.buckets.router !== undefined) return false;
+    return (
+      gate && { after: (ready, call) => gate.after(ready, (it) => this.#attempt(() => call(it))) }
+    );
   }
 
   async *read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {

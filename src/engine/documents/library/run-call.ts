@@ -28,6 +28,7 @@ import { runSearchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 export interface BucketCallContext {
   readonly documents: DocumentService;
   readonly context: SessionCallContext;
+  readonly pausesIfLarge?: BaseBucketRequest["pausesIfLarge"];
 }
 
 interface RunningCall extends BucketCallContext {
@@ -45,11 +46,11 @@ export function runBucketCall(
   call: BucketCall<BucketCallName>,
 ): MaybePromise<Buffer | undefined> {
   const { bucket, operation, args: bytes } = call;
-  const { documents, context } = target;
+  const { documents, context, pausesIfLarge } = target;
   // An insert stores its documents as they are, so they are not decoded.
   if (operation === "insert" || operation === "insertMany") return insert(target, call);
   const args = BucketCallArguments.read(operation, bytes);
-  return calls[operation]({ documents, context, bucket, args });
+  return calls[operation]({ documents, context, pausesIfLarge, bucket, args });
 }
 
 const calls: Readonly<Record<Exclude<BucketCallName, "insert" | "insertMany">, Run>> = {
@@ -179,15 +180,15 @@ function findRequest({ bucket, args }: CallInput, limit?: number): FindRequest {
 }
 
 function insert(
-  { documents, context }: BucketCallContext,
+  { documents, context, pausesIfLarge }: BucketCallContext,
   { bucket, args: bytes }: BucketCall,
 ): MaybePromise<Buffer> {
-  const request = { bucket, documents: documentsIn(bytes), isAtomic: true };
+  const request = { bucket, documents: documentsIn(bytes), isAtomic: true, pausesIfLarge };
   return andThen(documents.insert(context, request), ({ ids }) => encodeReply({ ids }));
 }
 
 function update(
-  { documents, context, bucket, args }: RunningCall,
+  { documents, context, pausesIfLarge, bucket, args }: RunningCall,
   { change, isMulti }: { readonly change: string; readonly isMulti: boolean },
 ): MaybePromise<Buffer> {
   const { options } = args;
@@ -196,6 +197,7 @@ function update(
     filter: args.document("filter") ?? nothing,
     update: args.change(change),
     isMulti,
+    pausesIfLarge,
     isUpsert: options.flag("upsert"),
     arrayFilters: options.array("arrayFilters"),
     sort: options.document("sort"),
@@ -216,7 +218,7 @@ function remove(
   isMulti: boolean,
 ): MaybePromise<Buffer> {
   const filter = call.args.document("filter") ?? nothing;
-  const request = { ...bucketRequest(call), filter, isMulti };
+  const request = { ...bucketRequest(call), filter, isMulti, pausesIfLarge: call.pausesIfLarge };
   return andThen(documents.delete(context, request), ({ deletedIds }) => {
     return encodeReply({ deleted: deletedIds.length });
   });
@@ -233,6 +235,7 @@ function findAndModify(
     sort: options.document("sort"),
     projection: options.document("projection"),
     update: change,
+    pausesIfLarge: call.pausesIfLarge,
     isUpsert: options.flag("upsert"),
     arrayFilters: options.array("arrayFilters"),
     returnsNew: options.text("returnDocument") === "after",

@@ -134,7 +134,11 @@ function runInsert(
   const { collection: bucket, fields } = statement;
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
-  const result = documents.insert(context, { ...request, maxTimeMs: readMaxTimeMs(args) });
+  const result = documents.insert(context, {
+    ...request,
+    pausesIfLarge: true,
+    maxTimeMs: readMaxTimeMs(args),
+  });
   return andThen(result, ({ failed, repeated }) => {
     const [failure] = failed;
     if (failure !== undefined) throw failure.error;
@@ -153,6 +157,7 @@ function runUpdate(
   const isUpsert = fields.flag("upsert");
   const result = documents.update(context, {
     bucket,
+    pausesIfLarge: true,
     filter: fields.requiredDocument("filter"),
     update,
     isMulti,
@@ -185,6 +190,7 @@ function runDelete(
   const { collection: bucket, fields } = statement;
   const result = documents.delete(context, {
     bucket,
+    pausesIfLarge: true,
     filter: fields.requiredDocument("filter"),
     isMulti: fields.flag("multi") === true,
     collation: fields.document("collation"),

@@ -108,7 +108,11 @@ export const findAndModifyCommands: CommandDefinitions = {
     isRetryable: true,
     run(call) {
       const { args, context, client } = call;
-      const request = { ...requestOf(args), once: retryableStatementId(call, 0) };
+      const request = {
+        ...requestOf(args),
+        once: retryableStatementId(call, 0),
+        pausesIfLarge: true,
+      };
       try {
         const result = client.server.documents.findAndModify(context, request);
         const answer = andThen(result, (found) => findAndModifyReply(request, found));

@@ -50,6 +50,7 @@ const insert: CommandDefinition = {
       bucket,
       documents,
       omitsIds: true,
+      pausesIfLarge: true,
       reportsStop: true,
       isOrdered: args.flag("ordered"),
       bypassValidation: args.flag("bypassDocumentValidation"),
@@ -169,14 +170,17 @@ function runUpdates(
     run: (index) => {
       const request = requests[index] as UpdateRequest;
       const once = retryableStatementId(call, index, request.isMulti ? "multi=true" : undefined);
-      return andThen(documents.update(context, { ...request, once }), (result) => {
-        const { matched, modified, upsertedId, isRepeated } = result;
-        if (isRepeated === true) repeated.push(index);
-        n += matched + (upsertedId === undefined ? 0 : 1);
-        nModified += modified;
-        if (upsertedId !== undefined)
-          upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
-      });
+      return andThen(
+        documents.update(context, { ...request, once, pausesIfLarge: true }),
+        (result) => {
+          const { matched, modified, upsertedId, isRepeated } = result;
+          if (isRepeated === true) repeated.push(index);
+          n += matched + (upsertedId === undefined ? 0 : 1);
+          nModified += modified;
+          if (upsertedId !== undefined)
+            upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
+        },
+      );
     },
     onFailed: ({ matched, modified }) => {
       n += matched;
@@ -243,10 +247,13 @@ function runDeletes(
     run: (index) => {
       const request = requests[index] as DeleteRequest;
       const once = retryableStatementId(call, index, request.isMulti ? "limit=0" : undefined);
-      return andThen(documents.delete(context, { ...request, once }), (result) => {
-        n += result.deletedIds.length;
-        if (result.isRepeated === true) repeated.push(index);
-      });
+      return andThen(
+        documents.delete(context, { ...request, once, pausesIfLarge: true }),
+        (result) => {
+          n += result.deletedIds.length;
+          if (result.isRepeated === true) repeated.push(index);
+        },
+      );
     },
     onFailed: ({ modified }) => {
       n += modified;

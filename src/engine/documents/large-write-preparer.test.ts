@@ -1,0 +1,155 @@
+import { countCpuWork } from "../../base/work-meter.ts";
+import { WORK_UNITS_PER_SLICE } from "../../mql/pauses.ts";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { TickingClock } from "../../../test/support/ticking-clock.ts";
+import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
+import { PatchedDocument } from "../../mql/update/patched-document.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
+import { CallGate } from "../common/call-gate.ts";
+
+const LENGTH = 18_000;
+const zeros = Array.from({ length: LENGTH }, () => 0);
+const addToAll = { $inc: { "a.$[]": 1 } };
+const count = { $inc: { n: 1 } };
+
+type Plain = Readonly<Record<string, unknown>>;
+
+async function fixture(t: TestContext, tickMs = 0.25) {
+  const clock = new TickingClock(undefined, tickMs);
+  const database = await documentsDatabase(clock);
+  const { engine, documents, session } = database;
+  t.after(() => engine.close());
+  await database.insert({ _id: 1, a: zeros, n: 0 });
+  await session.settled();
+  const bucket = engine.bucket("b", new CallGate(clock));
+  const write = (update: Plain, more: Plain = {}, { context } = engine.openSession()) => {
+    const request = { filter: documentOf({ _id: 1 }), update: documentOf(update), isMulti: false };
+    return documents.update(context, { bucket: "b", ...request, pausesIfLarge: true, ...more });
+  };
+  const state = () => {
+    session.context.seeNewest();
+    return database.aggregate(
+      { $project: { _id: 0, n: 1, a: { $avg: "$a" } } },
+      { $set: { a: { $toString: "$a" } } },
+    );
+  };
+  return { ...database, clock, bucket, write, state };
+}
+
+function paused<T>(result: T | Promise<T>): Promise<T> {
+  assert.ok(result instanceof Promise, "It did not pause");
+  return result;
+}
+
+test("concurrent writes of a large document take turns, and each is computed once", async (t) => {
+  const { write, state } = await fixture(t);
+  assert.ok(!(write(count) instanceof Promise));
+  const encoded = t.mock.method(PatchedDocument.prototype, "encode").mock;
+  const updates = [addToAll, count, { $mul: { "a.$[]": 5 } }, addToAll];
+  await Promise.all(updates.map((update) => paused(write(update))));
+  assert.equal(encoded.callCount(), updates.length);
+  assert.deepEqual(await state(), [{ n: 2, a: "6" }]);
+});
+
+test("writers that do not wait neither starve a large write nor lose their changes", async (t) => {
+  const { write, state, clock } = await fixture(t);
+  const ended = t.mock.fn();
+  const large = paused(write(addToAll)).finally(ended);
+  let n = 0;
+  for (; ended.mock.callCount() === 0 && n < 500; n++) {
+    await write(count, { pausesIfLarge: false });
+    await nextSlice(clock);
+  }
+  await large;
+  assert.ok(n > 1 && n < 500);
+  assert.deepEqual(await state(), [{ n, a: "1" }]);
+});
+
+test("a large write that fails or no longer matches changes nothing, and ends its turn", async (t) => {
+  const { write, state } = await fixture(t);
+  const failing = { ...addToAll, $push: { n: 1 } };
+  await Promise.all([
+    assert.rejects(paused(write(addToAll, { maxTimeMs: 1 })), hasMongoCode(50)),
+    assert.rejects(paused(write(failing)), hasMongoCode(2)),
+    paused(write(count)),
+    paused(write(failing, { filter: documentOf({ n: 0 }) })),
+  ]);
+  assert.deepEqual(await state(), [{ n: 1, a: "0" }]);
+});
+
+test("a transaction locks a large document before it pauses", async (t) => {
+  const { engine, documents, write, state } = await fixture(t);
+  const own = engine.openSession();
+  await own.begin();
+  documents.useSnapshotIsolation(own.context);
+  const large = paused(write(addToAll, {}, own));
+  const other = paused(write(count));
+  await large;
+  assert.deepEqual(await state(), [{ n: 0, a: "0" }]);
+  await own.commit(own.transaction ?? assert.fail());
+  await other;
+  assert.deepEqual(await state(), [{ n: 1, a: "1" }]);
+});
+
+test("the library's later calls wait for a large write, and a watch describes it", async (t) => {
+  const { bucket, documents } = await fixture(t);
+  const queued = t.mock.method(documents.shardParts.parts.buckets.locks, "enqueue").mock;
+  const changes = bucket.watch();
+  await changes.opened;
+  const [, found] = await Promise.all([
+    bucket.updateOne({ _id: 1 }, addToAll),
+    bucket.count({ a: 1 }),
+  ]);
+  assert.deepEqual([found, queued.callCount()], [1, 1]);
+  assert.deepEqual((await changes.next()).value?.updated, { a: zeros.map(() => 1) });
+});
+
+test("an update of large and small documents changes each once", async (t) => {
+  const { insert, write, state, session } = await fixture(t);
+  await insert({ _id: 0, a: [1] }, { _id: 2, a: zeros, pad: "x".repeat(1e6) }, { _id: 3, a: [2] });
+  await session.settled();
+  assert.equal((await write(addToAll, { filter: new Map(), isMulti: true })).modified, 4);
+  assert.deepEqual(await state(), [{ a: "2" }, { n: 0, a: "1" }, { a: "1" }, { a: "3" }]);
+});
+
+test("index keys are made once in advance, and uniqueness is checked at the write", async (t) => {
+  const { bucket, documents, session, insert, write } = await fixture(t);
+  await bucket.createIndex({ a: 1 }, { unique: true });
+  const made = t.mock.method(IndexKeyExtractor.prototype, "keysOrSteps").mock;
+  const request = { bucket: "b", pausesIfLarge: true };
+  const sevens = encodeObject({ a: zeros.map(() => 7) });
+  await paused(documents.insert(session.context, { ...request, documents: [sevens] }));
+  await write(count);
+  await paused(write(addToAll));
+  await paused(
+    documents.delete(session.context, { ...request, filter: documentOf({ a: 7 }), isMulti: false }),
+  );
+  assert.equal(made.callCount(), 4);
+  const refused = paused(write({ $push: { a: 9 } }));
+  assert.equal((await insert({ a: 0 }, { a: 7 }, { a: 9 }, { a: 1 })).inserted, 3);
+  await assert.rejects(refused, hasMongoCode(11_000));
+});
+
+test("a text index that is created during a pause gets the new terms", async (t) => {
+  const { bucket, documents, session, write } = await fixture(t);
+  const large = paused(write({ ...addToAll, $set: { text: `${"word ".repeat(40_000)}last` } }));
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ text: "text" }) }]);
+  await large;
+  await bucket.updateOne({ _id: 1 }, count);
+  assert.equal(await bucket.count({ $text: { $search: "last" } }), 1);
+  await paused(write({ $set: { text: "fresh" } }));
+  await bucket.updateOne({ _id: 1 }, count);
+  assert.equal(await bucket.count({ $text: { $search: "fresh" } }), 1);
+});
+
+test("a write by _id keeps its place even if reading the document takes a whole slice", async (t) => {
+  const { write } = await fixture(t, 10);
+  countCpuWork(WORK_UNITS_PER_SLICE);
+  const result = write(count);
+  assert.equal((await result).modified, 1);
+  assert.ok(!(result instanceof Promise));
+});

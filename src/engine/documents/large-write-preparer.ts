@@ -1,0 +1,256 @@
+/**
+ * Computes the update and the index keys of a large document in time slices, before the operation
+ * that writes it. An attempt that needs them is aborted, and runs again when they are ready. They
+ * are used only if the document and the bucket's definition are still the same, so the write stays
+ * one atomic operation. See docs/design/queries.md.
+ */
+import { isCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
+import {
+  documentIdKey,
+  documentRowKey,
+  readDocumentByIdKey,
+} from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import { mqlError } from "../../mql/mql-error.ts";
+import { UNYIELDING_WORK_UNITS_MAX } from "../../mql/pauses.ts";
+import type { Pausable } from "../../mql/steps.ts";
+import type { ChangedDocument, CompiledUpdate } from "../../mql/update/update.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { runSlice } from "../../ports/run-slice.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
+import { continueStepsInTransaction } from "../sessions/transaction-pauses.ts";
+import type { BucketManager } from "./bucket-manager.ts";
+import type { BaseBucketRequest, MaybePromise } from "./documents-api.ts";
+import { andThen } from "./maybe-promise.ts";
+import type { CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
+import { runInTimeSlices } from "./slow-values.ts";
+
+export const LARGE_DOCUMENT_BYTES = 128 * 1024;
+/** A preparation that needs at most this many `cpuWorkMeter` units does not pause. */
+const UNPAUSED_WORK_MAX = 2 * UNYIELDING_WORK_UNITS_MAX;
+/** If other writers invalidate this many preparations, the operation does the work itself. */
+const PAUSES_MAX = 3;
+
+interface Dependencies {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly buckets: BucketManager;
+}
+
+type Request = Pick<BaseBucketRequest, "pausesIfLarge" | "maxTimeMs" | "keyChange">;
+
+export interface PreparedWrite {
+  readonly bucket: Bucket;
+  /** The stored document. Its prepared index keys belong to this Buffer object. */
+  readonly document: Buffer;
+  /** The update, whose apply() returns the prepared result or throws its error. */
+  readonly update: CompiledUpdate | undefined;
+}
+
+/** Thrown to abort an attempt. LargeWritePreparer.run() catches it. */
+export class PreparationNeeded extends Error {
+  readonly steps: Pausable<void>;
+  /** The row of the document, unless it is new. */
+  readonly row: Key | undefined;
+
+  constructor(steps: Pausable<void>, row?: Key) {
+    super("Write of a large document takes long");
+    this.steps = steps;
+    this.row = row;
+  }
+}
+
+export class LargeWritePreparer {
+  readonly #deps: Dependencies;
+  readonly #context: SessionCallContext;
+  readonly #request: Request;
+  #deadline: number | undefined;
+  #prepared: PreparedWrite | undefined;
+  #inserted: WeakSet<Buffer> | undefined;
+  #pauses = 0;
+
+  constructor(deps: Dependencies, context: SessionCallContext, request: Request) {
+    this.#deps = deps;
+    this.#context = context;
+    this.#request = request;
+  }
+
+  get #mayPause(): boolean {
+    const { isAtomic, transaction } = this.#context;
+    if (!this.#request.pausesIfLarge || isAtomic || this.#pauses >= PAUSES_MAX) return false;
+    // A change of the shard key must lock the document in the step in which it reads it.
+    if (this.#request.keyChange !== undefined) return false;
+    // The priority of a retried transaction could expire during a pause, and the function of an
+    // exclusive transaction may be waiting for a call behind the gate.
+    return (
+      transaction?.priority === undefined &&
+      this.#deps.shard.retryPriorities.exclusive === undefined
+    );
+  }
+
+  /** Whether prepare() is for this write. A pipeline pauses through pausable-evaluator.ts. */
+  accepts({ update, hasLargeValues }: CompiledUpdateOrDelete, document: Buffer): boolean {
+    if (document.length < LARGE_DOCUMENT_BYTES && hasLargeValues !== true) return false;
+    return update?.hasExpressions !== true;
+  }
+
+  /** Returns undefined if the operation must do the work itself. It can throw PreparationNeeded. */
+  prepare(
+    bucket: Bucket,
+    update: CompiledUpdate | undefined,
+    document: Buffer,
+  ): PreparedWrite | undefined {
+    const known = this.#prepared;
+    if (known?.bucket === bucket && known.document.equals(document)) return known;
+    if (!this.#mayPause) return undefined;
+    const row = documentRowKey(bucket, document);
+    if (this.#context.isAutocommit && this.#deps.buckets.locks.hasQueue(row))
+      throw new PreparationNeeded(
+        this.#prepareNewest(bucket, update, documentIdKey(document)),
+        row,
+      );
+    finishOrAbort(this.#prepare(bucket, update, document), row);
+    return this.#prepared;
+  }
+
+  /** Prepares the index keys of new documents. It can throw PreparationNeeded. */
+  prepareInsert(bucket: Bucket, documents: readonly Buffer[]): void {
+    if (this.#mayPause) finishOrAbort(this.#prepareInsert(bucket, documents));
+  }
+
+  /** Must be called when a write of several documents has made progress. */
+  reset(): void {
+    this.#pauses = 0;
+    this.#prepared = undefined;
+  }
+
+  /** Runs `attempt`, and again after each preparation that it has asked for. */
+  run<T>(attempt: () => MaybePromise<T>): MaybePromise<T> {
+    try {
+      const result = attempt();
+      if (!(result instanceof Promise)) return result;
+      return result.catch((error: unknown) => this.#retry(error, attempt));
+    } catch (error) {
+      return this.#retry(error, attempt);
+    }
+  }
+
+  #retry<T>(error: unknown, attempt: () => MaybePromise<T>): Promise<T> {
+    if (!(error instanceof PreparationNeeded)) throw error;
+    const { shard, buckets } = this.#deps;
+    this.#pauses++;
+    this.#deadline ??= buckets.locks.deadlineOf(this.#request.maxTimeMs);
+    if (this.#context.isAutocommit)
+      return shard.longWrites.run(() => this.#retryInTurn(error, attempt));
+    return this.#pauseInTransaction(error).then(() => this.run(attempt));
+  }
+
+  #retryInTurn<T>({ steps, row }: PreparationNeeded, attempt: () => MaybePromise<T>): Promise<T> {
+    const { shard, buckets } = this.#deps;
+    const context = this.#context;
+    const turn = row === undefined ? undefined : buckets.locks.enqueue(row);
+    const ready = context.interruptions.during(async (checkInterrupt) => {
+      const check = (): void => {
+        shard.longWrites.checkTime();
+        checkInterrupt();
+      };
+      await turn?.begun;
+      await runInTimeSlices(steps, this.#deps, { check, deadline: this.#deadline });
+      if (shard.retryPriorities.exclusive === undefined) await context.room();
+    });
+    // The turn and the gate are released when the attempt has started, because it may then wait
+    // for a transaction.
+    const start = async (): Promise<T> => {
+      turn?.end();
+      if (shard.retryPriorities.exclusive === undefined) return this.run(attempt);
+      this.#pauses = PAUSES_MAX;
+      return andThen(context.room(), attempt);
+    };
+    const gate = this.#request.pausesIfLarge;
+    const result = typeof gate === "object" ? gate.after(ready, start) : ready.then(start);
+    return result.finally(turn?.end);
+  }
+
+  #pauseInTransaction({ steps, row }: PreparationNeeded): Promise<void> {
+    const { clock, buckets } = this.#deps;
+    const { transaction, interruptions } = this.#context;
+    // Without the lock, frequent writes of the document would make every attempt conflict.
+    if (row !== undefined && transaction && buckets.locks.isIsolated(transaction))
+      buckets.locks.tryLock(transaction, row);
+    return interruptions.during((checkInterrupt) => {
+      const advance = (isLast: boolean): IteratorResult<undefined, void> => {
+        checkInterrupt();
+        this.#context.throwIfEnded();
+        if (clock.monotonic() > (this.#deadline ?? Number.POSITIVE_INFINITY))
+          throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+        return isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, clock);
+      };
+      return continueStepsInTransaction(advance, clock, () => {});
+    });
+  }
+
+  *#prepareNewest(bucket: Bucket, update: CompiledUpdate | undefined, idKey: Key): Pausable<void> {
+    const document = readDocumentByIdKey(this.#deps.shard.tip, bucket.id, idKey);
+    if (document !== undefined) yield* this.#prepare(bucket, update, document);
+  }
+
+  *#prepare(bucket: Bucket, update: CompiledUpdate | undefined, stored: Buffer): Pausable<void> {
+    // The store may keep its own Buffer object for long, and the prepared keys with it.
+    const document = stored.subarray();
+    let changed: ChangedDocument | undefined;
+    let apply = (): ChangedDocument | undefined => changed;
+    try {
+      changed = update?.applyInSteps
+        ? yield* update.applyInSteps(document)
+        : update?.apply(document);
+    } catch (error) {
+      // The error counts only if the operation finds this version of the document.
+      apply = () => {
+        throw error;
+      };
+    }
+    if (update === undefined || changed !== undefined)
+      yield* prepareKeys(bucket, document, changed?.document);
+    this.#prepared = { bucket, document, update: update && { ...update, apply } };
+  }
+
+  *#prepareInsert(bucket: Bucket, documents: readonly Buffer[]): Pausable<void> {
+    for (const document of documents) {
+      if (this.#inserted?.has(document) === true) continue;
+      yield* prepareKeys(bucket, undefined, document);
+      (this.#inserted ??= new WeakSet()).add(document);
+    }
+  }
+}
+
+function finishOrAbort(steps: Pausable<void>, row?: Key): void {
+  const workMax = cpuWorkMeter.done + UNPAUSED_WORK_MAX;
+  while (steps.next().done !== true) {
+    if (cpuWorkMeter.done > workMax) throw new PreparationNeeded(thenYield(steps), row);
+  }
+}
+
+/** Keeps the last step, which copies the document, out of the time slice of the operation. */
+function* thenYield(steps: Pausable<void>): Pausable<void> {
+  yield* steps;
+  yield;
+}
+
+function* prepareKeys(
+  bucket: Bucket,
+  before: Buffer | undefined,
+  after: Buffer | undefined,
+): Pausable<void> {
+  try {
+    for (const rules of compiledRulesOfBucket(bucket).withEntries)
+      yield* rules.prepare(before, after);
+  } catch (error) {
+    // The operation reports that an index rejects the document.
+    if (!isCronosError(error)) throw error;
+  }
+}
