@@ -32,7 +32,11 @@ export class CallPacer {
   paced<T>(result: Promise<T>): Promise<T> {
     const turn = this.#spentTurn();
     if (turn === undefined) return result;
-    return result.finally(() => (this.#turn === turn ? this.#pauseAfter(turn) : undefined));
+    // finally() would create three promises for each call of a burst.
+    return result.then(
+      (value) => (this.#turn === turn ? this.#pauseAfter(turn).then(() => value) : value),
+      () => (this.#turn === turn ? this.#pauseAfter(turn).then(() => result) : result),
+    );
   }
 
   #spentTurn(): Turn | undefined {
