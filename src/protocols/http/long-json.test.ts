@@ -22,3 +22,16 @@ test("other bodies are left to the framework", () => {
   for (const body of [{ list: [1, 2] }, "text", null, Buffer.alloc(500), Array(500).fill(0)])
     assert.equal(serializeLongJson(clock, body, JSON.stringify), undefined);
 });
+
+test("the work does not grow with the product of the list and the rest of the body", async () => {
+  const list = Array.from({ length: 5000 }, (_, n) => ({ n }));
+  const body = { list, rest: [{ list }] };
+  let characters = 0;
+  const text = await serializeLongJson(clock, body, (part) => {
+    const json = JSON.stringify(part);
+    characters += json.length;
+    return json;
+  });
+  assert.equal(text, JSON.stringify(body));
+  assert.ok(characters < 10 * text.length, `${characters} characters were serialized`);
+});
