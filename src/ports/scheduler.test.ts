@@ -170,3 +170,20 @@ for (const end of ["is durable", "fails", "takes too long"]) {
     await query;
   });
 }
+
+test("work that continues after I/O can be named, and a request keeps its name", async () => {
+  const { scheduler, spend } = setUp();
+  const names: string[] = [];
+  scheduler.onStall(({ operation, client }) => names.push(`${operation} ${client}`));
+  for (const before of [
+    () => {},
+    () => scheduler.nextSlice(),
+    () => scheduler.enter(workOf("EXEC")),
+  ]) {
+    await before();
+    scheduler.nameIfUnnamed("commit", "bob");
+    spend("commit", 200);
+    await nextTurn();
+  }
+  assert.deepEqual(names, ["commit bob", "commit bob", "EXEC ann"]);
+});

@@ -169,6 +169,20 @@ export class Scheduler {
     return this.#current === undefined;
   }
 
+  /** The address of the client whose request is running, if it is known. */
+  get clientAddress(): string | undefined {
+    const client = this.#current?.work?.client;
+    return typeof client === "string" ? client : undefined;
+  }
+
+  /** Names the running code for reports, unless it has a name. */
+  nameIfUnnamed(operation: string, client: string | undefined): void {
+    if (this.#current?.work !== undefined || this.#stallListeners.size === 0) return;
+    const describe = () => (client === undefined ? { operation } : { operation, client });
+    const work = { client: client ?? {}, describe };
+    this.#begin({ slices: YOUNG_SLICES, ...this.#current, work }, this.#clock.monotonic());
+  }
+
   /** Resolves when the running request may use its next slice. */
   nextSlice(): Promise<void> {
     // Work that has waited for I/O since its last slice is unknown, and has had a slice already.

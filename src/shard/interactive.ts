@@ -28,6 +28,7 @@ import type { Steps } from "../base/steps.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
 import type { CommitPreparation } from "./commit-preparation.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 import { IdleTimer } from "./idle-timer.ts";
 import { transactionEndedErrors, idleTimeoutError } from "./interactive-errors.ts";
 import type {
@@ -85,6 +86,8 @@ export class InteractiveTransaction implements Transaction {
   /** Completes a write that has paused. It is called before any other use of the transaction. */
   completePausedWrite: (() => void) | undefined;
   readonly #stagedWritesMin: number;
+  /** Who has begun the transaction, for the report of a long commit. */
+  clientAddress: string | undefined;
   readonly #host: InteractiveTransactionServices;
   readonly #reads: TransactionReadTracker;
   readonly #size: TransactionSizeTracker;
@@ -101,6 +104,7 @@ export class InteractiveTransaction implements Transaction {
   constructor(host: InteractiveTransactionServices, options: InteractiveTransactionOptions = {}) {
     this.#host = host;
     this.now = host.now;
+    this.clientAddress = schedulerOf(host.clock).clientAddress;
     this.#reads = new TransactionReadTracker(host, {
       onEnd: (why) => this.end(why),
       stepRows: options.stepRows,
@@ -539,6 +543,7 @@ export class InteractiveTransaction implements Transaction {
   }
 
   #apply(tx: Transaction, staged: StagedWrites | undefined): void {
+    schedulerOf(this.#host.clock).nameIfUnnamed("commit", this.clientAddress);
     const correct = this.#reads.check();
     for (const check of this.#hooks.checks) check(tx);
     correct(tx);

@@ -411,6 +411,7 @@ export class TransactionBranch {
         id,
         decider: commitPointShard,
         coordinator: this.#coordinator,
+        clientAddress: open.clientAddress,
         lock,
         footprint,
         encodedNames: needed.encodedNames,
@@ -598,6 +599,7 @@ export class TransactionBranch {
       throw endedBy;
     }
     open.isEnding = true;
+    transaction.clientAddress = open.clientAddress;
     return { open, transaction };
   }
 

@@ -19,6 +19,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { shardDownError } from "../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { isInternalError } from "../../shard/operation.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import type { UsageByShard } from "../../shard/write-usage.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import type {
@@ -94,6 +95,7 @@ export class CrossShardTransaction {
   /** The callbacks to run after a successful commit. */
   readonly hooks: (() => void)[] = [];
   deferred: ChangesDeferredToCommit | undefined;
+  readonly #clientAddress: string | undefined;
   readonly #host: Host;
   readonly #service: ShardRpcClient<TransactionBranchCalls>;
   readonly #client: number;
@@ -112,6 +114,7 @@ export class CrossShardTransaction {
     this.#host = host;
     this.#service = host.branches.service;
     this.#client = client;
+    this.#clientAddress = schedulerOf(host.clock).clientAddress;
     this.#conflictShards = conflictShards;
     this.#keptAliveAt = host.clock.monotonic();
   }
@@ -139,7 +142,7 @@ export class CrossShardTransaction {
     const link = this.#host.links.linkToken(shard);
     if (link === undefined) return;
     this.links.set(shard, link);
-    const request = { id: this.id, version: this.map.version, isLong: this.#isLong };
+    const request = this.#beginRequest();
     const joined = this.#service.call(shard, "join", this.#client, request);
     joined.catch((error: unknown) => (this.failure ??= convertUnknownOutcomeToAbort(error)));
     this.#joins.set(shard, joined);
@@ -183,8 +186,13 @@ export class CrossShardTransaction {
     this.wanted.add(shard);
     this.links.set(shard, link);
     if (how.lock !== undefined && how.lock.names === undefined) this.whollyLocked.add(shard);
-    const request = { ...how, id: this.id, version: this.map.version, isLong: this.#isLong };
+    const request = { ...how, ...this.#beginRequest() };
     return this.#service.call(shard, "begin", this.#client, request);
+  }
+
+  #beginRequest(): BranchBeginRequest {
+    const { id, map } = this;
+    return { id, version: map.version, isLong: this.#isLong, clientAddress: this.#clientAddress };
   }
 
   /**

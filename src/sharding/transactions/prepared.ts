@@ -11,6 +11,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import { stageWrites } from "../../shard/staged-writes.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
@@ -53,6 +54,8 @@ export interface PreparedTransaction {
   readonly footprint: DocumentReadWriteSet;
   /** How long to wait for the outcome. Asking for it aborts a transaction that is undecided. */
   readonly outcomeTimeoutMs?: number;
+  /** For the report of a long commit. It is not stored. */
+  readonly clientAddress?: string | undefined;
 }
 
 /**
@@ -289,6 +292,7 @@ export class PreparedTransactionStore {
       for (const [kind, args] of calls) must(this.finishers[kind])(tx, args);
       for (const hook of entry.hooks) tx.onDurable(hook);
     };
+    schedulerOf(this.#own.clock).nameIfUnnamed("commit", entry.clientAddress);
     withoutQuotas(shard, () => {
       locks.asHolder(entry.lock, () => held.unchecked(() => shard.run(finish)));
     });

@@ -11,6 +11,7 @@ import {
   watchGroups,
 } from "../../../../test/support/grouped-calls.ts";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
+import { Scheduler } from "../../../ports/scheduler.ts";
 
 /** The runs are on shard 1. A call on topic "u" makes that shard prepare, and the meta shard decide. */
 async function start(t: TestContext) {
@@ -67,4 +68,18 @@ test("each shard of a divided topic groups its cancels and reschedules", async (
   assert.equal((await world.done(world.events.listPending({ topic: "t" }))).items.length, 10);
   assert.equal(await world.done(world.events.cancel({ topic: "t", prefix: "" })), 20);
   assert.deepEqual([...new Set(applied)], [true]);
+});
+
+test("the prepare, decision and finish of a commit are named with its client", async (t) => {
+  const { world } = await start(t);
+  t.mock.getter(Scheduler.prototype, "clientAddress", () => "10.0.0.1:5", { times: 1 });
+  const name = t.mock.method(Scheduler.prototype, "nameIfUnnamed");
+  await world.done(
+    world.transact(async (tx) => {
+      await tx.cancel({ topic: "workflow.a", ids: ["r1"] });
+      await tx.publish({ topic: "u", id: "u", payload: "1" });
+    }),
+  );
+  const names = name.mock.calls.map((call) => call.arguments.join(" "));
+  assert.deepEqual(names, Array(3).fill("commit 10.0.0.1:5"));
 });
