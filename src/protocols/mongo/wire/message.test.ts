@@ -102,3 +102,11 @@ test("MessageReader gives whole messages, and refuses those that are too long", 
   assert.deepEqual(reader.next(), messages[0]);
   assert.throws(() => reader.next(), ProtocolError);
 });
+
+test("validateDocumentSequences() checks about a thousand small documents in a step", () => {
+  const small = Array.from({ length: 5500 }, (_, _id) => encodeDocument(bson({ _id })));
+  const message = parseRequestMessage(
+    opMsg(Buffer.concat([command, sequence("documents", small)])),
+  );
+  assert.equal([...validateDocumentSequences(message)].length, 5);
+});

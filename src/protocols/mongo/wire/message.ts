@@ -50,6 +50,8 @@ export function opcodeOf(message: Buffer): number {
  * Messages larger than this take several milliseconds to validate, so they are validated in steps.
  */
 export const SYNC_VALIDATION_BYTES_MAX = 1024 * 1024;
+/** A megabyte of small documents takes far longer to validate than one of text. */
+const DOCUMENT_COST_BYTES = 1024;
 
 /**
  * Parses a complete message. Throws ProtocolError, or INVALID_ARGUMENT for malformed BSON. If the
@@ -72,7 +74,7 @@ export function* validateDocumentSequences({ sequences }: RequestMessage): Itera
   for (const documents of sequences.values()) {
     for (const document of documents) {
       validateBsonDocument(document);
-      bytes += document.length;
+      bytes += document.length + DOCUMENT_COST_BYTES;
       if (bytes < SYNC_VALIDATION_BYTES_MAX) continue;
       bytes = 0;
       yield undefined;
