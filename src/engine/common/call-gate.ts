@@ -19,6 +19,8 @@ const SLICE_CALLS_MAX = 1_000;
 /** Called when the gate gets a state that later calls need, and when it has none again. */
 type GateListener = (gate: CallGate, isIdle: boolean) => void;
 
+let lastClient = 0;
+
 export class CallGate {
   readonly #clock: SchedulerClock;
   readonly #onChange: GateListener | undefined;
@@ -26,6 +28,7 @@ export class CallGate {
   #priorityLane: CallGate | undefined;
   /** For a priority lane, the gate that it belongs to. */
   #main: CallGate | undefined;
+  #client: string | undefined;
   #holds = 0;
   #documentWrites = 0;
   /** Whether a waiting call is starting. What it calls in turn is a part of it. */
@@ -39,6 +42,15 @@ export class CallGate {
   /** Whether a call may start now. */
   get isOpen(): boolean {
     return this.#holds === 0 && (this.#waiting.size === 0 || this.#isStarting);
+  }
+
+  get hasWaitingCalls(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Identifies the calls of this process that keep their order among each other. */
+  get client(): string {
+    return (this.#client ??= String(++lastClient));
   }
 
   /**
@@ -105,7 +117,7 @@ export class CallGate {
     const end = this.#clock.monotonic() + TIME_SLICE_MS;
     for (let count = 0; this.#holds === 0; count++) {
       if (this.#waiting.size === 0) return this.#onChange?.(this, !this.hasDocumentWrites);
-      if (count === SLICE_CALLS_MAX || this.#clock.monotonic() > end)
+      if (count === SLICE_CALLS_MAX || (count > 0 && this.#clock.monotonic() > end))
         return this.hold(schedulerOf(this.#clock).nextSlice());
       this.#isStarting = true;
       try {

@@ -21,6 +21,7 @@ import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import { BucketCallOrder } from "./bucket-call-order.ts";
 import type { MaybePromise } from "./documents-api.ts";
 
 interface Lock {
@@ -42,6 +43,7 @@ export class DocumentLockedError extends Error {
 }
 
 export class DocumentLocks {
+  readonly callOrder: BucketCallOrder;
   readonly #clock: Clock;
   readonly #shard: Shard;
   /** The held locks. The size limit of transactions bounds their number. */
@@ -55,6 +57,7 @@ export class DocumentLocks {
   constructor(clock: Clock, shard: Shard) {
     this.#clock = clock;
     this.#shard = shard;
+    this.callOrder = new BucketCallOrder(clock, shard);
   }
 
   /** Enables snapshot isolation. Must be called before the transaction reads or writes. */
@@ -76,6 +79,7 @@ export class DocumentLocks {
     try {
       return this.#writeAlone(context, operation);
     } catch (error) {
+      if (error instanceof DocumentLockedError) this.callOrder.release(context);
       throw error instanceof RowsLockedError ? new DocumentLockedError(error) : error;
     }
   }

@@ -175,6 +175,8 @@ function modifyUnlocked(
     if (!(error instanceof TimeSliceExceeded) && !isTooLarge) throw error;
     if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
+  // The search must see what the undone attempt saw, such as the client's writes in other sessions.
+  if (!isInTransaction) context.seeNewest();
   return context.interruptions.during((checkInterrupt) => {
     const later = new TimeSlicedUpdateOrDelete(deps, context, { ...modification, checkInterrupt });
     return isInTransaction
@@ -219,8 +221,7 @@ function collect(
   let pauses = 0;
   for (const document of documents) {
     if (document === undefined) {
-      // Reading one large document can take a whole slice. Giving up then would only read it again,
-      // and let the client's later calls overtake the write.
+      // Reading one large document can take a whole slice. Giving up then would only read it again.
       if (++pauses > 1 && isLate()) throw new TimeSliceExceeded();
       continue;
     }

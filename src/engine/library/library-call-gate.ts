@@ -21,6 +21,10 @@ export class LibraryCallGate extends CallGate {
     return super.isOpen || (isInReservingTransaction() && this.priorityLane.isOpen);
   }
 
+  override get client(): string {
+    return isInReservingTransaction() ? this.priorityLane.client : super.client;
+  }
+
   override enter(start: () => void): void {
     if (super.isOpen || !isInReservingTransaction()) super.enter(start);
     else this.priorityLane.enter(start);

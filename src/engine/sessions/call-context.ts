@@ -46,12 +46,15 @@ export interface SessionCallContextOptions {
 export class SessionCallContext {
   /** The call's transaction, which may have ended. If undefined, each write commits by itself. */
   readonly transaction: InteractiveTransaction | undefined;
+  /** The client whose calls on a bucket keep their order (documents/bucket-call-order.ts). */
+  readonly client: string | undefined;
   readonly #state: SessionState;
   readonly #binding: SessionCallContextOptions;
   /** The last result of inNamespace(), so that a loop resolves its namespace only once. */
   #sibling: SessionCallContext | undefined;
 
-  constructor(state: SessionState, binding: SessionCallContextOptions) {
+  constructor(state: SessionState, binding: SessionCallContextOptions, client?: string) {
+    this.client = client;
     this.transaction = binding.transaction;
     this.#state = state;
     this.#binding = binding;
@@ -79,6 +82,11 @@ export class SessionCallContext {
   /** The context for a call that another process has forwarded as a part of this transaction. */
   inTransaction(transaction: InteractiveTransaction): SessionCallContext {
     return new SessionCallContext(this.#state, { ...this.#binding, transaction });
+  }
+
+  /** A new context for one call of a client. The contexts that are derived from it have no client. */
+  ofClient(client: string): SessionCallContext {
+    return new SessionCallContext(this.#state, this.#binding, client);
   }
 
   /** The context for a read of an earlier durable state. The caller releases the snapshot. */

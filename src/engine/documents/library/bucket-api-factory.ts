@@ -1,5 +1,7 @@
 /** Creates the bucket objects that db.bucket() and tx.bucket() return in an embedded database. */
 import { getOrCreate } from "../../../base/maps.ts";
+import { RealClock } from "../../../ports/real-clock.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { CallGate } from "../../common/call-gate.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
@@ -65,6 +67,13 @@ export class BucketApiFactory {
       new TransactionBucketCallExecutor({ ...this.#deps, context }, tx),
       name,
     );
+  }
+
+  /** Returns a promise if calls of the client wait behind a long write. The timeout is in real time. */
+  drained(gate: CallGate, timeoutMs: number): Promise<unknown> | undefined {
+    const { callOrder } = this.#deps.documents.shardParts.parts.buckets.locks;
+    const drained = callOrder.drained(gate.client);
+    return drained && awaitWithTimeout(new RealClock(), timeoutMs, drained);
   }
 
   close(): void {

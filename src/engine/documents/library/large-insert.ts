@@ -11,11 +11,15 @@ const SMALL_CALL_BYTES = 32 * 1024;
  */
 const ROUTED_DOCUMENTS_MIN = 5_000;
 
-/** Returns undefined if the call is to run as usual. Otherwise it holds `gate` while it pauses. */
+/**
+ * Returns undefined if the call is to run as usual. Otherwise it holds `gate` while it pauses.
+ * After a wait for room, `defer` can take over the call by returning its result.
+ */
 export function insertInSlices(
   { documents, context, gate }: BucketCallContext & { readonly gate: CallGate },
   { bucket, args }: BucketCall,
-): Promise<Buffer> | undefined {
+  defer?: () => Promise<Buffer | undefined> | undefined,
+): Promise<Buffer | undefined> | undefined {
   if (args.length < SMALL_CALL_BYTES) return undefined;
   const { shard, buckets } = documents.shardParts.parts;
   // The function of an exclusive transaction may be waiting for a call behind the gate.
@@ -36,7 +40,8 @@ export function insertInSlices(
     return encodeReply({ ids: (await documents.insert(context, request)).ids });
   };
   const room = context.room();
-  if (!isRouted) return room === undefined ? insert() : gate.after(room, insert);
+  if (!isRouted)
+    return room === undefined ? insert() : gate.after(room, () => defer?.() ?? insert());
   const reply = room === undefined ? insert() : room.then(insert);
   if (mayPause) gate.hold(reply);
   return reply;

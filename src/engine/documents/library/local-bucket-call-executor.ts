@@ -4,6 +4,9 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { CallGate } from "../../common/call-gate.ts";
+import type { SessionCallContext } from "../../sessions/call-context.ts";
+import { writeInTurn } from "../bucket-call-order.ts";
+import type { BucketCallOrder } from "../bucket-call-order.ts";
 import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
 import { expectSync } from "../maybe-promise.ts";
 import type {
@@ -33,10 +36,15 @@ export interface LocalBucketCallDependencies extends BucketCallContext {
   readonly writes: (call: BucketCall<BucketCallName> | BucketCursorCall) => boolean;
 }
 
+type LaterAnswer = Promise<Buffer | undefined> | undefined;
+type Answer = MaybePromise<Buffer | undefined>;
+
 export class LocalBucketCallExecutor implements BucketCallExecutor {
   readonly #deps: LocalBucketCallDependencies;
+  readonly #parts;
 
   constructor(deps: LocalBucketCallDependencies) {
+    this.#parts = deps.documents.shardParts.parts;
     this.#deps = deps;
   }
 
@@ -44,11 +52,11 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const { context, use } = this.#deps;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
-    const writer = this.#deps.writes(call) ? this.#deps.gate : undefined;
-    if (writer === undefined) this.#seeEarlierWrites();
-    else writer.countDocumentWrite(1);
+    const isWrite = this.#deps.writes(call);
+    const writer = isWrite ? this.#deps.gate : undefined;
+    writer?.countDocumentWrite(1);
     try {
-      const answer = await this.#start(call);
+      const answer = await (isWrite ? this.#write(call) : this.#readOne(call));
       await context.settled();
       return answer;
     } catch (error) {
@@ -59,10 +67,72 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     }
   }
 
-  #start(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
-    const { documents, context, gate } = this.#deps;
-    if (gate === undefined || call.operation !== "insertMany") return this.#runAtOnce(call);
-    return insertInSlices({ documents, context, gate }, call) ?? this.#runAtOnce(call);
+  get #order(): BucketCallOrder {
+    return this.#parts.buckets.locks.callOrder;
+  }
+
+  #newContext(): SessionCallContext {
+    const { context, gate } = this.#deps;
+    return gate === undefined ? context : context.ofClient(gate.client);
+  }
+
+  #readOne(call: BucketCall<BucketCallName>): Answer {
+    const context = this.#newContext();
+    const run = (): Answer => {
+      this.#seeEarlierWrites();
+      return this.#run(context, call, false);
+    };
+    const busy = this.#order.gateFor(context, call.bucket, false);
+    return busy === undefined ? run() : busy.pass(async () => this.#deps.use.refusal() ?? run());
+  }
+
+  #write(call: BucketCall<BucketCallName>): Answer {
+    const context = this.#newContext();
+    const defer = () => this.#writeLater(context, call);
+    const delayed = defer() ?? this.#insertInSlices(context, call, defer);
+    if (delayed !== undefined) return delayed;
+    const run = (pausesIfLarge: BucketCallContext["pausesIfLarge"]): Answer => {
+      return this.#holdBucket(context, call, this.#run(context, call, pausesIfLarge));
+    };
+    const room = context.room();
+    if (room === undefined) return run(this.#pausesIfLarge());
+    // Later calls pass the gate while this one waits for room, and would overtake it in a pause.
+    return room.then(() => defer() ?? run(false));
+  }
+
+  /** Returns undefined unless the write must wait for the client's earlier calls on its bucket. */
+  #writeLater(context: SessionCallContext, call: BucketCall<BucketCallName>): LaterAnswer {
+    const busy = this.#order.gateFor(context, call.bucket, true);
+    if (busy === undefined) return undefined;
+    const run = async (): Promise<Buffer | undefined> => {
+      const answer =
+        this.#deps.use.refusal() ??
+        this.#insertInSlices(context, call) ??
+        this.#run(context, call, this.#pausesIfLarge());
+      return this.#holdBucket(context, call, answer);
+    };
+    return writeInTurn(busy, context, run);
+  }
+
+  #holdBucket(
+    context: SessionCallContext,
+    { bucket, operation }: BucketCall,
+    answer: Answer,
+  ): Answer {
+    // An index is built in the background. With several shards, only the bucket's shard can tell
+    // whether the write has paused, so it holds the bucket.
+    if (operation === "createIndex" || this.#parts.buckets.router !== undefined) return answer;
+    return this.#order.hold(context, bucket, answer);
+  }
+
+  #insertInSlices(
+    context: SessionCallContext,
+    call: BucketCall,
+    defer?: () => LaterAnswer,
+  ): LaterAnswer {
+    const { documents, gate } = this.#deps;
+    if (gate === undefined || call.operation !== "insertMany") return undefined;
+    return insertInSlices({ documents, context, gate }, call, defer);
   }
 
   /** Each call of a remote client has a session of its own. */
@@ -71,48 +141,62 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     if (gate?.hasDocumentWrites === true && context.isAutocommit) context.seeNewest();
   }
 
-  #runAtOnce(call: BucketCall<BucketCallName>): MaybePromise<Buffer | undefined> {
-    const { documents, context } = this.#deps;
-    const run = (pausesIfLarge: BucketCallContext["pausesIfLarge"]) => {
-      return this.#attempt(() => runBucketCall({ documents, context, pausesIfLarge }, call));
-    };
-    if (!this.#deps.writes(call)) return run(false);
-    const room = context.room();
-    // Later calls pass the gate while this one waits for room, and would overtake it in a pause.
-    return room === undefined ? run(this.#pausesIfLarge()) : room.then(() => run(false));
+  #run(
+    context: SessionCallContext,
+    call: BucketCall<BucketCallName>,
+    pausesIfLarge: BucketCallContext["pausesIfLarge"],
+  ): Answer {
+    const { documents } = this.#deps;
+    return this.#attempt(() => runBucketCall({ documents, context, pausesIfLarge }, call));
   }
 
   #attempt<T>(run: () => T): T {
     checkNamespace(this.#deps);
-    const { reservations } = this.#deps.documents.shardParts.parts.shard;
+    const { reservations } = this.#parts.shard;
     const { refusals } = reservations;
     const answer = run();
     // Later calls must not overtake a write that waits for a reservation.
-    if (reservations.refusals > refusals && answer instanceof Promise)
-      this.#deps.gate?.hold(answer);
+    if (reservations.refusals > refusals && answer instanceof Promise) this.#holdGate(answer);
     return answer;
   }
 
+  /**
+   * The client's gate opens only after a write that ends with `work` has released its bucket.
+   * Otherwise the waiting calls on other data would overtake those on the bucket.
+   */
+  #holdGate(work: Promise<unknown>): void {
+    const { clock } = this.#parts;
+    this.#deps.gate?.hold(work.finally(() => new Promise<void>((end) => clock.afterPromises(end))));
+  }
+
   #pausesIfLarge(): BucketCallContext["pausesIfLarge"] {
-    const { documents, context, gate } = this.#deps;
+    const { context, gate } = this.#deps;
     // The calls of a transaction run one at a time.
     if (context.transaction !== undefined) return true;
     // Another shard cannot hold the gate, so later calls would overtake the write.
-    if (documents.shardParts.parts.buckets.router !== undefined) return false;
-    return (
-      gate && { after: (ready, call) => gate.after(ready, (it) => this.#attempt(() => call(it))) }
-    );
+    if (this.#parts.buckets.router !== undefined) return false;
+    if (gate === undefined) return false;
+    return {
+      after: (ready, call) => {
+        this.#holdGate(ready);
+        return ready.then((it) => this.#attempt(() => call(it)));
+      },
+    };
   }
 
   async *read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
-    const { context, use } = this.#deps;
-    await use.refusal();
-    if (this.#deps.writes(call)) await context.room();
+    const { use } = this.#deps;
+    const context = this.#newContext();
+    const isWrite = this.#deps.writes(call);
+    const busy = this.#order.gateFor(context, call.bucket, isWrite);
+    await (use.refusal() ?? busy?.pass(async () => use.refusal()));
+    if (isWrite) await context.room();
     this.#seeEarlierWrites();
     checkNamespace(this.#deps);
     let cursor: DocumentCursor | undefined;
     try {
-      cursor = this.#deps.documents.yieldingCursor(context, await openCursor(this.#deps, call));
+      const opened = await openCursor({ documents: this.#deps.documents, context }, call);
+      cursor = this.#deps.documents.yieldingCursor(context, opened);
       while (!cursor.isExhausted) {
         const documents = copied(await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES));
         await context.settled();
