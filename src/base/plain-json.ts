@@ -3,7 +3,9 @@
  * runs.
  */
 import { CronosError } from "./errors.ts";
-import { formatLineAndColumn, decodeUserText } from "./plain-text.ts";
+import { formatLineAndColumn, decodeUserText, formatLineAndColumnInSteps } from "./plain-text.ts";
+import { finishSteps, StepMeter } from "./steps.ts";
+import type { Steps } from "./steps.ts";
 
 /** Hints for invalid characters that editors or copy and paste commonly introduce. */
 const lookalikes: ReadonlyMap<string, string> = new Map([
@@ -18,10 +20,10 @@ const lookalikes: ReadonlyMap<string, string> = new Map([
 ]);
 
 const blank = /[ \t\n\r]*/y;
-/** Matches a JSON string without its closing quote. */
-const unclosedString = /"(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*/y;
+/** The repetition is bounded, because each one uses the stack of the regular expression engine. */
+const stringPart = /(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})){1,4096}/y;
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/;
-const scalar = new RegExp(`${unclosedString.source}"|${number.source}|true|false|null`, "y");
+const scalar = new RegExp(`${number.source}|true|false|null`, "y");
 
 /**
  * Decodes and parses JSON. Throws INVALID_ARGUMENT with the label `what`, the position and the
@@ -43,23 +45,26 @@ export function parseJsonFragment(
   try {
     return JSON.parse(part);
   } catch (cause) {
-    const fault = describeJsonError(part, formatLocation);
+    const at = findJsonErrorOffset(part);
+    const fault = describeJsonError(part, at, formatLocation(part, at));
     throw new CronosError("INVALID_ARGUMENT", `${what} must be JSON: ${fault}`, { cause });
   }
 }
 
-function describeJsonError(
-  text: string,
-  formatLocation: (text: string, at: number) => string,
-): string {
-  const at = findJsonErrorOffset(text);
-  if (at >= text.length) return `it ends too early, at ${formatLocation(text, at)}`;
+/** Returns the error for a text that is known to be invalid. `line` numbers its first line. */
+export function* jsonSyntaxErrorInSteps(text: string, what: string, line = 1): Steps<CronosError> {
+  const at = yield* findErrorOffsetInSteps(text);
+  const fault = describeJsonError(text, at, yield* formatLineAndColumnInSteps(text, at, line));
+  return new CronosError("INVALID_ARGUMENT", `${what} must be JSON: ${fault}`);
+}
+
+function describeJsonError(text: string, at: number, location: string): string {
+  if (at >= text.length) return `it ends too early, at ${location}`;
   const char = String.fromCodePoint(text.codePointAt(at) ?? 0);
   const isAfterComma = /,\s*$/.test(text.slice(0, at).slice(-100));
-  if (isAfterComma && /[}\]]/.test(char))
-    return `${formatLocation(text, at)} ends a list after a comma`;
+  if (isAfterComma && /[}\]]/.test(char)) return `${location} ends a list after a comma`;
   const cause = lookalikes.get(char) ?? `unexpected ${JSON.stringify(char)}`;
-  return `${formatLocation(text, at)} has ${cause}`;
+  return `${location} has ${cause}`;
 }
 
 /**
@@ -67,6 +72,11 @@ function describeJsonError(
  * truncated.
  */
 export function findJsonErrorOffset(text: string): number {
+  return finishSteps(findErrorOffsetInSteps(text));
+}
+
+function* findErrorOffsetInSteps(text: string): Steps<number> {
+  const meter = new StepMeter();
   const open: string[] = [];
   let at = 0;
   /** The expected token: a value, a member name, or the comma or bracket after a value. */
@@ -78,6 +88,7 @@ export function findJsonErrorOffset(text: string): number {
     return pattern.exec(text)?.[0].length ?? 0;
   };
   for (;;) {
+    if (meter.add(0)) yield;
     at += skip(blank);
     const char = text[at];
     if (char === undefined) return at;
@@ -97,9 +108,18 @@ export function findJsonErrorOffset(text: string): number {
       at++;
       continue;
     } else {
-      const length = next === "name" && char !== '"' ? 0 : skip(scalar);
-      if (length === 0) return char === '"' ? endOfString(text, at) : at;
-      at += length;
+      if (char === '"') {
+        for (let part = 1; part > 0; part = skip(stringPart)) {
+          at += part;
+          if (meter.add(part)) yield;
+        }
+        if (text[at] !== '"') return at;
+        at++;
+      } else {
+        const length = next === "name" ? 0 : skip(scalar);
+        if (length === 0) return at;
+        at += length;
+      }
       if (next === "name") {
         at += skip(blank);
         if (text[at] !== ":") return at;
@@ -109,10 +129,4 @@ export function findJsonErrorOffset(text: string): number {
     }
     isFresh = false;
   }
-}
-
-/** Returns the position of the error in an invalid string. */
-function endOfString(text: string, start: number): number {
-  unclosedString.lastIndex = start;
-  return start + (unclosedString.exec(text)?.[0].length ?? 0);
 }

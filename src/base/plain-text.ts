@@ -9,6 +9,8 @@
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "./errors.ts";
+import { finishSteps } from "./steps.ts";
+import type { Steps } from "./steps.ts";
 
 /** How many bytes are examined to recognize UTF-16 without a byte-order mark. */
 const SAMPLE_BYTES = 256;
@@ -21,6 +23,7 @@ const BYTES_PER_ASCII = 16;
  * The detected byte order must yield this many times more ASCII characters than the opposite order.
  */
 const BYTE_ORDER_MAJORITY = 2;
+const STEP_CHARACTERS = 128 * 1024;
 
 /** The Windows-1252 characters for 0x80 to 0x9F. Higher bytes are the same as in Latin-1. */
 const windows1252 = "€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ";
@@ -74,8 +77,24 @@ export function describeUtf8Error(bytes: Buffer, line = 1): string | undefined {
 
 /** Formats an offset in `text` as "line 3, column 7". Both numbers start at 1. */
 export function formatLineAndColumn(text: string, at: number, line = 1): string {
-  const lines = text.slice(0, at).split(/\r\n?|\n/);
-  return `line ${line + lines.length - 1}, column ${Array.from(lines.at(-1) ?? "").length + 1}`;
+  return finishSteps(formatLineAndColumnInSteps(text, at, line));
+}
+
+export function* formatLineAndColumnInSteps(text: string, at: number, first = 1): Steps<string> {
+  const end = Math.min(at, text.length);
+  let line = first;
+  let column = 1;
+  let previous = 0;
+  for (let each = 0; each < end; each++) {
+    const code = text.charCodeAt(each);
+    const endsPair = (code & 0xfc00) === 0xdc00 && (previous & 0xfc00) === 0xd800;
+    if (code === 0x0d || (code === 0x0a && previous !== 0x0d)) line++;
+    if (code === 0x0d || code === 0x0a) column = 1;
+    else if (!endsPair) column++;
+    previous = code;
+    if ((each + 1) % STEP_CHARACTERS === 0) yield;
+  }
+  return `line ${line}, column ${column}`;
 }
 
 function isReplacement(bytes: Buffer, at: number): boolean {

@@ -9,7 +9,9 @@
  *
  * All other types have a single form; see printRare(). The parser accepts both modes and version 1.
  */
+import { ChunkedText } from "../base/chunked-text.ts";
 import { CronosError } from "../base/errors.ts";
+import type { Steps } from "../base/steps.ts";
 import { printDecimal } from "./decimal-text.ts";
 import { JsonParser } from "./json-parser.ts";
 import { ElementCursor, int32At, readValue } from "./read.ts";
@@ -39,14 +41,17 @@ export interface ExtendedJsonParseOptions {
 }
 
 /** Parses any value. Throws INVALID_ARGUMENT with the position and what was expected there. */
-export function parseExtendedJson(
+export function parseExtendedJson(text: string, options: ExtendedJsonParseOptions = {}): BsonValue {
+  return extendedJsonParser(text, options).parse();
+}
+
+export function extendedJsonParser(
   text: string,
-  { what = "Value", isQuery = false, line }: ExtendedJsonParseOptions = {},
-): BsonValue {
-  const parser = new JsonParser(text, { what, line }, (object, isElement) => {
+  { what = "Value", isQuery = false, line }: ExtendedJsonParseOptions,
+): JsonParser {
+  return new JsonParser(text, { what, line }, (object, isElement) => {
     return readExtendedJsonType(object, isQuery && !isElement);
   });
-  return parser.parse();
 }
 
 /** Parses Extended JSON, and throws INVALID_ARGUMENT unless the value is a document. */
@@ -55,7 +60,17 @@ export function parseExtendedDocument(
   options: ExtendedJsonParseOptions = {},
 ): BsonDocument {
   const { what = "Document" } = options;
-  const value = parseExtendedJson(text, { ...options, what });
+  return requireJsonDocument(parseExtendedJson(text, { ...options, what }), what);
+}
+
+export function* parseExtendedDocumentInSteps(
+  text: string,
+  options: ExtendedJsonParseOptions & { readonly what: string },
+): Steps<BsonDocument> {
+  return requireJsonDocument(yield* extendedJsonParser(text, options).parseInSteps(), options.what);
+}
+
+export function requireJsonDocument(value: BsonValue, what: string): BsonDocument {
   if (isDocument(value)) return value;
   const message = `${what} must be an object, such as {"name": "Ann"}: it is another value`;
   throw new CronosError("INVALID_ARGUMENT", message);
@@ -105,6 +120,79 @@ export function printExtendedJson(document: Buffer | BsonDocument, style: JsonSt
 /** Prints any BSON value as Extended JSON. */
 export function printExtendedValue(value: BsonValue, style: JsonStyle = {}): string {
   return printValue(encodeValue(value), printFormatOf(style));
+}
+
+const STEP_BYTES = 32 * 1024;
+
+/** Prints the same text as the functions above, in steps. Small parts use those functions. */
+export class ExtendedJsonPrinter extends ChunkedText {
+  readonly #style: JsonStyle;
+  readonly #marks: PrintFormat;
+  readonly #stepBytes: number;
+
+  constructor(style: JsonStyle, stepBytes = STEP_BYTES) {
+    super();
+    this.#style = style;
+    this.#marks = printFormatOf(style);
+    this.#stepBytes = stepBytes;
+  }
+
+  *addDocuments(documents: readonly Buffer[], separator = ","): Steps<void> {
+    let before = "";
+    for (const bytes of documents) {
+      if (bytes.length > this.#stepBytes) {
+        this.add(before);
+        const raw = { bytes, type: bsonTypes.document, at: 0, end: bytes.length };
+        yield* this.#addMembers(raw, this.#marks.hasBareId);
+      } else if (this.add(before + printExtendedJson(bytes, this.#style))) yield;
+      before = separator;
+    }
+  }
+
+  *addValue(raw: RawValue): Steps<void> {
+    const { type } = raw;
+    if (type === bsonTypes.string) yield* this.#addString(raw);
+    else if (type === bsonTypes.document || type === bsonTypes.array) yield* this.#addMembers(raw);
+    else if (this.add(printValue(raw, this.#marks))) yield;
+  }
+
+  *#addMembers({ bytes, type, at }: RawValue, hasBareId = false): Steps<void> {
+    const marks = this.#marks;
+    const isList = type === bsonTypes.array;
+    const elements = new ElementCursor(bytes, at);
+    this.add(isList ? "[" : "{");
+    for (let before = ""; elements.next(); before = marks.comma) {
+      if (!isList) before += quoted(bytes, elements.nameAt, elements.nameEnd) + marks.colon;
+      const isBare = hasBareId && elements.type === bsonTypes.objectId && elements.isNamed(idName);
+      if (!isBare && elements.end - elements.at > this.#stepBytes) {
+        this.add(before);
+        yield* this.addValue(elements);
+      } else if (this.add(before + (isBare ? hexOf(elements) : printValue(elements, marks)))) yield;
+    }
+    this.add(isList ? "]" : "}");
+  }
+
+  *#addString({ bytes, at, end }: RawValue): Steps<void> {
+    this.add('"');
+    for (let from = at + 4; from < end - 1;) {
+      let to = Math.min(from + this.#stepBytes, end - 1);
+      // A piece must not end before a continuation byte of UTF-8.
+      while (((bytes[to] as number) & 0xc0) === 0x80) to++;
+      if (this.add(quoted(bytes, from, to).slice(1, -1))) yield;
+      from = to;
+    }
+    this.add('"');
+  }
+}
+
+export function* printExtendedJsonInSteps(
+  document: Buffer,
+  style: JsonStyle,
+): Steps<string | Buffer> {
+  if (document.length <= STEP_BYTES) return printExtendedJson(document, style);
+  const printer = new ExtendedJsonPrinter(style);
+  yield* printer.addDocuments([document]);
+  return printer.finish();
 }
 
 const idName = Buffer.from("_id");

@@ -11,8 +11,10 @@
  */
 import { isInt64 } from "../base/bigints.ts";
 import { CronosError } from "../base/errors.ts";
-import { parseJsonFragment } from "../base/plain-json.ts";
-import { formatLineAndColumn } from "../base/plain-text.ts";
+import { jsonSyntaxErrorInSteps } from "../base/plain-json.ts";
+import { formatLineAndColumnInSteps } from "../base/plain-text.ts";
+import { finishSteps } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import { BSON_DEPTH_MAX } from "./read.ts";
 import { toBsonDouble, isInt32 } from "./types.ts";
 import type { BsonDocument, BsonValue } from "./types.ts";
@@ -60,10 +62,40 @@ const characters = {
 } as const;
 
 /**
- * Signals a syntax error inside the parser. parseJsonFragment() then finds the position and the
+ * Signals a syntax error inside the parser. jsonSyntaxErrorInSteps() then finds the position and the
  * cause.
  */
 const notJson = new Error("No JSON");
+
+/** Signals valid JSON that BSON cannot represent. */
+class RejectedValue extends Error {
+  readonly at: number;
+
+  constructor(at: number, cause: string) {
+    super(cause);
+    this.at = at;
+  }
+}
+
+/** An object or array whose end parseInSteps() has not reached yet. */
+interface OpenValue {
+  readonly parent: OpenValue | undefined;
+  readonly members: BsonValue[] | Map<string, BsonValue>;
+  readonly start: number;
+  /** The name of the member that is being read. */
+  name: string;
+  readonly hasMeaning: boolean;
+}
+
+/** A string whose end parseInSteps() has not reached yet. */
+interface OpenString {
+  readonly start: number;
+  value: string;
+  hasEscapes: boolean;
+}
+
+const UNICODE_ESCAPE_LENGTH = 6;
+const STEP_CHARACTERS = 16 * 1024;
 
 /** Describes the input in error messages. */
 export interface JsonSourceInfo {
@@ -80,6 +112,8 @@ export class JsonParser {
   readonly #readObject: ExtendedJsonTypeReader;
   #at = 0;
   #depth = 0;
+  #open: OpenValue | undefined;
+  #openString: OpenString | undefined;
 
   constructor(text: string, { what, line }: JsonSourceInfo, readObject: ExtendedJsonTypeReader) {
     this.#text = text;
@@ -93,17 +127,111 @@ export class JsonParser {
    */
   parse(): BsonValue {
     try {
-      const value = this.#value(false);
-      this.#peek();
-      if (this.#at < this.#text.length) throw notJson;
-      return value;
+      return this.#atEnd(this.#value(false));
     } catch (error) {
-      if (error !== notJson) throw error;
-      parseJsonFragment(this.#text, this.#what, (text, at) =>
-        formatLineAndColumn(text, at, this.#line),
-      );
-      throw new CronosError("INTERNAL", `${this.#what} is JSON that could not be read`);
+      throw finishSteps(this.#explain(error));
     }
+  }
+
+  /** Works like parse(). It keeps a stack of its own, which is faster than nested generators. */
+  *parseInSteps(stepCharacters = STEP_CHARACTERS): Steps<BsonValue> {
+    if (this.#text.length <= stepCharacters) return this.parse();
+    try {
+      for (;;) {
+        yield;
+        const value = this.#parseUntil(this.#at + stepCharacters);
+        if (value === undefined) continue;
+        yield;
+        return this.#atEnd(value);
+      }
+    } catch (error) {
+      throw yield* this.#explain(error);
+    }
+  }
+
+  /** Returns the outermost value if it is complete. */
+  #parseUntil(end: number): BsonValue | undefined {
+    while (this.#at < end) {
+      let value = this.#openString
+        ? this.#continueString(this.#openString, end)
+        : this.#beginValue();
+      while (value !== undefined) {
+        if (this.#open === undefined) return value;
+        value = this.#addMember(this.#open, value);
+      }
+    }
+    return undefined;
+  }
+
+  /** Returns the next value, or undefined if it has members or characters to read. */
+  #beginValue(): BsonValue | undefined {
+    const code = this.#peek();
+    if (code === characters.quote) {
+      this.#openString = { start: this.#at++, value: "", hasEscapes: false };
+      return undefined;
+    }
+    const isList = code === characters.openBracket;
+    if (!isList && code !== characters.openBrace) return this.#value(false);
+    const start = this.#at;
+    const members = isList ? [] : new Map<string, BsonValue>();
+    this.#enter();
+    const close = isList ? characters.closeBracket : characters.closeBrace;
+    if (this.#peek() === close) return this.#leave(members);
+    const name = isList ? "" : this.#memberName();
+    this.#open = { parent: this.#open, members, start, name, hasMeaning: name.startsWith("$") };
+    return undefined;
+  }
+
+  /** Reads up to `end`, but does not split an escape. Returns the string if it is complete. */
+  #continueString(open: OpenString, end: number): string | undefined {
+    const text = this.#text;
+    let at = this.#at;
+    for (; at < end; at++) {
+      const code = text.charCodeAt(at);
+      if (code === characters.quote) break;
+      if (code === characters.backslash) {
+        open.hasEscapes = true;
+        at += text[at + 1] === "u" ? UNICODE_ESCAPE_LENGTH - 1 : 1;
+      } else if (!(code >= characters.blank)) throw notJson;
+    }
+    const piece = text.slice(this.#at, at);
+    open.value += open.hasEscapes ? unescapeString(`"${piece}"`) : piece;
+    this.#at = at;
+    if (at >= end) return undefined;
+    this.#at++;
+    this.#openString = undefined;
+    return open.hasEscapes ? this.#wellFormed(open.value, open.start) : open.value;
+  }
+
+  /** Returns the object or array if this was its last member. */
+  #addMember(open: OpenValue, value: BsonValue): BsonValue | undefined {
+    const { parent, members, start } = open;
+    const isList = Array.isArray(members);
+    if (isList) members.push(value);
+    else members.set(open.name, value);
+    if (this.#continuesBefore(isList ? characters.closeBracket : characters.closeBrace)) {
+      if (!isList) open.name = this.#memberName();
+      return undefined;
+    }
+    this.#open = parent;
+    this.#leave(members);
+    if (isList || !open.hasMeaning) return members;
+    return this.#readTypeWrapper(members, { start, isElement: Array.isArray(parent?.members) });
+  }
+
+  #atEnd(value: BsonValue): BsonValue {
+    this.#peek();
+    if (this.#at < this.#text.length) throw notJson;
+    return value;
+  }
+
+  /** Converts the parser's signals to errors with a position. */
+  *#explain(error: unknown): Steps<unknown> {
+    if (error === notJson) return yield* jsonSyntaxErrorInSteps(this.#text, this.#what, this.#line);
+    if (!(error instanceof RejectedValue)) return error;
+    const location = yield* formatLineAndColumnInSteps(this.#text, error.at, this.#line);
+    const text = `${this.#what} must be extended JSON: ${location} has ${error.message}`;
+    return new CronosError("INVALID_ARGUMENT", text);
   }
 
   /**
@@ -171,7 +299,8 @@ export class JsonParser {
       at++;
     }
     this.#at = at + 1;
-    return hasEscapes ? this.#unescaped(start) : text.slice(start + 1, at);
+    if (!hasEscapes) return text.slice(start + 1, at);
+    return this.#wellFormed(unescapeString(text.slice(start, at + 1)), start);
   }
 
   #plainName(): string {
@@ -182,13 +311,7 @@ export class JsonParser {
     return match[0];
   }
 
-  #unescaped(start: number): string {
-    let value: string;
-    try {
-      value = JSON.parse(this.#text.slice(start, this.#at)) as string;
-    } catch {
-      throw notJson;
-    }
+  #wellFormed(value: string, start: number): string {
     if (!value.isWellFormed()) this.#fail(start, "a lone surrogate, which is not a character");
     return value;
   }
@@ -197,13 +320,29 @@ export class JsonParser {
     this.#enter();
     const array: BsonValue[] = [];
     if (this.#peek() === characters.closeBracket) return this.#leave(array);
-    for (;;) {
-      array.push(this.#value(true));
-      const code = this.#peek();
-      if (code === characters.closeBracket) return this.#leave(array);
-      if (code !== characters.comma) throw notJson;
-      this.#at++;
-    }
+    do array.push(this.#value(true));
+    while (this.#continuesBefore(characters.closeBracket));
+    return this.#leave(array);
+  }
+
+  /** Consumes the comma after a member. Returns false at the character `close`. */
+  #continuesBefore(close: number): boolean {
+    const code = this.#peek();
+    if (code === close) return false;
+    if (code !== characters.comma) throw notJson;
+    this.#at++;
+    return true;
+  }
+
+  /** Reads a name and its colon. */
+  #memberName(): string {
+    const isQuoted = this.#peek() === characters.quote;
+    const nameAt = this.#at;
+    const name = isQuoted ? this.#string() : this.#plainName();
+    if (name.includes("\0")) this.#fail(nameAt, "a name with a zero character");
+    if (this.#peek() !== characters.colon) throw notJson;
+    this.#at++;
+    return name;
   }
 
   #object(isElement: boolean): BsonValue {
@@ -212,20 +351,11 @@ export class JsonParser {
     const object = new Map<string, BsonValue>();
     let hasMeaning = false;
     if (this.#peek() === characters.closeBrace) return this.#leave(object);
-    for (;;) {
-      const isQuoted = this.#peek() === characters.quote;
-      const nameAt = this.#at;
-      const name = isQuoted ? this.#string() : this.#plainName();
-      if (name.includes("\0")) this.#fail(nameAt, "a name with a zero character");
-      if (this.#peek() !== characters.colon) throw notJson;
-      this.#at++;
+    do {
+      const name = this.#memberName();
       if (object.size === 0) hasMeaning = name.startsWith("$");
       object.set(name, this.#value(false));
-      const code = this.#peek();
-      if (code === characters.closeBrace) break;
-      if (code !== characters.comma) throw notJson;
-      this.#at++;
-    }
+    } while (this.#continuesBefore(characters.closeBrace));
     this.#leave(object);
     return hasMeaning ? this.#readTypeWrapper(object, { start, isElement }) : object;
   }
@@ -256,10 +386,14 @@ export class JsonParser {
   }
 
   #fail(at: number, cause: string): never {
-    const location = formatLineAndColumn(this.#text, at, this.#line);
-    throw new CronosError(
-      "INVALID_ARGUMENT",
-      `${this.#what} must be extended JSON: ${location} has ${cause}`,
-    );
+    throw new RejectedValue(at, cause);
+  }
+}
+
+function unescapeString(literal: string): string {
+  try {
+    return JSON.parse(literal) as string;
+  } catch {
+    throw notJson;
   }
 }

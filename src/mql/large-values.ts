@@ -7,7 +7,7 @@ import { ElementCursor, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
-import { BsonWriter } from "../bson/write.ts";
+import { BsonWriter, encodeValue } from "../bson/write.ts";
 import { toEncodedDocument, isDecoded, toDecodedDocument } from "./mql-document.ts";
 import type { MqlDocument } from "./mql-document.ts";
 import { mqlError } from "./mql-error.ts";
@@ -154,6 +154,18 @@ export function* encodeDocumentInSteps(document: MqlDocument): Pausable<Buffer> 
   return writer.finish();
 }
 
+/** Works like encodeDocument(), which it uses for a small document. */
+export function* encodeAnyDocumentInSteps(document: BsonDocument): Pausable<Buffer> {
+  return encodeDocumentIfSmall(document) ?? (yield* encodeDocumentInSteps(document));
+}
+
+export function* encodeValueInSteps(value: BsonValue): Pausable<RawValue> {
+  if (!isLargeValue(value)) return encodeValue(value);
+  const element = new ElementCursor(yield* encodeDocumentInSteps(new Map([["", value]])));
+  element.next();
+  return element.toRawValue();
+}
+
 function* writeParts(writer: BsonWriter, parent: BsonArray | BsonDocument): Pausable<void> {
   for (const [name, value] of parent.entries()) {
     if (isLargeValue(value)) {
@@ -163,6 +175,7 @@ function* writeParts(writer: BsonWriter, parent: BsonArray | BsonDocument): Paus
       writer.end();
     } else if (typeof name === "number") writer.item(name, value);
     else writer.field(name, value);
+    if (typeof value === "string") countCpuWork(value.length >> TEXT_PART_BITS);
     if (writer.length > ENCODED_BYTES_MAX) {
       const text = `Document in a pipeline is larger than ${ENCODED_BYTES_MAX} bytes`;
       throw mqlError("BSONObjectTooLarge", text, { kind: "TOO_LARGE" });

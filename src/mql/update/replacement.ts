@@ -4,6 +4,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
 import { checkNestingDepth, rejectDollarPrefixedFields } from "./check-document.ts";
+import { findEncodedOperand } from "./encoded-operands.ts";
 import { withIdFirst, withIdOf } from "./id-first.ts";
 import { currentTimestamp } from "./operators/set.ts";
 import type { UpdateContext } from "./update-context.ts";
@@ -16,7 +17,9 @@ export function compileReplacement(fields: BsonDocument, context: UpdateContext)
     const message = "arrayFilters may not be specified for replacement-style updates";
     throw mqlError("FailedToParse", message);
   }
-  const wanted = encodeDocument(withTimes(fields, context));
+  const timed = withTimes(fields, context);
+  const known = findEncodedOperand(timed);
+  const wanted = known?.bytes.subarray(known.at, known.end) ?? encodeDocument(timed);
   checkNestingDepth({ bytes: wanted, type: bsonTypes.document, at: 0, end: wanted.length }, 0);
   return {
     apply: (document) => {
@@ -36,10 +39,10 @@ export function compileReplacement(fields: BsonDocument, context: UpdateContext)
 
 /** Replaces each top-level Timestamp(0, 0) with the current timestamp. */
 function withTimes(fields: BsonDocument, context: UpdateContext): BsonDocument {
-  const timed = new Map<string, BsonValue>();
+  let timed: Map<string, BsonValue> | undefined;
   for (const [name, value] of fields) {
     const isEmpty = value instanceof Timestamp && value.seconds === 0 && value.increment === 0;
-    timed.set(name, isEmpty && name !== "_id" ? currentTimestamp(context) : value);
+    if (isEmpty && name !== "_id") (timed ??= new Map(fields)).set(name, currentTimestamp(context));
   }
-  return timed;
+  return timed ?? fields;
 }

@@ -20,6 +20,7 @@ import { shouldYieldAfter } from "../../pauses.ts";
 import { mergeSortInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
+import { encodeOperand } from "../encoded-operands.ts";
 import { elementWork, areIdentical, encodeRawArray } from "../modifier.ts";
 import type { PausableChange, UpdateOperatorParser } from "../modifier.ts";
 
@@ -38,7 +39,7 @@ export const parsePush: UpdateOperatorParser = (argument, _field, { collation })
   const push: Push =
     isDocument(argument) && argument.has("$each")
       ? parseClauses(argument, collation?.compareText)
-      : { values: [encodeValue(argument)] };
+      : { values: [encodeOperand(argument)] };
   return {
     change: (value, { path, id }) => {
       if (value.type === bsonTypes.array) return pushInto(value, push);

@@ -7,6 +7,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { QueryContext } from "../../query-context.ts";
+import { encodeOperand } from "../encoded-operands.ts";
 import { areIdentical } from "../modifier.ts";
 import type { FieldModifier, UpdateOperatorParser } from "../modifier.ts";
 
@@ -19,10 +20,10 @@ export function createSetModifier(wanted: RawValue): FieldModifier {
 }
 
 export const parseSet: UpdateOperatorParser = (argument) =>
-  createSetModifier(encodeValue(argument));
+  createSetModifier(encodeOperand(argument));
 
 export const parseSetOnInsert: UpdateOperatorParser = (argument) => {
-  return { ...createSetModifier(encodeValue(argument)), isForInsert: true };
+  return { ...createSetModifier(encodeOperand(argument)), isForInsert: true };
 };
 
 const unset: FieldModifier = { change: () => "removed", ignoresBlockedPath: true };
