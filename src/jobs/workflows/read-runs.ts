@@ -1,5 +1,6 @@
 /** Implements get() and list(), for runs in rows and in documents of 0.2.0 alike. */
 import { must } from "../../base/assert.ts";
+import { StepMeter } from "../../base/steps.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import { resolvePageLimit } from "../../engine/common/page.ts";
 import type { Page } from "../../engine/events/page.ts";
@@ -45,7 +46,40 @@ export async function getRun(store: JobStore, run: RunAddress): Promise<Workflow
   if (found === undefined) return undefined;
   const steps = found.steps ?? (await readSteps(store, run, found.stepCount));
   const signals = found.signals ?? (found.signalCount === 0 ? [] : await readSignals(store, run));
-  return describeRun(run.topic, { ...found, steps, signals });
+  return {
+    ...describeRun(run.topic, found),
+    steps: await describeSteps(store, steps),
+    signals: await describeSignals(store, signals),
+  };
+}
+
+export function describeSteps(store: JobStore, steps: readonly StepRow[]): Promise<WorkflowStep[]> {
+  return decodeInSlices(store, steps, { textOf: ({ result }) => result, decode: describeStep });
+}
+
+export function describeSignals(
+  store: JobStore,
+  signals: readonly StoredSignal[],
+): Promise<WorkflowRun["signals"]> {
+  return decodeInSlices(store, signals, {
+    textOf: ({ data }) => data,
+    decode: ({ name, data, at }) => ({ name, data: decodeAsJson(data), at }),
+  });
+}
+
+/** Each value has at most 1 MiB, so pauses between the values are enough. */
+async function decodeInSlices<T, R>(
+  store: JobStore,
+  rows: readonly T[],
+  { textOf, decode }: { textOf: (row: T) => string | undefined; decode: (row: T) => R },
+): Promise<R[]> {
+  const meter = new StepMeter();
+  const decoded: R[] = [];
+  for (const row of rows) {
+    if (meter.add(textOf(row)?.length ?? 0)) await store.nextSlice?.();
+    decoded.push(decode(row));
+  }
+  return decoded;
 }
 
 async function readSteps(store: JobStore, run: RunAddress, count: number): Promise<StepRow[]> {
@@ -137,17 +171,9 @@ function summaryOf(topic: string, run: RunInfo): WorkflowRunSummary {
   return { ...refOfRun({ topic, id }), state, createdAt, ...optional };
 }
 
+/** Leaves the steps and signals empty. */
 export function describeRun(topic: string, run: FoundRun): WorkflowRun {
-  const {
-    input = "null",
-    result,
-    parent,
-    startAt,
-    forkOf,
-    streams,
-    steps = [],
-    signals = [],
-  } = run;
+  const { input = "null", result, parent, startAt, forkOf, streams } = run;
   const optional = withoutUndefined({
     result: result === undefined ? undefined : decodeAsJson(result),
     stack: run.stop?.stack,
@@ -161,12 +187,12 @@ export function describeRun(topic: string, run: FoundRun): WorkflowRun {
     ...summaryOf(topic, run),
     input: decodeAsJson(input),
     ...optional,
-    steps: steps.map(describeStep),
-    signals: signals.map(({ name, data, at }) => ({ name, data: decodeAsJson(data), at })),
+    steps: [],
+    signals: [],
   };
 }
 
-export function describeStep(step: StepRow): WorkflowStep {
+function describeStep(step: StepRow): WorkflowStep {
   const { name, kind, state, startedAt, finishedAt, failures, attempts, until, undoes } = step;
   const { signals = [], child, result, failure } = step;
   const optional = withoutUndefined({

@@ -11,12 +11,19 @@ const CHARACTERS_MIN = 4096;
  */
 const CONCURRENT_MAX = 2;
 
+export interface RouteCompressionConfig {
+  /** By default only strings are compressed, which excludes InfluxDB responses and console files. */
+  readonly compressesBytes?: boolean;
+}
+
 export function compressResponses(server: FastifyInstance): void {
   let running = 0;
   // oxlint-disable-next-line max-params -- the framework's hook
   server.addHook("onSend", (request, reply, payload, done) => {
-    // Only strings are compressed, which excludes streams, InfluxDB responses and console files.
-    if (typeof payload !== "string" || payload.length < CHARACTERS_MIN) return done();
+    const isBytes = Buffer.isBuffer(payload);
+    if ((typeof payload !== "string" && !isBytes) || payload.length < CHARACTERS_MIN) return done();
+    const config = request.routeOptions.config as RouteCompressionConfig | undefined;
+    if (isBytes && config?.compressesBytes !== true) return done();
     if (!String(reply.getHeader("content-type")).startsWith("application/json")) return done();
     const vary = reply.getHeader("vary");
     reply.header("vary", vary === undefined ? "Accept-Encoding" : `${vary}, Accept-Encoding`);

@@ -10,11 +10,14 @@ import type { CronosError } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { authenticateHeader, preverifyHeaderPassword } from "../../engine/auth/request-auth.ts";
 import { parseSeriesCredentials } from "../../engine/series/access/series-credentials.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { ClientRegistry } from "../clients.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { admitRequest, chargeBodyBytes } from "./admit-request.ts";
+import type { RouteCompressionConfig } from "./compress-responses.ts";
+import { jsonContentType } from "./documents/document-response.ts";
 import { meterBodies } from "./meter-bodies.ts";
 import { validateRequest } from "./check-request.ts";
 import { compressResponses } from "./compress-responses.ts";
@@ -271,8 +274,9 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
     bodyLimit: each.bodyBytesMax ?? bodyBytesMaxDefault,
     config: {
       bodyForm: each.bodyForm,
+      compressesBytes: true,
       isUrgent: isUrgent && each.path !== commandPath,
-    } satisfies RouteBodyConfig,
+    } satisfies RouteBodyConfig & RouteCompressionConfig,
     onRequest: async (request, reply) => {
       const { users, seriesAccess, limits } = backend;
       const { authorization } = request.headers;
@@ -319,12 +323,10 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       const held = isPausable && waitIfPaused(request, writes);
       if (held) await held;
       const answer = await handle(routeRequest, scoped, request);
-      const serialize = (body: object) => reply.code(answer.status).serialize(body) as string;
-      const json = answer.contentType
-        ? undefined
-        : serializeLongJson(backend.clock, answer.body, serialize);
-      const text = json && { body: await json, contentType: "application/json; charset=utf-8" };
-      return sendResponse({ ...answer, ...text }, reply, endless);
+      const steps = answer.contentType ? undefined : serializeLongJson(answer.body);
+      if (steps === undefined) return sendResponse(answer, reply, endless);
+      const body = await runInSlices(steps, backend.clock);
+      return sendResponse({ ...answer, body, contentType: jsonContentType }, reply, endless);
     },
   };
 }

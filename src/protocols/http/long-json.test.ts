@@ -1,37 +1,37 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import * as fc from "fast-check";
+import { finishSteps } from "../../base/steps.ts";
 import { serializeLongJson } from "./long-json.ts";
 
-const clock = new SimulatedClock();
-
-test("a long list is serialized in parts, to the same text", async () => {
-  const items = [{ a: [], b: '"list":[]' }, [], null, 7, "]"];
-  for (const first of items) {
-    const list = [first, ...Array.from({ length: 300 }, (_, n) => items[n % items.length])];
-    const body = { before: { list: [] }, list, after: [1] };
-    const serialize = (part: { list?: unknown[] }) => {
-      assert.ok(Number(part.list?.length) < 10);
-      return JSON.stringify(part);
-    };
-    assert.equal(await serializeLongJson(clock, body, serialize), JSON.stringify(body));
-  }
+test("serializeLongJson() returns the text of JSON.stringify(), wherever the steps end", () => {
+  const unit = fc.constantFrom("a", '"', "\n", "é", "😀", "\ud83d", "\ude00");
+  const others = fc.constantFrom(undefined, Number.NaN, new Date(0), Buffer.of(1), () => {});
+  const values = [fc.string({ unit, size: "medium" }), fc.jsonValue({ maxDepth: 1 }), others];
+  const bodies = fc.anything({ values, maxDepth: 3, withNullPrototype: true, withMap: true });
+  fc.assert(
+    fc.property(bodies, fc.integer({ min: 1, max: 6 }), (value, stepValues) => {
+      const body = { value, list: [1, 2, value, 4, 5] };
+      const steps = serializeLongJson(body, stepValues) ?? assert.fail();
+      assert.equal(String(finishSteps(steps)), JSON.stringify(body));
+    }),
+    { numRuns: 300 },
+  );
 });
 
 test("other bodies are left to the framework", () => {
-  for (const body of [{ list: [1, 2] }, "text", null, Buffer.alloc(500), Array(500).fill(0)])
-    assert.equal(serializeLongJson(clock, body, JSON.stringify), undefined);
+  for (const body of [{ list: [1, 2] }, "text", null, Buffer.alloc(50_000), Array(500).fill(0)])
+    assert.equal(serializeLongJson(body), undefined);
 });
 
-test("the work does not grow with the product of the list and the rest of the body", async () => {
-  const list = Array.from({ length: 5000 }, (_, n) => ({ n }));
-  const body = { list, rest: [{ list }] };
-  let characters = 0;
-  const text = await serializeLongJson(clock, body, (part) => {
-    const json = JSON.stringify(part);
-    characters += json.length;
-    return json;
-  });
-  assert.equal(text, JSON.stringify(body));
-  assert.ok(characters < 10 * text.length, `${characters} characters were serialized`);
+test("each part of a large body is serialized once, in short pieces", (t) => {
+  const list = Array.from({ length: 20_000 }, (_, n) => ({ n }));
+  const body = { list, rest: [{ list, text: "x".repeat(500_000) }] };
+  const expected = JSON.stringify(body);
+  const { mock } = t.mock.method(JSON, "stringify");
+  assert.equal(String(finishSteps(serializeLongJson(body) ?? assert.fail())), expected);
+  const lengths = mock.calls.map(({ result = "" }) => result.length);
+  assert.ok(Math.max(...lengths) < 150_000);
+  assert.ok(lengths.reduce((a, b) => a + b) < 1.1 * expected.length);
+  assert.ok([...(serializeLongJson(body) ?? [])].length > 10);
 });

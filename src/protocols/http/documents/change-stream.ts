@@ -13,10 +13,13 @@
  */
 import { Readable } from "node:stream";
 import { isCronosError } from "../../../base/errors.ts";
-import { printExtendedJson } from "../../../bson/extended-json.ts";
-import { readDocument } from "../../../bson/read.ts";
+import type { Steps } from "../../../base/steps.ts";
+import { ExtendedJsonPrinter } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
+import { decodeDocumentInSteps, encodeAnyDocumentInSteps } from "../../../mql/large-values.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { toHttpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
 import { ndjsonContentType } from "./document-stream.ts";
@@ -26,16 +29,19 @@ import type { DocumentFormat } from "./document-stream.ts";
 const STEP_CHANGES = 100;
 const HEARTBEAT_MS = 15_000;
 
-export function streamChanges(feed: ChangeFeed, form: DocumentFormat): RouteResult {
+export function streamChanges(
+  feed: ChangeFeed,
+  form: DocumentFormat,
+  clock: SchedulerClock,
+): RouteResult {
   let isOver = false;
   const end = (): void => {
     isOver = true;
     feed.close();
   };
-  const body = Readable.from(
-    texts(feed, form, () => isOver),
-    { objectMode: false },
-  );
+  const body = Readable.from(texts(feed, form, { clock, isOver: () => isOver }), {
+    objectMode: false,
+  });
   body.once("close", end);
   const contentType = form.isNdjson ? ndjsonContentType : "text/event-stream";
   return { status: 200, body, contentType, finish: end };
@@ -44,8 +50,8 @@ export function streamChanges(feed: ChangeFeed, form: DocumentFormat): RouteResu
 async function* texts(
   feed: ChangeFeed,
   { isNdjson, style }: DocumentFormat,
-  isOver: () => boolean,
-): AsyncGenerator<string> {
+  { clock, isOver }: { readonly clock: SchedulerClock; readonly isOver: () => boolean },
+): AsyncGenerator<string | Buffer> {
   // Confirm immediately that the watch has started, and send its first resume token.
   yield isNdjson ? `{"token":"${feed.token}"}\n` : `: watching\nid: ${feed.token}\n\n`;
   let failure: unknown;
@@ -53,7 +59,7 @@ async function* texts(
     while (!feed.isEnded) {
       const changes = await feed.next(STEP_CHANGES, HEARTBEAT_MS);
       if (changes.length === 0) yield isNdjson ? "\n" : ": still here\n\n";
-      else yield changes.map((change) => textOf(change, { isNdjson, style })).join("");
+      else yield await runInSlices(printChanges(changes, { isNdjson, style }), clock);
     }
   } catch (error) {
     const isClosing = isOver() && isCronosError(error, "CLOSED");
@@ -64,20 +70,29 @@ async function* texts(
   else if (failure !== undefined) yield `${JSON.stringify(last)}\n`;
 }
 
-function textOf(change: DocumentChange, { isNdjson, style }: DocumentFormat): string {
-  const { token } = change;
-  const fields = fieldsOf(change);
-  if (!isNdjson) return `id: ${token}\ndata: ${printExtendedJson(fields, style)}\n\n`;
-  return `${printExtendedJson(new Map([["token", token], ...fields]), style)}\n`;
+function* printChanges(
+  changes: readonly DocumentChange[],
+  { isNdjson, style }: DocumentFormat,
+): Steps<string | Buffer> {
+  const printer = new ExtendedJsonPrinter(style);
+  for (const change of changes) {
+    const { token } = change;
+    const fields = yield* fieldsOf(change);
+    const shown = isNdjson ? new Map([["token", token], ...fields]) : fields;
+    if (!isNdjson) printer.add(`id: ${token}\ndata: `);
+    yield* printer.addDocuments([yield* encodeAnyDocumentInSteps(shown)]);
+    printer.add(isNdjson ? "\n" : "\n\n");
+  }
+  return printer.finish();
 }
 
-function fieldsOf(change: DocumentChange): ReadonlyMap<string, BsonValue> {
+function* fieldsOf(change: DocumentChange): Steps<ReadonlyMap<string, BsonValue>> {
   const { kind, id, document, description, time, to } = change;
   const fields: readonly (readonly [string, BsonValue | undefined])[] = [
     ["kind", kind],
     ["id", id],
     ["time", BigInt(time)],
-    ["document", document && readDocument(document)],
+    ["document", document && (yield* decodeDocumentInSteps(document))],
     ["updatedFields", description?.updatedFields],
     ["removedFields", description?.removedFields],
     ["renamedTo", to?.bucket],

@@ -6,9 +6,11 @@
  *   NDJSON   document "\n" …                    a failure in mid-stream is a last line {"error": …}
  */
 import { Readable } from "node:stream";
-import { printExtendedJson } from "../../../bson/extended-json.ts";
+import { ExtendedJsonPrinter } from "../../../bson/extended-json.ts";
 import type { JsonStyle } from "../../../bson/extended-json.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { toHttpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
 import { jsonContentType } from "./document-response.ts";
@@ -46,9 +48,12 @@ export async function streamDocuments(
     throw error;
   }
   const steps = stepsOf(cursor, first, next);
-  const body = Readable.from(form.isNdjson ? lines(steps, form) : list(steps, form), {
-    objectMode: false,
-  });
+  const body = Readable.from(
+    form.isNdjson ? lines(steps, form, scope.clock) : list(steps, form, scope.clock),
+    {
+      objectMode: false,
+    },
+  );
   body.once("close", () => cursor.close());
   return {
     status: 200,
@@ -71,15 +76,16 @@ async function* stepsOf(
 async function* list(
   steps: AsyncIterable<readonly Buffer[]>,
   { style }: DocumentFormat,
-): AsyncGenerator<string> {
+  clock: SchedulerClock,
+): AsyncGenerator<string | Buffer> {
   let before = '{"documents":[';
   for await (const documents of steps) {
-    let text = "";
-    for (const document of documents) {
-      text += before + printExtendedJson(document, style);
-      before = ",";
-    }
-    if (text !== "") yield text;
+    if (documents.length === 0) continue;
+    const printer = new ExtendedJsonPrinter(style);
+    printer.add(before);
+    await runInSlices(printer.addDocuments(documents), clock);
+    before = ",";
+    yield printer.finish();
   }
   yield before === "," ? "]}" : `${before}]}`;
 }
@@ -87,11 +93,15 @@ async function* list(
 async function* lines(
   steps: AsyncIterable<readonly Buffer[]>,
   { style }: DocumentFormat,
-): AsyncGenerator<string> {
+  clock: SchedulerClock,
+): AsyncGenerator<string | Buffer> {
   try {
     for await (const documents of steps) {
-      const text = documents.map((each) => `${printExtendedJson(each, style)}\n`).join("");
-      if (text !== "") yield text;
+      if (documents.length === 0) continue;
+      const printer = new ExtendedJsonPrinter(style);
+      await runInSlices(printer.addDocuments(documents, "\n"), clock);
+      printer.add("\n");
+      yield printer.finish();
     }
   } catch (thrown) {
     yield `${JSON.stringify(toHttpError(thrown).body)}\n`;

@@ -8,9 +8,12 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import { normalizeToUtf8, decodeUserText } from "../../../base/plain-text.ts";
-import { parseExtendedDocument } from "../../../bson/extended-json.ts";
+import { finishSteps, StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
+import { parseExtendedDocumentInSteps } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { encodeDocument } from "../../../bson/write.ts";
+import { encodeAnyDocumentInSteps } from "../../../mql/large-values.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { CallerDocumentAccess } from "./http-document-service.ts";
 import { findArrayItems } from "./json-items.ts";
@@ -44,13 +47,17 @@ export async function insertOne(
   bucket: string,
   body: Buffer,
 ): Promise<BsonValue> {
-  const documents = [encodeDocument(parseExtendedDocument(decodeUserText(body, "Body"), inBody))];
+  const documents = [await runInSlices(toBson(decodeUserText(body, "Body"), inBody), scope.clock)];
   const request = { bucket, documents, isAtomic: true };
   const { ids } = await scope.writeDurably(() => scope.documents.insert(scope.context, request));
   return ids[0] ?? null;
 }
 
 const inBody = { what: "Body" } as const;
+
+function* toBson(text: string, source: { what: string; line?: number }): Steps<Buffer> {
+  return yield* encodeAnyDocumentInSteps(yield* parseExtendedDocumentInSteps(text, source));
+}
 
 /**
  * Inserts a JSON array of documents, or returns undefined if the body is not an array. Nothing is
@@ -63,14 +70,9 @@ export async function insertFromJsonArray(
   body: Buffer,
 ): Promise<(BulkInsertSummary & { readonly ids: readonly BsonValue[] }) | undefined> {
   if (!isUtf8(body)) decodeUserText(body, "Body");
-  const items = findArrayItems(body);
-  if (items === undefined) return undefined;
+  const documents = await runInSlices(parseItems(body), scope.clock);
+  if (documents === undefined) return undefined;
   const inserting = new BatchInserter(scope, bucket);
-  const documents: Buffer[] = [];
-  for (const [index, { start, end }] of items.entries()) {
-    documents.push(parseItem(body, { start, end }, `Body, item ${index + 1},`));
-    await inserting.yieldIfNeeded(end - start);
-  }
   const ids: BsonValue[] = documents.map(() => null);
   inserting.onInserted = (index, id) => (ids[index] = id);
   for (const document of documents) await inserting.add(document);
@@ -83,16 +85,28 @@ export async function insertFromJsonArray(
  */
 const COLUMN_MAX = 10_000;
 
-function parseItem(body: Buffer, { start, end }: JsonItemRange, what: string): Buffer {
+function* parseItems(body: Buffer): Steps<Buffer[] | undefined> {
+  const items = yield* findArrayItems(body);
+  if (items === undefined) return undefined;
+  const meter = new StepMeter();
+  const documents: Buffer[] = [];
+  for (const item of items) {
+    documents.push(yield* parseItem(body, item, `Body, item ${documents.length + 1},`));
+    if (meter.add(item.end - item.start)) yield;
+  }
+  return documents;
+}
+
+function* parseItem(body: Buffer, { start, end }: JsonItemRange, what: string): Steps<Buffer> {
   const item = body.toString("utf8", start, end);
   try {
-    return encodeDocument(parseExtendedDocument(item, { what }));
+    return yield* toBson(item, { what });
   } catch (error) {
     // Parse the item again with padding, so that the error has the line and column within the body.
     const before = body.toString("utf8", 0, start);
     const blanks = Math.min(before.length - 1 - before.lastIndexOf("\n"), COLUMN_MAX);
     const line = before.split("\n").length;
-    parseExtendedDocument(`${" ".repeat(blanks)}${item}`, { what, line });
+    yield* toBson(`${" ".repeat(blanks)}${item}`, { what, line });
     throw error;
   }
 }
@@ -119,7 +133,9 @@ export async function insertFromNdjson(
     try {
       const text = decodeUserText(bytes, `Line ${line}`);
       if (text.trim() === "") continue;
-      document = encodeDocument(parseExtendedDocument(text, { what: `Line ${line}`, line }));
+      const steps = toBson(text, { what: `Line ${line}`, line });
+      document =
+        text.length < STEP_BYTES ? finishSteps(steps) : await runInSlices(steps, scope.clock);
     } catch (error) {
       inserting.refuse(error);
       continue;
@@ -160,14 +176,6 @@ class BatchInserter {
   /** Records an error for a line that could not be parsed as a document. */
   refuse(error: unknown): void {
     this.#recordError(this.#count++, error);
-  }
-
-  /** Counts parsed bytes, and yields to the event loop once they reach `STEP_BYTES`. */
-  async yieldIfNeeded(bytes: number): Promise<void> {
-    this.#bytes += bytes;
-    if (this.#bytes < STEP_BYTES) return;
-    this.#bytes = 0;
-    await nextSlice(this.#scope.clock);
   }
 
   async end(): Promise<BulkInsertSummary> {

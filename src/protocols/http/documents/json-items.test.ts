@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../../../base/steps.ts";
 import { findArrayItems } from "./json-items.ts";
 
 const cases: readonly (readonly [string, readonly string[] | undefined])[] = [
@@ -19,7 +20,9 @@ const cases: readonly (readonly [string, readonly string[] | undefined])[] = [
 for (const [text, expected] of cases) {
   test(`findArrayItems() finds the items of ${JSON.stringify(text)}`, () => {
     const json = Buffer.from(text);
-    const items = findArrayItems(json)?.map(({ start, end }) => json.toString("utf8", start, end));
+    const items = finishSteps(findArrayItems(json))?.map(({ start, end }) =>
+      json.toString("utf8", start, end),
+    );
     assert.deepEqual(items, expected);
   });
 }

@@ -5,10 +5,12 @@
 import type { CronosError } from "../../../base/errors.ts";
 import { invalidFieldError, describeValidNames } from "../../../base/invalid-argument.ts";
 import { decodeUserText } from "../../../base/plain-text.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import {
-  parseExtendedDocument,
   parseExtendedJson,
   printExtendedValue,
+  parseExtendedDocumentInSteps,
 } from "../../../bson/extended-json.ts";
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -52,9 +54,13 @@ export class RequestFieldReader {
 
   /** Parses a body, and rejects fields that are not in `known`. An empty body has no fields. */
   static fromBody(body: Buffer, known: readonly string[]): RequestFieldReader {
+    return finishSteps(RequestFieldReader.fromBodyInSteps(body, known));
+  }
+
+  static *fromBodyInSteps(body: Buffer, known: readonly string[]): Steps<RequestFieldReader> {
     if (body.length === 0) return new RequestFieldReader("body", new Map());
     const text = decodeUserText(body, "Body");
-    const fields = parseExtendedDocument(text, { what: "Body", isQuery: true });
+    const fields = yield* parseExtendedDocumentInSteps(text, { what: "Body", isQuery: true });
     for (const name of fields.keys()) {
       if (!known.includes(name))
         throw invalidFieldError(`body.${name}`, undefined, describeValidNames(name, known));

@@ -7,7 +7,7 @@ import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import type { FindRequest } from "../../../engine/documents/documents-api.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
-import { printExtendedJson } from "../../../bson/extended-json.ts";
+import { ExtendedJsonPrinter } from "../../../bson/extended-json.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type {
   OperationArguments,
@@ -15,6 +15,7 @@ import type {
 } from "../../../engine/operations/operation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { documentResponse, jsonContentType } from "../documents/document-response.ts";
 import {
   queryFieldsToBodySchema,
@@ -115,7 +116,8 @@ function postRoute(path: string, question: QueryDefinition): RoutesByName {
     argumentsOf: ({ body }) =>
       argumentsOf?.(RequestFieldReader.fromBody(body, Object.keys(fields))) ?? [],
     async handle({ params: { bucket }, query, body, accept }, backend) {
-      const given = RequestFieldReader.fromBody(body, Object.keys(fields));
+      const steps = RequestFieldReader.fromBodyInSteps(body, Object.keys(fields));
+      const given = await runInSlices(steps, backend.clock);
       return answer(
         { bucket, fields: given, form: query, accept },
         openCallerDocumentAccess(backend),
@@ -211,15 +213,16 @@ function isNdjson({ format }: QueryRequest["form"], accept: string): boolean {
 }
 
 async function answerPage(
-  { cursors }: CallerDocumentAccess,
+  { cursors, clock }: CallerDocumentAccess,
   query: PagedQuery,
   form: QueryRequest["form"],
 ): Promise<RouteResult> {
   const page = await cursors.page(query);
-  const documents = page.documents.map((each) => printExtendedJson(each, jsonStyleOf(form)));
-  const rest = page.next === undefined ? "" : `,"next":"${page.next}"`;
-  const body = `{"documents":[${documents.join(",")}]${rest}}`;
-  return { status: 200, body, contentType: jsonContentType };
+  const printer = new ExtendedJsonPrinter(jsonStyleOf(form));
+  printer.add('{"documents":[');
+  await runInSlices(printer.addDocuments(page.documents), clock);
+  printer.add(page.next === undefined ? "]}" : `],"next":"${page.next}"}`);
+  return { status: 200, body: printer.finish(), contentType: jsonContentType };
 }
 
 const countAll: QueryHandler = async ({ bucket, fields }, scope) => {
@@ -231,7 +234,7 @@ const distinctValues: QueryHandler = async ({ bucket, fields, form }, scope) => 
   const path = fields.required("field", fields.text("field"));
   const request = { ...findRequest(bucket, fields), path };
   const values = await scope.settled(scope.documents.distinct(scope.context, request));
-  return documentResponse({ values: { values }, ...jsonStyleOf(form) });
+  return documentResponse(scope.clock, { values: { values }, ...jsonStyleOf(form) });
 };
 
 const aggregate: QueryHandler = async ({ bucket, fields, form, accept }, scope) => {
@@ -340,7 +343,7 @@ const updateMany = postRoute(`${bucketPath}/update`, {
     const { documents, context } = scope;
     const result = await scope.writeDurably(() => documents.update(context, request));
     const { matched, modified, upsertedId } = result;
-    return documentResponse({
+    return documentResponse(scope.clock, {
       values: { upsertedId },
       plain: { matched, modified },
       ...jsonStyleOf(form),

@@ -3,7 +3,11 @@ import { Readable } from "node:stream";
 import { CronosError } from "../../../base/errors.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { decodeUserText } from "../../../base/plain-text.ts";
-import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended-json.ts";
+import type { Steps } from "../../../base/steps.ts";
+import {
+  parseExtendedDocumentInSteps,
+  printExtendedJsonInSteps,
+} from "../../../bson/extended-json.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type {
@@ -13,6 +17,8 @@ import type {
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { encodeOperandsInSteps } from "../../../mql/update/encoded-operands.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { chargeBodyBytes } from "../admit-request.ts";
 import { documentResponse, jsonContentType } from "../documents/document-response.ts";
 import { parseIdCandidates } from "../documents/document-id.ts";
@@ -76,14 +82,20 @@ const insertDocuments = defineRoute({
     const style = { ...jsonStyleOf(query), status: 201 };
     if (body instanceof Readable) {
       const lines = { body, count: (bytes: number) => chargeBodyBytes(backend, bytes) };
-      return documentResponse({ ...style, plain: await insertFromNdjson(scope, bucket, lines) });
+      return documentResponse(scope.clock, {
+        ...style,
+        plain: await insertFromNdjson(scope, bucket, lines),
+      });
     }
     const many = await insertFromJsonArray(scope, bucket, body);
     if (many === undefined) {
-      return documentResponse({ ...style, values: { id: await insertOne(scope, bucket, body) } });
+      return documentResponse(scope.clock, {
+        ...style,
+        values: { id: await insertOne(scope, bucket, body) },
+      });
     }
     const { ids, ...plain } = many;
-    return documentResponse({ ...style, values: { ids }, plain });
+    return documentResponse(scope.clock, { ...style, values: { ids }, plain });
   },
 });
 
@@ -135,7 +147,7 @@ const getDocument = defineRoute({
     const { bucket } = params;
     const found = await firstOf(scope, bucket, await idFilter(scope, params));
     if (found === undefined) throw notFound(params);
-    return answerDocument(found, query);
+    return answerDocument(scope, found, query);
   },
 });
 
@@ -154,10 +166,14 @@ async function firstOf(
   }
 }
 
-function answerDocument(found: Buffer, query: Parameters<typeof jsonStyleOf>[0]): RouteResult {
+async function answerDocument(
+  { clock }: CallerDocumentAccess,
+  found: Buffer,
+  query: Parameters<typeof jsonStyleOf>[0],
+): Promise<RouteResult> {
   return {
     status: 200,
-    body: printExtendedJson(found, jsonStyleOf(query)),
+    body: await runInSlices(printExtendedJsonInSteps(found, jsonStyleOf(query)), clock),
     contentType: jsonContentType,
   };
 }
@@ -178,7 +194,7 @@ const replaceDocument = defineRoute({
   async handle({ params, body }, backend) {
     const scope = openCallerDocumentAccess(backend);
     const { bucket } = params;
-    const update = bodyOf(body);
+    const update = await runInSlices(parseUpdate(body), scope.clock);
     if (isOperators(update)) {
       throw invalidFieldError("body", undefined, "a whole document; PATCH takes update operators");
     }
@@ -192,8 +208,11 @@ const replaceDocument = defineRoute({
   },
 });
 
-function bodyOf(body: Buffer): BsonDocument {
-  return parseExtendedDocument(decodeUserText(body, "Body"), { what: "Body", isQuery: true });
+function* parseUpdate(body: Buffer): Steps<BsonDocument> {
+  const text = decodeUserText(body, "Body");
+  const update = yield* parseExtendedDocumentInSteps(text, { what: "Body", isQuery: true });
+  yield* encodeOperandsInSteps(update);
+  return update;
 }
 
 function isOperators(update: BsonDocument): boolean {
@@ -221,14 +240,14 @@ const patchDocument = defineRoute({
   async handle({ params, query, body }, backend) {
     const scope = openCallerDocumentAccess(backend);
     const { bucket } = params;
-    const update = bodyOf(body);
+    const update = await runInSlices(parseUpdate(body), scope.clock);
     const change = { bucket, filter: await idFilter(scope, params), returnsNew: true };
     const { document: changed } = await scope.writeDurably(() => {
       if (!isOperators(update)) return merge(scope, change, update);
       return scope.documents.findAndModify(scope.context, { ...change, update });
     });
     if (changed === undefined) throw notFound(params);
-    return answerDocument(changed, query);
+    return answerDocument(scope, changed, query);
   },
 });
 

@@ -77,7 +77,7 @@ const watchDocuments = defineRoute({
       feed.close();
       throw error;
     }
-    return streamChanges(feed, { isNdjson, style: jsonStyleOf(query) });
+    return streamChanges(feed, { isNdjson, style: jsonStyleOf(query) }, backend.clock);
   },
 });
 

@@ -10,13 +10,13 @@ import {
 import type { JobStore } from "../../../jobs/job-store.ts";
 import {
   describeRun,
-  describeStep,
   findRun,
   getRun,
   listRuns,
+  describeSignals,
+  describeSteps,
 } from "../../../jobs/workflows/read-runs.ts";
 import { runAddress, workflowTopic } from "../../../jobs/workflows/run-names.ts";
-import { decodeAsJson } from "../../../jobs/workflows/stored-values.ts";
 import { unknownRunError, workflowOfTopic } from "../../../models/events/runs/run-errors.ts";
 import type { RunAddress } from "../../../models/events/run-data/run-requests.ts";
 import { runStates } from "../../../models/events/run-data/run-types.ts";
@@ -181,7 +181,7 @@ const listWorkflowSteps = defineRoute({
     const steps =
       run.steps?.slice(from, from + limit) ??
       (await store.data().events.listRunSteps({ ...address, from, limit }));
-    const items = steps.map(describeStep).map(redact);
+    const items = (await describeSteps(store, steps)).map(redact);
     const end = from + items.length;
     return okResponse(end < run.stepCount ? { items, next: String(end) } : { items });
   },
@@ -202,7 +202,7 @@ const listWorkflowSignals = defineRoute({
     const page = signals
       ? { items: signals }
       : await store.data().events.listRunSignals({ ...address, ...query });
-    const items = page.items.map(({ name, data, at }) => ({ name, data: decodeAsJson(data), at }));
+    const items = await describeSignals(store, page.items);
     return okResponse({ ...page, items: items.map(redact) });
   },
 });
@@ -234,7 +234,7 @@ function withoutPayloads(item: object): object {
 async function getWithoutHistory(store: JobStore, address: RunAddress) {
   const found = await findRun(store, address);
   if (found === undefined) return undefined;
-  const run = describeRun(address.topic, { ...found, steps: [], signals: [] });
+  const run = describeRun(address.topic, found);
   return { ...run, stepCount: found.stepCount, signalCount: found.signalCount };
 }
 

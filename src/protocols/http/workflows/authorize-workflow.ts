@@ -5,6 +5,7 @@ import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 import type { JobStore } from "../../../jobs/job-store.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 import type { HttpBackend } from "../route.ts";
 import { createPermissionCheckedStore } from "./guarded-store.ts";
 import { workflowAccessRequests } from "./workflow-access-requests.ts";
@@ -38,7 +39,7 @@ export function uncheckedStore(backend: HttpBackend): JobStore {
   return storeOf(backend, { ...callerOf(backend), account: undefined });
 }
 
-function storeOf({ library }: HttpBackend, caller: OperationCaller): JobStore {
+function storeOf({ library, clock }: HttpBackend, caller: OperationCaller): JobStore {
   if (library === undefined) throw new CronosError("NOT_FOUND", "This server has no workflows");
-  return createPermissionCheckedStore(library, caller);
+  return { ...createPermissionCheckedStore(library, caller), nextSlice: () => nextSlice(clock) };
 }

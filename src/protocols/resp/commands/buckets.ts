@@ -10,6 +10,7 @@ import {
 } from "../documents/buckets.ts";
 import { handleExplainQuery } from "../documents/explain.ts";
 import { indexSubcommands } from "../documents/indexes.ts";
+import { withLargeArguments } from "../documents/large-arguments.ts";
 import {
   handleAggregate,
   pipelineHasWriteStage,
@@ -90,19 +91,19 @@ export const bucketCommands = defineCommands(
       arity: -3,
       flags: slowReadFlags,
       summary: "Finds documents with a filter",
-      run: handleQueryDocuments,
+      run: withLargeArguments(handleQueryDocuments, { labels: ["Query"] }),
     },
     "BUCKET.UPDATE": {
       arity: -4,
       flags: slowWriteFlags,
       summary: "Changes documents that match a filter",
-      run: handleUpdateDocuments,
+      run: withLargeArguments(handleUpdateDocuments, { labels: ["Query", "Update"], writes: true }),
     },
     "BUCKET.DELETE": {
       arity: -3,
       flags: slowRemoveFlags,
       summary: "Deletes documents that match a filter",
-      run: handleDeleteDocuments,
+      run: withLargeArguments(handleDeleteDocuments, { labels: ["Query"], writes: true }),
     },
     // Advancing an update or delete cursor writes, so the handler checks those permissions itself.
     "BUCKET.ADVANCE": {
@@ -130,7 +131,7 @@ export const bucketCommands = defineCommands(
       arity: -2,
       flags: slowReadFlags,
       summary: "Counts documents that match a filter",
-      run: handleCountDocuments,
+      run: withLargeArguments(handleCountDocuments, { labels: ["Query"] }),
     },
     "BUCKET.DISTINCT": {
       arity: -3,
@@ -149,7 +150,7 @@ export const bucketCommands = defineCommands(
       arity: -4,
       flags: slowWriteFlags,
       summary: "Changes or deletes one document and returns it",
-      run: handleFindAndModify,
+      run: withLargeArguments(handleFindAndModify, { labels: ["Query", "Update"], writes: true }),
     },
     "BUCKET.EXPLAIN": {
       arity: -3,

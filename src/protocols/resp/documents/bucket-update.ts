@@ -60,7 +60,9 @@ export function parseBucketUpdate(argument: Buffer): BucketUpdate {
   if (isUpsert && pathsOf(update).some(isPositional)) {
     throw new ReplyError("ERR Positional operators cannot be used with upsert");
   }
-  return { update, arrayFilters: filters, isUpsert };
+  // A large replacement has been encoded in advance, and is recognized by its identity.
+  const isUnchanged = update.size === given.size && !isArray(unset);
+  return { update: isUnchanged ? given : update, arrayFilters: filters, isUpsert };
 }
 
 /**

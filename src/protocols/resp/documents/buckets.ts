@@ -1,9 +1,9 @@
 /** Implements BUCKET.CREATE, DIVIDE, LIST, LOCATE, REMOVE, PURGE and INSERT. */
 import { must } from "../../../base/assert.ts";
-import { mapInSteps } from "../../../base/steps.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { hashedKeyPattern } from "../../../models/documents/placement.ts";
+import { waitUntilWritesAllowed } from "../command-writes.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { listAdvertisedNodes } from "../advertised-nodes.ts";
@@ -17,7 +17,7 @@ import {
   optionValueError,
   unknownArgumentError,
 } from "./bucket-query-options.ts";
-import { isBson, parseDocumentToInsert, writeDocumentIdReply } from "./document-forms.ts";
+import { isBson, writeDocumentIdReply, parseDocumentsToInsert } from "./document-forms.ts";
 import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 import { documentServiceOf, findBucket, parseBucketName, openBucket } from "./open-bucket.ts";
@@ -191,8 +191,10 @@ export function handleInsertDocuments(
       documentServiceOf(client).insert(context, request),
     );
   };
-  const parsed = computeInSlices(client, mapInSteps(args.slice(2), parseDocumentToInsert));
-  const answer = andThen(andThen(parsed, insert), ({ ids }) => {
+  const parsed = computeInSlices(client, parseDocumentsToInsert(args.slice(2)));
+  const admitted =
+    parsed instanceof Promise ? parsed.finally(() => waitUntilWritesAllowed(client)) : parsed;
+  const answer = andThen(andThen(admitted, insert), ({ ids }) => {
     return arrayReply(ids, (writer, id) => writeDocumentIdReply(writer, client.attributes, id));
   });
   return writeReply(client.session, reply, answer);

@@ -13,12 +13,18 @@ import { compileSort } from "../../../mql/compile-sort.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import type { BucketQueryOptions, SortBy } from "./bucket-query-options.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
-import { parseDocumentArgument, formatAsJson, writeDocumentReply } from "./document-forms.ts";
+import {
+  parseDocumentArgument,
+  formatAsJson,
+  formatDocuments,
+  writeFormattedArray,
+} from "./document-forms.ts";
 import type { BucketHandle } from "./open-bucket.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 
@@ -155,19 +161,19 @@ export class DocumentsCursor implements BucketCursor {
     });
   }
 
-  #batch(documents: readonly Buffer[]): CursorBatch {
+  #batch(documents: readonly Buffer[]): MaybePromise<CursorBatch> {
     const { client, shape, tellsEnd } = this.#options;
     const shaped = shape?.(documents) ?? documents;
     const { isExhausted } = this.#found;
-    return {
-      isExhausted,
-      isOver: isExhausted && tellsEnd,
-      name: "entries",
-      write: (reply) => {
-        reply.array(shaped.length);
-        for (const document of shaped) writeDocumentReply(reply, client.attributes, document);
-      },
-    };
+    return andThen(
+      computeInSlices(client, formatDocuments(client.attributes, shaped)),
+      (texts) => ({
+        isExhausted,
+        isOver: isExhausted && tellsEnd,
+        name: "entries",
+        write: (reply) => writeFormattedArray(reply, texts),
+      }),
+    );
   }
 
   close(): void {

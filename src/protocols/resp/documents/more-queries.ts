@@ -1,4 +1,5 @@
 /** Implements BUCKET.COUNT, DISTINCT, AGGREGATE and FINDANDMODIFY. */
+import { must } from "../../../base/assert.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
@@ -11,13 +12,20 @@ import type { RespClient } from "../command.ts";
 import { argumentAt, isKeyword } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import { parseBucketQueryOptions } from "./bucket-query-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
 import type { BucketQueryOptions, BucketQueryOptionName } from "./bucket-query-options.ts";
 import { parseBucketUpdate, toMongoUpdates } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
-import { parseDocumentOrArray, writeDocumentReply, writeBsonValueReply } from "./document-forms.ts";
+import {
+  parseDocumentOrArray,
+  formatDocuments,
+  formatValues,
+  writeFormatted,
+  writeFormattedArray,
+} from "./document-forms.ts";
 import {
   effectiveCollation,
   DocumentsCursor,
@@ -67,8 +75,8 @@ export function handleDistinct(
       bucket.documents.distinct(bucket.context, request),
     ),
     (values) => {
-      reply.array(values.length);
-      for (const value of values) writeBsonValueReply(reply, client.attributes, value);
+      const texts = computeInSlices(client, formatValues(client.attributes, values));
+      return andThen(texts, (all) => writeFormattedArray(reply, all));
     },
   );
 }
@@ -136,8 +144,9 @@ export function handleFindAndModify(
     });
   });
   return andThen(modified, ({ document }) => {
-    if (document === undefined) reply.null();
-    else writeDocumentReply(reply, client.attributes, projection.whole(document));
+    if (document === undefined) return reply.null();
+    const steps = formatDocuments(client.attributes, [projection.whole(document)]);
+    return andThen(computeInSlices(client, steps), ([text]) => writeFormatted(reply, must(text)));
   });
 }
 

@@ -7,6 +7,7 @@
  * The vector is a JSON array, or little-endian 32-bit floats. The search compares all vectors, so
  * OVERQUERY, which improves approximate searches in other databases, has no effect.
  */
+import { must } from "../../../base/assert.ts";
 import { parseExtendedJson } from "../../../bson/extended-json.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
@@ -17,6 +18,7 @@ import { argumentAt, upperCaseArgumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { formatRedisDouble } from "../reply-writer.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import { translateBucketFilter } from "./bucket-filter.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import {
@@ -26,7 +28,8 @@ import {
   unknownArgumentError,
 } from "./bucket-query-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
-import { parseDocumentArgument, writeDocumentReply } from "./document-forms.ts";
+import { parseDocumentArgument, formatDocuments, writeFormatted } from "./document-forms.ts";
+import type { FormattedValue } from "./document-forms.ts";
 import { effectiveCollation } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
@@ -148,18 +151,28 @@ export function handleVectorSearch(
     }
   });
   return andThen(found, (matches) => {
-    reply.array(matches.length);
-    for (const { score, document } of matches) {
-      if (reply.version === 2) {
-        reply.array(2);
-        reply.text(formatRedisDouble(score));
-      } else {
-        reply.map(2);
-        reply.text("score");
-        reply.double(score);
-        reply.text("entry");
-      }
-      writeDocumentReply(reply, client.attributes, projection.whole(document));
-    }
+    const documents = matches.map(({ document }) => projection.whole(document));
+    const texts = computeInSlices(client, formatDocuments(client.attributes, documents));
+    return andThen(texts, (all) => writeMatches(reply, matches, all));
   });
+}
+
+function writeMatches(
+  reply: ReplyWriter,
+  matches: readonly { readonly score: number }[],
+  texts: readonly FormattedValue[],
+): void {
+  reply.array(matches.length);
+  for (const [at, { score }] of matches.entries()) {
+    if (reply.version === 2) {
+      reply.array(2);
+      reply.text(formatRedisDouble(score));
+    } else {
+      reply.map(2);
+      reply.text("score");
+      reply.double(score);
+      reply.text("entry");
+    }
+    writeFormatted(reply, must(texts[at]));
+  }
 }

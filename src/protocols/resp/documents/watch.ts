@@ -5,11 +5,12 @@
  * resume token and the changes in commit order. The next call continues with AFTER token. The list
  * is empty after a timeout, and TIMEOUT 0 does not wait.
  */
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { BsonDate } from "../../../bson/types.ts";
-import { readDocument } from "../../../bson/read.ts";
-import { encodeDocument } from "../../../bson/write.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
+import { decodeDocumentInSteps, encodeAnyDocumentInSteps } from "../../../mql/large-values.ts";
 import type { UnblockReason } from "../../clients.ts";
 import { checkAccessAfterWait } from "../access.ts";
 import type { RespClient } from "../command.ts";
@@ -17,8 +18,10 @@ import { argumentAt } from "../commands/arguments.ts";
 import { clientUnblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
-import { writeDocumentReply } from "./document-forms.ts";
+import { formatDocuments, writeFormattedArray } from "./document-forms.ts";
+import type { FormattedValue } from "./document-forms.ts";
 import { documentServiceOf, openBucket } from "./open-bucket.ts";
 
 const COUNT = 100;
@@ -52,8 +55,11 @@ export async function handleWatchBucket(
     if (context.isAbandoned) return;
     const changes = await changesOf(feed, { count, timeoutMs, isEnded: () => ended !== undefined });
     if (ended === "error") throw clientUnblockedError();
+    const { token } = feed;
+    client.cancelWait = undefined;
+    const texts = await computeInSlices(client, formatChanges(client, changes));
     checkAccessAfterWait(client, args);
-    writeChanges(client, { token: feed.token, changes }, reply);
+    writeChanges(reply, token, texts);
   } finally {
     client.cancelWait = undefined;
     feed.close();
@@ -78,11 +84,21 @@ async function changesOf(
   }
 }
 
-function writeChanges(
+function* formatChanges(
   { attributes }: RespClient,
-  { token, changes }: { readonly token: string; readonly changes: readonly DocumentChange[] },
-  reply: ReplyWriter,
-): void {
+  changes: readonly DocumentChange[],
+): Steps<readonly FormattedValue[]> {
+  const meter = new StepMeter();
+  const documents: Buffer[] = [];
+  for (const change of changes) {
+    const document = yield* encodeAnyDocumentInSteps(yield* documentOf(change));
+    documents.push(document);
+    if (meter.add(document.length)) yield;
+  }
+  return yield* formatDocuments(attributes, documents);
+}
+
+function writeChanges(reply: ReplyWriter, token: string, texts: readonly FormattedValue[]): void {
   if (reply.version === 2) {
     reply.array(2);
     reply.text(token);
@@ -92,13 +108,10 @@ function writeChanges(
     reply.text(token);
     reply.text("changes");
   }
-  reply.array(changes.length);
-  for (const change of changes) {
-    writeDocumentReply(reply, attributes, encodeDocument(documentOf(change)));
-  }
+  writeFormattedArray(reply, texts);
 }
 
-function documentOf(change: DocumentChange): BsonDocument {
+function* documentOf(change: DocumentChange): Steps<BsonDocument> {
   const { kind, bucket, id, document, description, time, to } = change;
   const fields = new Map<string, BsonValue>([
     ["operation", kind],
@@ -106,7 +119,7 @@ function documentOf(change: DocumentChange): BsonDocument {
     ["time", new BsonDate(time)],
   ]);
   if (id !== undefined) fields.set("id", id);
-  if (document !== undefined) fields.set("document", readDocument(document));
+  if (document !== undefined) fields.set("document", yield* decodeDocumentInSteps(document));
   if (description !== undefined) {
     fields.set("updated", description.updatedFields);
     fields.set("removed", description.removedFields);
