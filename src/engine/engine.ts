@@ -130,6 +130,8 @@ export class Engine implements SliceableDatabase, StatsSource {
    * handlers have finished, because they may depend on remote clients.
    */
   closeListeners: (() => Promise<void>) | undefined;
+  /** Ends the reports of the option `info`. */
+  stopReports: (() => void) | undefined;
   /** The backup of the option `backupUrl`. A server runs its own. */
   backup: ContinuousBackup | undefined;
   readonly #services: EngineServices;
@@ -493,6 +495,7 @@ export class Engine implements SliceableDatabase, StatsSource {
       gate && this.#services.buckets.drained(gate, timeoutMs),
     ];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
+    this.stopReports?.();
     if (this.closeListeners !== undefined) await this.closeListeners();
     if (this.backup !== undefined) {
       await this.backup.catchUp();

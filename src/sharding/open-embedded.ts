@@ -6,6 +6,7 @@ import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";
 import { open } from "../engine/open/open.ts";
 import type { ShardOpenOptions } from "../engine/open/open.ts";
+import { reportLongSteps } from "../engine/open/report-long-steps.ts";
 
 /**
  * Opens a database, and first consolidates its shards if it has several. CLI commands that only
@@ -25,5 +26,7 @@ async function openAsOneShard(path: string, options: ShardOpenOptions): Promise<
     const { consolidateShards } = await import("./consolidate-shards.ts");
     await consolidateShards(path, options);
   }
-  return open(path, { ...options, ignoresQuotas: true });
+  const engine = await open(path, { ...options, ignoresQuotas: true });
+  if (options.info) engine.stopReports = reportLongSteps(engine.shardParts.clock, options.info);
+  return engine;
 }

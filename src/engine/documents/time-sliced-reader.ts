@@ -20,6 +20,7 @@ import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { noView, SwitchableView } from "./switchable-view.ts";
 import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
+import { timeStep } from "../../ports/step-timer.ts";
 
 /** The number of items between two checks of the clock. */
 const STEP_ITEMS = 32;
@@ -204,7 +205,9 @@ export class TimeSlicedReader<T> {
   /** Reads for one time slice. Returns true if this read() is complete. */
   #slice(taker: ItemConsumer<T>, isEndless: boolean): boolean {
     if (isEndless) return this.#take(taker, true);
-    return withYieldingEnabled(this.#deps.memory, () => this.#take(taker, false));
+    return timeStep("A query on documents", () =>
+      withYieldingEnabled(this.#deps.memory, () => this.#take(taker, false)),
+    );
   }
 
   #take(taker: ItemConsumer<T>, isEndless: boolean): boolean {

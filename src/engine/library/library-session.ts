@@ -45,6 +45,7 @@ import { encodeChildNames } from "../../models/events/results/batches.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import { areStepsTimed, beginStep } from "../../ports/step-timer.ts";
 
 /** A session whose keys and ordered maps are on several shards. */
 export interface CrossShardSession {
@@ -114,6 +115,7 @@ export class LibrarySession {
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
     void this.#releaseBatches();
     await (spread?.begin?.(isExclusive, namespace) ?? this.#transactions.begin(isExclusive));
+    if (areStepsTimed()) timeCommit(this.transaction);
   }
 
   /** See CrossShardSession.isOnMetaShard. */
@@ -348,4 +350,12 @@ export class LibrarySession {
     void session.namespace;
     return session;
   }
+}
+
+/** Times the operation that applies the transaction. Both hooks run in that operation. */
+function timeCommit(transaction: InteractiveTransaction | undefined): void {
+  if (transaction === undefined || transaction.endedBy !== undefined) return;
+  let end: (() => void) | undefined;
+  transaction.checkAtCommit(() => void (end = beginStep("The commit of a transaction")));
+  transaction.onApplied(() => end?.());
 }

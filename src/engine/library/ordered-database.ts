@@ -3,6 +3,7 @@
  * overtakes an earlier write that runs in time slices. Deliveries, their acknowledgements and the
  * calls of a transaction that has begun do not come this way.
  */
+import { timeStep } from "../../ports/step-timer.ts";
 import { gatedIterator } from "../common/call-gate.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
@@ -50,7 +51,7 @@ function inTurn(name: string): OperationRunner<Target> {
   return ({ gate, api }, args) => {
     if (gate.isOpen) return gate.paced(call(api, args));
     const copied = copyArguments(args);
-    return gate.pass(async () => call(api, copied));
+    return gate.pass(async () => timeStep(`${name}()`, () => call(api, copied)));
   };
 }
 

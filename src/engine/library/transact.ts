@@ -7,11 +7,14 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { timeStep } from "../../ports/step-timer.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import { RevocableTransaction } from "../keys/revocable-transaction.ts";
+
+const stepName = "A synchronous transaction";
 
 export interface SyncTransactionRunnerOptions {
   readonly shard: Shard;
@@ -46,15 +49,16 @@ export class SyncTransactionRunner {
   run<T>(operation: (tx: SyncTransactionWithoutJobs) => T, gate?: CallGate): Promise<T> {
     // The function can use any namespace, and may rely on running only once.
     const reserved = gate && this.#shard.reservations.whenNamespaceFree("all");
-    if (gate === undefined || reserved === undefined) return this.#run(operation);
-    return gate.after(reserved, () => this.#run(operation));
+    const run = () => timeStep(stepName, () => this.#run(operation));
+    return gate === undefined || reserved === undefined ? run() : gate.after(reserved, run);
   }
 
   async #run<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
     let rejection: Promise<Rejection | undefined> | undefined;
     try {
       return await this.#shard.executeWhenRoom((tx) => {
-        const result = this.#call(operation, tx);
+        // After a wait for room, this is a step of its own.
+        const result = timeStep(stepName, () => this.#call(operation, tx));
         if (!isThenable(result)) return result;
         rejection = this.#earlyRejection(result);
         throw new CronosError(

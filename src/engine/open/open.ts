@@ -86,8 +86,8 @@ export interface OpenOptions {
   /** Receives warnings for the operator; default: standard error. */
   readonly warn?: (message: string) => void;
   /**
-   * Receives the recovery report: where the log ends, and what was replayed or truncated. Default:
-   * none.
+   * Receives the recovery report (where the log ends, and what was replayed or truncated), and the
+   * names of operations that block the event loop for over 100 ms. Default: none.
    */
   readonly info?: (message: string) => void;
   /** Sends the points of subscriptions (CREATE SUBSCRIPTION). Without it, they are not sent. */

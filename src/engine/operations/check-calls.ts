@@ -12,6 +12,7 @@
 import { callWithList, variadic } from "../../base/argument-lists.ts";
 import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
+import { areStepsTimed, timeStep } from "../../ports/step-timer.ts";
 import { shapeError } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import { findTooManyItemsError } from "./item-limit.ts";
@@ -149,12 +150,13 @@ function callOf(name: string, row: CallSignature, rejects: boolean): MemberWrapp
   const { checkResult = (result: unknown): unknown => result } = row;
   return (method, api, itemsMax) => {
     assert(typeof method === "function", "What takes arguments must be a function");
-    return variadic((args): unknown => {
+    const call = (args: readonly unknown[]): unknown => {
       const refusal = findArgumentError(row, args, { name, itemsMax });
       if (refusal === undefined) return checkResult(callWithList(method, api, args), itemsMax);
       if (rejects) return Promise.reject(refusal);
       throw refusal;
-    });
+    };
+    return variadic((args) => (areStepsTimed() ? timeStep(name, () => call(args)) : call(args)));
   };
 }
 

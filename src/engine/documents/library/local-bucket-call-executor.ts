@@ -2,6 +2,7 @@
  * Implements `BucketCallExecutor` on this process's engine, for the embedded library and for remote
  * clients.
  */
+import { timeStep } from "../../../ports/step-timer.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { CallGate } from "../../common/call-gate.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
@@ -147,7 +148,8 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     pausesIfLarge: BucketCallContext["pausesIfLarge"],
   ): Answer {
     const { documents } = this.#deps;
-    return this.#attempt(() => runBucketCall({ documents, context, pausesIfLarge }, call));
+    const run = () => runBucketCall({ documents, context, pausesIfLarge }, call);
+    return this.#attempt(() => timeStep(`bucket().${call.operation}()`, run));
   }
 
   #attempt<T>(run: () => T): T {
@@ -195,7 +197,8 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     checkNamespace(this.#deps);
     let cursor: DocumentCursor | undefined;
     try {
-      const opened = await openCursor({ documents: this.#deps.documents, context }, call);
+      const open = () => openCursor({ documents: this.#deps.documents, context }, call);
+      const opened = await timeStep(`bucket().${call.operation}()`, open);
       cursor = this.#deps.documents.yieldingCursor(context, opened);
       while (!cursor.isExhausted) {
         const documents = copied(await cursor.next(BATCH_DOCUMENTS, BATCH_BYTES));
