@@ -68,7 +68,8 @@ export function insertDocuments(
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const { documents, pausesIfLarge, isAtomic } = request;
-  const mayPrepare = pausesIfLarge && (isAtomic !== true || documents.length === 1);
+  const mayPrepare =
+    pausesIfLarge && (isAtomic !== true || documents.length === 1 || request.mayPause === true);
   if (!mayPrepare || !documents.some(isLarge)) return runInsert(deps, context, request);
   const { buckets, shard } = deps;
   const preparer = new LargeWritePreparer(deps, context, request);

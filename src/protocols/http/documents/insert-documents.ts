@@ -48,7 +48,7 @@ export async function insertOne(
   body: Buffer,
 ): Promise<BsonValue> {
   const documents = [await runInSlices(toBson(decodeUserText(body, "Body"), inBody), scope.clock)];
-  const request = { bucket, documents, isAtomic: true };
+  const request = { bucket, documents, isAtomic: true, pausesIfLarge: true };
   const { ids } = await scope.writeDurably(() => scope.documents.insert(scope.context, request));
   return ids[0] ?? null;
 }
@@ -198,7 +198,7 @@ class BatchInserter {
     if (documents.length === 0) return;
     const { context, clock, documents: service } = this.#scope;
     await context.room();
-    const request = { bucket: this.#bucket, documents, isOrdered: false };
+    const request = { bucket: this.#bucket, documents, isOrdered: false, pausesIfLarge: true };
     const { ids, inserted, failed } = await service.insert(context, request);
     this.#inserted += inserted;
     const refused = new Set(failed.map(({ index }) => index));

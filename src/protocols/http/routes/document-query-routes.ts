@@ -337,6 +337,7 @@ const updateMany = postRoute(`${bucketPath}/update`, {
       filter: fields.required("filter", fields.document("filter")),
       update,
       isMulti,
+      pausesIfLarge: true,
       isUpsert: fields.flag("upsert"),
       arrayFilters: fields.array("arrayFilters"),
     };
@@ -388,6 +389,7 @@ const deleteMany = postRoute(`${bucketPath}/delete`, {
       ...optionsIn(fields),
       filter: fields.required("filter", fields.document("filter")),
       isMulti: fields.flag("multi") ?? true,
+      pausesIfLarge: true,
     };
     const { deletedIds } = await scope.settled(scope.documents.delete(scope.context, request));
     return okResponse({ deleted: deletedIds.length });

@@ -4,19 +4,20 @@ import { CronosError } from "../../../base/errors.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
 import { decodeUserText } from "../../../base/plain-text.ts";
 import type { Steps } from "../../../base/steps.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import {
   parseExtendedDocumentInSteps,
   printExtendedJsonInSteps,
 } from "../../../bson/extended-json.ts";
-import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
+import { changeFirstMatch } from "../../../engine/documents/change-first-match.ts";
 import type {
   FindAndModifyRequest,
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
-import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
+import { decodeDocumentInSteps } from "../../../mql/large-values.ts";
 import { encodeOperandsInSteps } from "../../../mql/update/encoded-operands.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import { chargeBodyBytes } from "../admit-request.ts";
@@ -199,7 +200,7 @@ const replaceDocument = defineRoute({
       throw invalidFieldError("body", undefined, "a whole document; PATCH takes update operators");
     }
     const filter = await idFilter(scope, params);
-    const request = { bucket, filter, update, isMulti: false, isUpsert: true };
+    const request = { bucket, filter, update, isMulti: false, pausesIfLarge: true, isUpsert: true };
     const { matched } = await scope.writeDurably(() =>
       scope.documents.update(scope.context, request),
     );
@@ -243,8 +244,13 @@ const patchDocument = defineRoute({
     const update = await runInSlices(parseUpdate(body), scope.clock);
     const change = { bucket, filter: await idFilter(scope, params), returnsNew: true };
     const { document: changed } = await scope.writeDurably(() => {
-      if (!isOperators(update)) return merge(scope, change, update);
-      return scope.documents.findAndModify(scope.context, { ...change, update });
+      if (!isOperators(update))
+        return merge(scope, change, { patch: update, updateBytes: body.length });
+      return scope.documents.findAndModify(scope.context, {
+        ...change,
+        update,
+        pausesIfLarge: true,
+      });
     });
     if (changed === undefined) throw notFound(params);
     return answerDocument(scope, changed, query);
@@ -253,19 +259,29 @@ const patchDocument = defineRoute({
 
 /** Applies a merge patch by reading and replacing the document atomically. */
 function merge(
-  { documents, context }: CallerDocumentAccess,
+  { documents, context, clock }: CallerDocumentAccess,
   change: FindAndModifyRequest,
-  fields: BsonDocument,
+  { patch, updateBytes }: { readonly patch: BsonDocument; readonly updateBytes: number },
 ): MaybePromise<{ readonly document: Buffer | undefined }> {
   const { bucket, filter } = change;
-  return documents.atomically(context, bucket, (own) => {
-    const first = firstDocument(documents.find(own, { bucket, filter, limit: 1 }));
-    return andThen(first, (found) => {
+  return changeFirstMatch(documents, context, {
+    request: { bucket, filter },
+    updateBytes,
+    mayPause: true,
+    change: (own, found, pausesIfLarge) => {
       if (found === undefined) return { document: undefined };
-      const update = mergePatch(readDocument(found), fields);
-      return documents.findAndModify(own, { ...change, update });
-    });
+      const steps = patchedDocument(found, patch);
+      return andThen(pausesIfLarge ? runInSlices(steps, clock) : finishSteps(steps), (update) => {
+        return documents.findAndModify(own, { ...change, update, pausesIfLarge });
+      });
+    },
   });
+}
+
+function* patchedDocument(document: Buffer, patch: BsonDocument): Steps<BsonDocument> {
+  const merged = mergePatch(yield* decodeDocumentInSteps(document), patch);
+  yield* encodeOperandsInSteps(merged);
+  return merged;
 }
 
 const deleteDocument = defineRoute({
@@ -280,7 +296,12 @@ const deleteDocument = defineRoute({
   async handle({ params }, backend) {
     const scope = openCallerDocumentAccess(backend);
     const { bucket } = params;
-    const request = { bucket, filter: await idFilter(scope, params), isMulti: false };
+    const request = {
+      bucket,
+      filter: await idFilter(scope, params),
+      isMulti: false,
+      pausesIfLarge: true,
+    };
     const { deletedIds } = await scope.settled(scope.documents.delete(scope.context, request));
     return okResponse({ deleted: deletedIds.length > 0 });
   },

@@ -12,12 +12,13 @@
  * documents with the same shape.
  */
 import { pushToMapList } from "../../../base/maps.ts";
-import { forEachInSteps, mapInSteps } from "../../../base/steps.ts";
+import { mapInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
-import { readDocument, readField } from "../../../bson/read.ts";
+import { readField } from "../../../bson/read.ts";
 import { BsonRegex, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { Collation } from "../../../mql/collation.ts";
+import { decodeDocumentInSteps } from "../../../mql/large-values.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -113,6 +114,11 @@ function pathsOf(update: BsonDocument): readonly string[] {
   });
 }
 
+/** Whether toMongoUpdates() uses more of a document than its _id. */
+export function dependsOnDocument(update: BucketUpdate["update"]): boolean {
+  return isDocument(update) && pathsOf(update).some((path) => path.includes("."));
+}
+
 function isPositional(path: string): boolean {
   return path.includes("$");
 }
@@ -132,19 +138,18 @@ export function* toMongoUpdates(
   query: UpdateQueryContext,
 ): Steps<readonly UpdateWithDocumentIds[]> {
   const ids = yield* mapInSteps(documents, (document) => readField(document, "_id") ?? null);
-  const hasPaths = isDocument(update) && pathsOf(update).some((path) => path.includes("."));
-  if (!hasPaths) {
+  if (!isDocument(update) || !dependsOnDocument(update)) {
     const filters = arrayFilters.length === 0 ? undefined : arrayFilters;
     return [{ update, arrayFilters: filters, ids }];
   }
   const translator = new UpdatePathTranslator(update, arrayFilters, query);
   const groups = new Map<string, BsonValue[]>();
-  yield* forEachInSteps(documents.entries(), ([at, document]) => {
-    const resolvedPaths = translator.resolvePaths(readDocument(document));
-    const key = JSON.stringify(resolvedPaths);
-    pushToMapList(groups, key, ids[at] as BsonValue);
-    return document.length;
-  });
+  const meter = new StepMeter();
+  for (const [at, document] of documents.entries()) {
+    const resolvedPaths = translator.resolvePaths(yield* decodeDocumentInSteps(document));
+    pushToMapList(groups, JSON.stringify(resolvedPaths), ids[at] as BsonValue);
+    if (meter.add(document.length)) yield;
+  }
   return Array.from(groups, ([key, own]) => {
     return { ...translator.updateWith(JSON.parse(key) as readonly ResolvedPath[]), ids: own };
   }).filter((group) => group.update.size > 0);

@@ -185,6 +185,7 @@ export function handleInsertDocuments(
       bucket: name,
       documents,
       isAtomic: true,
+      pausesIfLarge: client.isInForwardedExec !== true,
       mayPause: client.isInForwardedExec !== true,
     };
     return runTranslatingBucketErrors(name, () =>

@@ -5,18 +5,24 @@
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import {
+  canUseOwnTransaction,
+  OWN_TRANSACTION_BYTES_MIN,
+} from "../../../engine/documents/change-first-match.ts";
+import { firstDocument } from "../../../engine/documents/document-cursor.ts";
+import { LARGE_DOCUMENT_BYTES } from "../../../engine/documents/large-write-preparer.ts";
+import {
   awaitMultiCommitWrite,
   PARTLY_APPLIED_ERROR_SUFFIX,
 } from "../../../engine/documents/multi-commit-write.ts";
-import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
+import { mapAsyncInSlices } from "../../../ports/map-in-slices.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import { writeDocumentIdsReply } from "./document-forms.ts";
 import { waitUntilWritesAllowed } from "../command-writes.ts";
-import { andThen, expectSync } from "../../../engine/documents/maybe-promise.ts";
+import { andThen, expectSync, mapInOrder } from "../../../engine/documents/maybe-promise.ts";
 import type { DocumentsCursorOptions } from "./find.ts";
 import { isReplyError, ReplyError } from "../reply-error.ts";
 import { toSerializableError } from "../transaction-failure.ts";
@@ -24,14 +30,16 @@ import { nextSlice } from "../../../ports/scheduler.ts";
 
 /** A transaction costs twice as much as one operation, so it is used only where that would take long. */
 const SLICED_UPDATES_MIN = 5_000;
+const binaryCollation = new Map([["locale", "simple"]]);
 
 /**
- * Changes the documents that still match, and returns their ids. It runs inside
- * Documents.atomically(), so a batch is all or nothing.
+ * Changes the documents that still match, and returns their ids. For several documents it runs
+ * inside Documents.atomically(), so a batch is all or nothing.
  */
 export type DocumentBatchMutator = (
   context: SessionCallContext,
   documents: readonly Buffer[],
+  pausesIfLarge: boolean,
 ) => MaybePromise<readonly BsonValue[]>;
 
 export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
@@ -41,7 +49,11 @@ export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions
   readonly isAll: boolean;
   readonly change: DocumentBatchMutator;
   /** The upsert to run if no document matches. */
-  readonly onNone?: AtomicCallback<readonly BsonValue[]> | undefined;
+  readonly onNone?: DocumentBatchMutator | undefined;
+  /** The size of the update in the command. */
+  readonly updateBytes?: number | undefined;
+  /** Whether `change` uses more of the documents than their ids. */
+  readonly readsDocuments?: boolean | undefined;
 }
 
 export class UpdateOrDeleteCursor implements BucketCursor {
@@ -107,7 +119,9 @@ export class UpdateOrDeleteCursor implements BucketCursor {
       return andThen(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
-        const run = insert ?? ((inner: SessionCallContext) => change(inner, documents));
+        const large = this.#changeLarge(documents, insert ?? change);
+        if (large !== undefined) return large;
+        const run = (inner: SessionCallContext) => (insert ?? change)(inner, documents, false);
         const service = client.server.engine.documents;
         const isLong = kind === "UPDATE" && documents.length >= SLICED_UPDATES_MIN;
         return isLong && client.isInForwardedExec !== true
@@ -115,6 +129,49 @@ export class UpdateOrDeleteCursor implements BucketCursor {
           : service.atomically(context, bucket, run);
       });
     });
+  }
+
+  /** Changes a batch with large documents in slices. Returns undefined for any other batch. */
+  #changeLarge(
+    found: readonly Buffer[],
+    change: DocumentBatchMutator,
+  ): MaybePromise<readonly BsonValue[]> | undefined {
+    const { client, context, bucket, updateBytes = 0, readsDocuments } = this.#options;
+    if (context.isAtomic || client.isInForwardedExec === true) return undefined;
+    const largest = found.reduce((most, { length }) => Math.max(most, length), updateBytes);
+    if (largest < LARGE_DOCUMENT_BYTES) return undefined;
+    // One call on one document is atomic by itself.
+    if (found.length <= 1 && readsDocuments !== true) return change(context, found, true);
+    const service = client.server.engine.documents;
+    const bytes = found.reduce((sum, { length }) => sum + length + updateBytes, 0);
+    if (bytes < OWN_TRANSACTION_BYTES_MIN || !canUseOwnTransaction(service, context))
+      return undefined;
+    return service.atomicallyInSlices<readonly BsonValue[]>(context, bucket, (inner) => {
+      const current = readsDocuments === true ? this.#readAgain(inner, found) : found;
+      return andThen(current, (documents) => {
+        if (inner.isAtomic) return change(inner, documents, false);
+        const parts = isolateLarge(documents, updateBytes);
+        const ids = mapAsyncInSlices(client.server.clock, parts, (part) =>
+          change(inner, part, true),
+        );
+        return ids.then((all) => all.flat());
+      });
+    });
+  }
+
+  /** Another client may have moved the array element that "$" stands for during a pause. */
+  #readAgain(context: SessionCallContext, found: readonly Buffer[]): MaybePromise<Buffer[]> {
+    const { client, bucket } = this.#options;
+    const { engine, clock } = client.server;
+    const read = (id: BsonValue) => {
+      const filter = new Map([["_id", new Map([["$eq", id]])]]);
+      return firstDocument(
+        engine.documents.find(context, { bucket, filter, collation: binaryCollation, limit: 1 }),
+      );
+    };
+    const ids = documentIds(found);
+    const current = context.isAtomic ? mapInOrder(ids, read) : mapAsyncInSlices(clock, ids, read);
+    return andThen(current, (all) => all.filter((document) => document !== undefined));
   }
 
   #batch(ids: readonly BsonValue[]): CursorBatch {
@@ -131,6 +188,18 @@ export class UpdateOrDeleteCursor implements BucketCursor {
   close(): void {
     this.#found.close();
   }
+}
+
+/** Gives each large document a call of its own, because only such a call is prepared in slices. */
+function* isolateLarge(documents: readonly Buffer[], updateBytes: number): Iterable<Buffer[]> {
+  let from = 0;
+  for (const [at, document] of documents.entries()) {
+    if (document.length + updateBytes < LARGE_DOCUMENT_BYTES) continue;
+    if (from < at) yield documents.slice(from, at);
+    yield [document];
+    from = at + 1;
+  }
+  if (from < documents.length) yield documents.slice(from);
 }
 
 export function documentIds(documents: readonly Buffer[]): readonly BsonValue[] {

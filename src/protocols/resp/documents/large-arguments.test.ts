@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { IndexKeyExtractor } from "../../../models/documents/index-keys.ts";
 
 const a = Array.from({ length: 10_000 }, (_, n) => ({ n, s: "x".repeat(50) }));
 
@@ -25,3 +27,34 @@ bucketScenario("commands with large JSON work inside MULTI", async (client) => {
   await client.ask("EXEC");
   assert.deepEqual(await client.find("b", {}), [{ b: a }]);
 });
+
+bucketScenario("BUCKET commands prepare the keys of large documents", async (client) => {
+  await client.ask("BUCKET.CREATE", "b", "INDEXES", { n: { bson_type: "int32", unique: true } });
+  const unpaused = mock.method(IndexKeyExtractor.prototype, "keysOf").mock;
+  try {
+    await client.ask("BUCKET.INSERT", "b", "DOCS", { a, n: 1 }, { a, n: 2 });
+    assert.match(
+      String(await client.ask("BUCKET.UPDATE", "b", {}, { $set: { n: 9 } })),
+      /DUPLICATEKEY/,
+    );
+    await client.ask("BUCKET.UPDATE", "b", { n: 1 }, { $inc: { n: 2 } });
+    await client.ask("BUCKET.FINDANDMODIFY", "b", { n: 2 }, { $inc: { n: 2, "a.$[].n": 1 } });
+    await client.ask("BUCKET.DELETE", "b", { n: { $in: [3, 4] } });
+    assert.deepEqual([await client.ask("BUCKET.COUNT", "b"), unpaused.callCount()], [0, 0]);
+  } finally {
+    unpaused.restore();
+  }
+});
+
+bucketScenario(
+  "a paused BUCKET.UPDATE finds an element that has moved",
+  async (client, connect) => {
+    const other = await connect();
+    await client.ask("BUCKET.INSERT", "b", "DOCS", { a, list: [1, 2, 3] });
+    await Promise.all([
+      client.ask("BUCKET.UPDATE", "b", { list: 2 }, { $set: { "list.$": 9 } }),
+      other.ask("BUCKET.UPDATE", "b", {}, { $pop: { list: -1 } }),
+    ]);
+    assert.deepEqual(await client.find("b", {}, "PROJECTION", { list: 1 }), [{ list: [9, 3] }]);
+  },
+);

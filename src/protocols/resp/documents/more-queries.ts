@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
-import { firstDocument } from "../../../engine/documents/document-cursor.ts";
+import { changeFirstMatch } from "../../../engine/documents/change-first-match.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
@@ -136,11 +136,24 @@ export function handleFindAndModify(
       ...buildFindRequest(client, { bucket, asked: parsedFilter, options }),
       filter,
     };
-    return bucket.documents.atomically(bucket.context, bucket.name, (context) => {
-      if (given === undefined) return bucket.documents.findAndModify(context, request);
-      const first = firstDocument(bucket.documents.find(context, { ...request, limit: 1 }));
-      const modification = { bucket, request, given, options };
-      return andThen(first, (found) => modifyOne(context, found, modification));
+    if (given === undefined) {
+      return bucket.documents.atomically(bucket.context, bucket.name, (context) =>
+        bucket.documents.findAndModify(context, request),
+      );
+    }
+    return changeFirstMatch(bucket.documents, bucket.context, {
+      request,
+      updateBytes: argumentAt(args, 2).length,
+      mayPause: client.isInForwardedExec !== true,
+      change: (context, found, pausesIfLarge) => {
+        return modifyOne(context, found, {
+          client,
+          bucket,
+          request: { ...request, pausesIfLarge },
+          given,
+          options,
+        });
+      },
     });
   });
   return andThen(modified, ({ document }) => {
@@ -161,6 +174,7 @@ const modifyWords: readonly BucketQueryOptionName[] = [
 ];
 
 interface Modification {
+  readonly client: RespClient;
   readonly bucket: BucketHandle;
   readonly request: FindRequest & { readonly filter: BsonDocument };
   readonly given: BucketUpdate;
@@ -170,7 +184,7 @@ interface Modification {
 function modifyOne(
   context: SessionCallContext,
   found: Buffer | undefined,
-  { bucket, request, given, options }: Modification,
+  { client, bucket, request, given, options }: Modification,
 ): MaybePromise<{ readonly document: Buffer | undefined }> {
   const { documents } = bucket;
   const { filter } = request;
@@ -183,13 +197,17 @@ function modifyOne(
     const inserting = { ...request, update, arrayFilters: filters, isUpsert: true, returnsNew };
     return documents.findAndModify(context, inserting);
   }
-  const [group] = finishSteps(toMongoUpdates([found], given, { filter, collation }));
-  // No part of the update applies to this document.
-  if (group === undefined) return { document: found };
-  const { ids, ...changes } = group;
-  const only: BsonDocument = new Map([["_id", new Map([["$in", ids]])]]);
-  const own = { ...request, filter: new Map([["$and", [only, filter]]]), ...changes, returnsNew };
-  return documents.findAndModify(context, own);
+  const steps = toMongoUpdates([found], given, { filter, collation });
+  const groups =
+    request.pausesIfLarge === true ? computeInSlices(client, steps) : finishSteps(steps);
+  return andThen(groups, ([group]) => {
+    // No part of the update applies to this document.
+    if (group === undefined) return { document: found };
+    const { ids, ...changes } = group;
+    const only: BsonDocument = new Map([["_id", new Map([["$in", ids]])]]);
+    const own = { ...request, filter: new Map([["$and", [only, filter]]]), ...changes, returnsNew };
+    return documents.findAndModify(context, own);
+  });
 }
 
 function pipelineIn(args: readonly Buffer[]): BsonArray {

@@ -1,7 +1,6 @@
 /** Implements BUCKET.QUERY, UPDATE and DELETE, and the commands that manage their cursors. */
 import { finishSteps } from "../../../base/steps.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { AtomicCallback } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
@@ -20,10 +19,15 @@ import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import { BATCH_DOCUMENTS_MAX, parseBucketQueryOptions } from "./bucket-query-options.ts";
 import type { BucketQueryOptions, BucketQueryOptionName } from "./bucket-query-options.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
-import { parseBucketUpdate, rejectMultiDocumentReplace, toMongoUpdates } from "./bucket-update.ts";
+import {
+  parseBucketUpdate,
+  rejectMultiDocumentReplace,
+  toMongoUpdates,
+  dependsOnDocument,
+} from "./bucket-update.ts";
 import type { BucketUpdate, UpdateWithDocumentIds } from "./bucket-update.ts";
 import { UpdateOrDeleteCursor, documentIds } from "./change-cursor.ts";
-import type { DocumentBatchMutator } from "./change-cursor.ts";
+import type { DocumentBatchMutator, UpdateOrDeleteCursorOptions } from "./change-cursor.ts";
 import {
   effectiveCollation,
   DocumentsCursor,
@@ -130,13 +134,14 @@ export function handleQueryDocuments(
   );
 }
 
-interface Change {
+interface Change extends Pick<
+  UpdateOrDeleteCursorOptions,
+  "change" | "onNone" | "updateBytes" | "readsDocuments"
+> {
   readonly kind: "UPDATE" | "DELETE";
   readonly bucket: BucketHandle;
   readonly asked: ParsedBucketFilter;
   readonly options: BucketQueryOptions;
-  readonly change: DocumentBatchMutator;
-  readonly onNone?: AtomicCallback<readonly BsonValue[]> | undefined;
 }
 
 function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): MaybePromise<void> {
@@ -157,6 +162,8 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
         isAll: options.isAll === true,
         change,
         onNone,
+        updateBytes: work.updateBytes,
+        readsDocuments: work.readsDocuments,
       });
       return replyWithFirstBatch(client, { kind: work.kind, cursor }, reply);
     },
@@ -173,9 +180,16 @@ export function handleDeleteDocuments(
   const parsedFilter = parseQueryArgument(argumentAt(args, 1));
   const { name, documents } = bucket;
   const { collation } = options;
-  const change: DocumentBatchMutator = (context, found) => {
+  const change: DocumentBatchMutator = (context, found, pausesIfLarge) => {
     const ids = documentIds(found);
-    const request = { bucket: name, filter: parsedFilter.filter, ids, collation, isMulti: true };
+    const request = {
+      bucket: name,
+      filter: parsedFilter.filter,
+      ids,
+      collation,
+      isMulti: true,
+      pausesIfLarge,
+    };
     return andThen(documents.delete(context, request), ({ deletedIds }) => deletedIds);
   };
   return changeInBatches(
@@ -199,7 +213,9 @@ export function handleUpdateDocuments(
   const countMax = total === 1 ? 1 : batchMax;
   rejectMultiDocumentReplace(given, { filter: parsedFilter.filter, countMax });
   const isUpsert = given.isUpsert || options.isUpsert === true;
-  const updating = { client, bucket, asked: parsedFilter, options, given };
+  const updating = (pausesIfLarge: boolean): Updating => {
+    return { client, bucket, asked: parsedFilter, options, given, pausesIfLarge };
+  };
   return changeInBatches(
     client,
     {
@@ -207,8 +223,10 @@ export function handleUpdateDocuments(
       bucket,
       asked: parsedFilter,
       options,
-      change: (context, found) => updateMatched(context, updating, found),
-      onNone: isUpsert ? (context) => upsert(context, updating) : undefined,
+      change: (context, found, pauses) => updateMatched(context, updating(pauses), found),
+      onNone: isUpsert ? (context, _, pauses) => upsert(context, updating(pauses)) : undefined,
+      updateBytes: argumentAt(args, 2).length,
+      readsDocuments: dependsOnDocument(given.update),
     },
     reply,
   );
@@ -217,23 +235,27 @@ export function handleUpdateDocuments(
 interface Updating extends FindArguments {
   readonly client: RespClient;
   readonly given: BucketUpdate;
+  readonly pausesIfLarge: boolean;
 }
 
 function updateMatched(
   context: SessionCallContext,
-  { client, bucket, asked, options, given }: Updating,
+  { client, bucket, asked, options, given, pausesIfLarge }: Updating,
   found: readonly Buffer[],
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const collation = effectiveCollation(bucket, options);
   const steps = toMongoUpdates(found, given, { filter, collation });
-  const groups = context.isAtomic ? finishSteps(steps) : computeInSlices(client, steps);
+  const groups =
+    context.isAtomic || (found.length === 1 && !pausesIfLarge)
+      ? finishSteps(steps)
+      : computeInSlices(client, steps);
   const update = (group: UpdateWithDocumentIds) => {
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
     // Set `isMulti` only when needed, because the engine rejects it together with a replacement
     // document.
     const isMulti = group.ids.length > 1;
-    return bucket.documents.update(context, { ...request, isMulti });
+    return bucket.documents.update(context, { ...request, isMulti, pausesIfLarge });
   };
   const results = andThen(groups, (all) => mapInOrder(all, update));
   return andThen(results, (all) => all.flatMap(({ changedIds }) => changedIds));
@@ -241,7 +263,7 @@ function updateMatched(
 
 function upsert(
   context: SessionCallContext,
-  { bucket, asked, options, given }: Updating,
+  { bucket, asked, options, given, pausesIfLarge }: Updating,
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const { update: changes, arrayFilters } = given;
@@ -253,6 +275,7 @@ function upsert(
     collation: options.collation,
     isMulti: false,
     isUpsert: true,
+    pausesIfLarge,
   });
   return andThen(result, ({ upsertedId, changedIds }) => {
     return upsertedId === undefined ? changedIds : [upsertedId];

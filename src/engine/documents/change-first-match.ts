@@ -1,0 +1,55 @@
+/**
+ * Reads a document and writes what a protocol derives from it, atomically. That is one operation,
+ * or for a large document a transaction of its own, which can pause.
+ */
+import type { SessionCallContext } from "../sessions/call-context.ts";
+import { firstDocument } from "./document-cursor.ts";
+import type { DocumentService } from "./document-service.ts";
+import type { FindRequest, MaybePromise } from "./documents-api.ts";
+import { andThen } from "./maybe-promise.ts";
+
+/** A transaction costs more than one operation and can conflict, so it is used from this size on. */
+export const OWN_TRANSACTION_BYTES_MIN = 512 * 1024;
+
+export interface FirstMatchChange<T> {
+  readonly request: FindRequest;
+  /** The size of the update in the client's request. */
+  readonly updateBytes: number;
+  readonly mayPause: boolean;
+  /** It may be called again after a conflict. */
+  readonly change: (
+    context: SessionCallContext,
+    found: Buffer | undefined,
+    pauses: boolean,
+  ) => MaybePromise<T>;
+}
+
+export function changeFirstMatch<T extends object>(
+  documents: DocumentService,
+  context: SessionCallContext,
+  { request, updateBytes, mayPause, change }: FirstMatchChange<T>,
+): MaybePromise<T> {
+  const canSlice = mayPause && canUseOwnTransaction(documents, context);
+  const find = (own: SessionCallContext) =>
+    firstDocument(documents.find(own, { ...request, limit: 1 }));
+  const small = documents.atomically(context, request.bucket, (own) => {
+    return andThen(find(own), (found): MaybePromise<T | undefined> => {
+      const isLarge = (found?.length ?? 0) + updateBytes >= OWN_TRANSACTION_BYTES_MIN;
+      return canSlice && isLarge ? undefined : change(own, found, false);
+    });
+  });
+  return andThen(small, (result) => {
+    if (result !== undefined) return result;
+    return documents.atomicallyInSlices(context, request.bucket, (own) => {
+      return andThen(find(own), (found) => change(own, found, !own.isAtomic));
+    });
+  });
+}
+
+/** With several shards, atomicallyInSlices() does not pause. */
+export function canUseOwnTransaction(
+  documents: DocumentService,
+  context: SessionCallContext,
+): boolean {
+  return context.isAutocommit && documents.shardParts.parts.buckets.router === undefined;
+}
