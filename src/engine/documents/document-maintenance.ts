@@ -241,7 +241,7 @@ export class DocumentMaintenance {
       let next = yield* findNextExpiry(shard, index);
       while (next !== undefined && next.at <= clock.now()) {
         const target = { bucket, index, first: next.row };
-        const count = await deleteExpiredDocuments(this.#deps, target, this.#backlog);
+        const count = yield* deleteExpiredDocuments(this.#deps, target, this.#backlog);
         if (count === undefined) break;
         yield count;
         next = yield* findNextExpiry(shard, index);

@@ -9,7 +9,9 @@ import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { PatchedDocument } from "../../mql/update/patched-document.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
+import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { CallGate } from "../common/call-gate.ts";
+import { deleteExpiredDocuments, isTtlIndex, findNextExpiry } from "./ttl-expiry.ts";
 
 const LENGTH = 18_000;
 const zeros = Array.from({ length: LENGTH }, () => 0);
@@ -152,4 +154,75 @@ test("a write by _id keeps its place even if reading the document takes a whole 
   const result = write(count);
   assert.equal((await result).modified, 1);
   assert.ok(!(result instanceof Promise));
+});
+
+/** Returns a function that counts the large documents whose keys were computed in one step. */
+function watchUnpausedKeys(t: TestContext): () => number {
+  const { mock } = t.mock.method(IndexKeyExtractor.prototype, "keysOf");
+  return () => mock.calls.filter((call) => call.arguments[0].length > LENGTH).length;
+}
+
+/** Runs `write` in the first pause after the keys of a document have been asked for. */
+async function duringKeys(t: TestContext, clock: TickingClock, write: () => unknown) {
+  const { mock } = t.mock.method(IndexKeyExtractor.prototype, "keysOrSteps");
+  for (let slices = 0; mock.callCount() === 0; slices++) {
+    assert.ok(slices < 10_000, "No keys were computed");
+    await nextSlice(clock);
+  }
+  await write();
+}
+
+test("index builds, $out and $merge compute the keys of a large document in steps", async (t) => {
+  const { bucket, aggregate } = await fixture(t);
+  await bucket.updateOne({ _id: 1 }, { $set: { pad: "x".repeat(500_000) } });
+  const unpaused = watchUnpausedKeys(t);
+  await bucket.createIndex({ a: 1 });
+  assert.equal(await bucket.count({ a: 0 }), 1);
+  const append = (n: number) => ({ $set: { a: { $concatArrays: ["$a", [n]] } } });
+  await aggregate(append(1), { $out: "b" });
+  await aggregate(append(2), { $merge: "b" });
+  await aggregate({ $set: { _id: 2 } }, { $merge: "b" });
+  assert.equal(unpaused(), 0);
+  for (const a of [0, 1, 2]) assert.equal(await bucket.count({ a }), 2);
+});
+
+test("an index build adds no entry that was removed while it computed the keys", async (t) => {
+  const { bucket, clock, write, insert } = await fixture(t, 5);
+  await bucket.updateOne({ _id: 1 }, { $set: { pad: "x".repeat(500_000) } });
+  await Promise.all([
+    duringKeys(t, clock, () => write({ $set: { a: 5 } }, { pausesIfLarge: false })),
+    bucket.createIndex({ a: 1 }, { unique: true }),
+  ]);
+  assert.equal((await insert({ a: 0 }, { a: 5 })).inserted, 1);
+});
+
+test("$merge keeps a change that was made while it computed the keys", async (t) => {
+  const { bucket, clock, write, aggregate, state } = await fixture(t);
+  await bucket.createIndex({ a: 1 });
+  await Promise.all([
+    duringKeys(t, clock, () => write(count)),
+    aggregate({ $project: { a: [4] } }, { $merge: "b" }),
+  ]);
+  assert.deepEqual(await state(), [{ n: 1, a: "4" }]);
+});
+
+test("expiry computes keys in steps, and keeps a document that was renewed meanwhile", async (t) => {
+  for (const isRenewed of [false, true]) {
+    const { bucket, clock, documents, session, write } = await fixture(t);
+    await bucket.createIndex({ a: 1 });
+    await bucket.createIndex({ at: 1 }, { expireAfterSeconds: 1 });
+    await bucket.updateOne({ _id: 1 }, { $set: { at: new Date(0) } });
+    const deps = documents.shardParts.parts;
+    const found = deps.buckets.get(deps.shard.tip, session.context, "b");
+    const index = found.indexes.find(isTtlIndex) ?? assert.fail();
+    const next = findNextExpiry(deps.shard, index).next().value || assert.fail();
+    const batch = { bucket: found, index, first: next.row };
+    const steps = deleteExpiredDocuments(deps, batch, { isBehind: false } as UpkeepBacklog);
+    assert.equal((await steps.next()).done, false);
+    if (isRenewed) await write({ $unset: { at: 1 } }, { pausesIfLarge: false });
+    const unpaused = watchUnpausedKeys(t);
+    for await (const _ of steps) await nextSlice(clock);
+    assert.deepEqual([unpaused(), await bucket.count({ a: 0 })], [0, isRenewed ? 1 : 0]);
+    t.mock.reset();
+  }
 });

@@ -34,7 +34,7 @@ export const LARGE_DOCUMENT_BYTES = 128 * 1024;
 /** A preparation that needs at most this many `cpuWorkMeter` units does not pause. */
 const UNPAUSED_WORK_MAX = 2 * UNYIELDING_WORK_UNITS_MAX;
 /** If other writers invalidate this many preparations, the operation does the work itself. */
-const PAUSES_MAX = 3;
+export const PAUSES_MAX = 3;
 
 interface Dependencies {
   readonly shard: Shard;
@@ -229,10 +229,16 @@ export class LargeWritePreparer {
 }
 
 function finishOrAbort(steps: Pausable<void>, row?: Key): void {
+  const rest = remainingSteps(steps);
+  if (rest !== undefined) throw new PreparationNeeded(rest, row);
+}
+
+function remainingSteps(steps: Pausable<void>): Pausable<void> | undefined {
   const workMax = cpuWorkMeter.done + UNPAUSED_WORK_MAX;
   while (steps.next().done !== true) {
-    if (cpuWorkMeter.done > workMax) throw new PreparationNeeded(thenYield(steps), row);
+    if (cpuWorkMeter.done > workMax) return thenYield(steps);
   }
+  return undefined;
 }
 
 /** Keeps the last step, which copies the document, out of the time slice of the operation. */
@@ -241,6 +247,7 @@ function* thenYield(steps: Pausable<void>): Pausable<void> {
   yield;
 }
 
+/** The keys belong to these Buffer objects, and to this version of the bucket's definition. */
 function* prepareKeys(
   bucket: Bucket,
   before: Buffer | undefined,
@@ -253,4 +260,14 @@ function* prepareKeys(
     // The operation reports that an index rejects the document.
     if (!isCronosError(error)) throw error;
   }
+}
+
+/** Prepares the keys if that takes little work. Otherwise it returns the remaining steps. */
+export function beginPreparingKeys(
+  bucket: Bucket,
+  before: Buffer | undefined,
+  after: Buffer | undefined,
+): Pausable<void> | undefined {
+  if (Math.max(before?.length ?? 0, after?.length ?? 0) < LARGE_DOCUMENT_BYTES) return undefined;
+  return remainingSteps(prepareKeys(bucket, before, after));
 }

@@ -8,11 +8,14 @@ import { readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
 import { isBlockedByMove } from "../../models/documents/placement.ts";
 import { invertRangeKeyEncoding, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
 import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
+import type { Pausable } from "../../mql/steps.ts";
+import { runSlice } from "../../ports/run-slice.ts";
 import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import type { IndexBuilderDependencies } from "./index-builder.ts";
+import { beginPreparingKeys } from "./large-write-preparer.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 
 /** The limits on the number and size of the documents that one operation deletes. */
@@ -51,14 +54,47 @@ export function* findNextExpiry(
   }
 }
 
-/** Deletes one batch of expired documents. Resolves to their number, or to undefined at the end. */
-export function deleteExpiredDocuments(
-  { shard, clock, buckets, namespaceName, use }: TtlExpiryDependencies,
-  { bucket, index, first }: { readonly bucket: Bucket; readonly index: Index; readonly first: Key },
+/**
+ * Deletes one batch of expired documents, and returns their number, or undefined at the end. It
+ * yields 0 while it computes the index keys of a large document.
+ */
+export async function* deleteExpiredDocuments(
+  deps: TtlExpiryDependencies,
+  batch: ExpiryBatch,
   backlog: UpkeepBacklog,
-): Promise<number | undefined> {
+): AsyncGenerator<0, number | undefined> {
+  const result = await deleteBatch(deps, batch, backlog);
+  if (result?.large === undefined) return result?.count;
+  const { document, steps } = result.large;
+  do yield 0;
+  while (runSlice(steps, deps.clock).done !== true);
+  // The index is read again, because the document's date may have changed.
+  const rest = await deleteBatch(deps, { ...batch, prepared: document }, backlog);
+  return result.count + (rest?.count ?? 0);
+}
+
+interface ExpiryBatch {
+  readonly bucket: Bucket;
+  readonly index: Index;
+  readonly first: Key;
+  /** A document whose index keys are prepared. */
+  readonly prepared?: Buffer;
+}
+
+interface BatchResult {
+  readonly count: number;
+  /** The document at which the batch has stopped, and the steps that compute its keys. */
+  readonly large: { readonly document: Buffer; readonly steps: Pausable<void> } | undefined;
+}
+
+function deleteBatch(
+  { shard, clock, buckets, namespaceName, use }: TtlExpiryDependencies,
+  { bucket, index, first, prepared }: ExpiryBatch,
+  backlog: UpkeepBacklog,
+): Promise<BatchResult | undefined> {
   const { start, end } = entriesUntil(index, clock.now() - lifetimeMs(index));
   let count = 0;
+  let large: BatchResult["large"];
   const expire = (tx: Transaction): boolean => {
     const now = buckets.catalog.find(tx, bucket.namespaceId, bucket.name);
     const name = namespaceName(bucket.namespaceId);
@@ -77,20 +113,26 @@ export function deleteExpiredDocuments(
     buckets.write(tx, { namespace, bucket: now }, (writer) => {
       let bytes = 0;
       count = 0;
+      large = undefined;
       for (const key of keys) {
-        const document = readDocumentByIdKey(tx, bucket.id, key);
-        if (document === undefined) continue;
+        const stored = readDocumentByIdKey(tx, bucket.id, key);
+        if (stored === undefined) continue;
+        const document = prepared?.equals(stored) === true ? prepared : stored;
+        // A second attempt does not pause, so that frequent updates cannot keep a document alive.
+        const steps = prepared ? undefined : beginPreparingKeys(now, document, undefined);
+        large = steps && { document, steps };
+        if (large !== undefined) break;
         writer.delete(document);
         count++;
         bytes += document.length;
-        if (bytes > BATCH_BYTES) break;
+        if (bytes > BATCH_BYTES || prepared !== undefined) break;
       }
     });
     tx.useReserve();
     tx.onDurable(() => use.metrics.count("documentsExpired", count));
     return keys.size > 0;
   };
-  return shard.executeUpkeep(backlog, (tx) => (expire(tx) ? count : undefined));
+  return shard.executeUpkeep(backlog, (tx) => (expire(tx) ? { count, large } : undefined));
 }
 
 /** Returns the range of the index entries whose date is at or before `time`. */

@@ -6,9 +6,11 @@
 import { toCronosError } from "../../base/errors.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { areEqual } from "../../bson/compare.ts";
+import { ElementCursor } from "../../bson/read.ts";
+import type { RawValue } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
-import { encodeDocument } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import { compileExpression } from "../../mql/expression/compile-expression.ts";
 import { topLevelValue, toDecodedDocument } from "../../mql/mql-document.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -28,10 +30,11 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import { beginPreparingKeys, PAUSES_MAX } from "./large-write-preparer.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
 import { collationOf, DocumentQueryExecutor } from "./document-query-executor.ts";
-import { runSyncOrInTimeSlices } from "./slow-values.ts";
+import { runSyncOrInTimeSlices, runInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
 import { OPERATION_WORK_UNITS_MAX, PausableEvaluator } from "./pausable-evaluator.ts";
@@ -201,7 +204,8 @@ class OutWriter implements ResultWriter {
     const { parts, context, namespace, skipsValidator } = this.#target;
     const { buckets } = parts;
     const documents = given.map((document) => withIdFirst(document, buckets.newId));
-    await runSyncOrInTimeSlices(this.#validating(documents), parts, this.#target);
+    await runSyncOrInTimeSlices(this.#prepare(documents), parts, this.#target);
+    await context.room();
     context.write((tx) => {
       const bucket = this.#find(tx);
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
@@ -210,12 +214,15 @@ class OutWriter implements ResultWriter {
     });
   }
 
-  *#validating(documents: readonly Buffer[]): Pausable<void> {
+  *#prepare(documents: readonly Buffer[]): Pausable<void> {
     const { parts, skipsValidator } = this.#target;
-    const validator = validatorOf(this.#find(parts.shard.tip), skipsValidator);
-    if (validator === undefined) return;
-    for (const document of documents)
-      yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
+    const bucket = this.#find(parts.shard.tip);
+    const validator = validatorOf(bucket, skipsValidator);
+    for (const document of documents) {
+      if (validator) yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
+      const steps = beginPreparingKeys(bucket, undefined, document);
+      if (steps !== undefined) yield* steps;
+    }
   }
 
   end(): void {
@@ -300,7 +307,7 @@ class MergeWriter implements ResultWriter {
     );
     const left = documents.map((given): Source => {
       const document = withIdFirst(given, newId);
-      return { given, document, verdicts: new PausableEvaluator(parts, deadline) };
+      return { given, document, verdicts: new PausableEvaluator(parts, deadline), pauses: 0 };
     });
     const { locks } = parts.buckets;
     const mergeSome = (): number => locks.write(context, (tx) => this.#mergeSome(tx, left));
@@ -317,7 +324,9 @@ class MergeWriter implements ResultWriter {
         const [next] = left;
         if (next === undefined) return;
         await next.verdicts.finish(check);
+        if (next.prepared) await runInTimeSlices(next.prepared.steps, parts, { check, deadline });
         await nextSlice(parts.clock);
+        await context.room();
       }
     });
   }
@@ -342,22 +351,37 @@ class MergeWriter implements ResultWriter {
     });
   }
 
-  /** Merges one document. Returns false if a slow expression must be evaluated first. */
+  /** Merges one document. Returns false if a slow expression or index keys must be computed first. */
   #merge(tx: Transaction, source: Source, { bucket, writer }: Destination): boolean {
     const { skipsValidator } = this.#target;
     const filter = this.#filterFor(source.document);
     const selection = new DocumentQueryExecutor(bucket, { filter, limit: 1 }, this.#matching);
     let old: Buffer | undefined;
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
+    const isSame = (source.prepared?.old ?? noMatch).equals(old ?? noMatch);
+    const known = isSame && source.prepared?.bucket === bucket ? source.prepared : undefined;
+    // The store may keep its own Buffer object for long, and the prepared keys with it.
+    old = known ? known.old : old?.subarray();
     // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.
     const replaced = this.#argument.get("whenMatched") === "fail" ? undefined : old;
-    const merged = source.verdicts.evaluate(old ?? noMatch, () => {
-      const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
-      if (result) validatorOf(bucket, skipsValidator)?.prepare(result.document, replaced);
-      return result;
-    });
+    const merged =
+      known?.merged ??
+      source.verdicts.evaluate(old ?? noMatch, () => {
+        const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
+        if (result) validatorOf(bucket, skipsValidator)?.prepare(result.document, replaced);
+        return result;
+      });
     if (merged === workBudgetExceeded) return false;
     if (merged === undefined) return true;
+    const steps =
+      known || source.pauses === PAUSES_MAX
+        ? undefined
+        : beginPreparingKeys(bucket, replaced, merged.document);
+    if (steps !== undefined) {
+      source.pauses++;
+      source.prepared = { bucket, old, merged, steps };
+      return false;
+    }
     if (replaced === undefined) {
       writer.insert(merged.document);
       this.#target.newIds?.check(merged.document, topLevelValue(source.given, "_id") === undefined);
@@ -368,8 +392,9 @@ class MergeWriter implements ResultWriter {
   #filterFor(document: Buffer): BsonDocument {
     const filter = new Map<string, BsonValue>();
     for (const path of this.#on) {
-      let value: BsonValue | undefined = toDecodedDocument(document);
-      for (const name of path.split(".")) value = isDocument(value) ? value.get(name) : undefined;
+      const [first = "", ...rest] = path.split(".");
+      let value = topLevelValue(document, first);
+      for (const name of rest) value = isDocument(value) ? value.get(name) : undefined;
       if (value === undefined || value === null || isArray(value)) {
         const text =
           "$merge write error: 'on' field cannot be missing, null, undefined or an array";
@@ -406,10 +431,7 @@ class MergeWriter implements ResultWriter {
     }
     const ownId = topLevelValue(given, "_id");
     if (ownId !== undefined && !areEqual(ownId, id)) throw mqlError("ImmutableField", changedId);
-    const base = action === "replace" ? new Map<string, BsonValue>() : toDecodedDocument(old);
-    const merged = new Map([["_id", id] as const, ...base, ...toDecodedDocument(document)]);
-    merged.set("_id", id);
-    return { document: encodeDocument(merged) };
+    return { document: mergeFields(id, action === "replace" ? [document] : [old, document]) };
   }
 
   /** Evaluates the stage's `let` variables for one document. */
@@ -423,6 +445,20 @@ class MergeWriter implements ResultWriter {
     }
     return values;
   }
+}
+
+/** Later documents override the top-level fields of earlier ones. The values are not decoded. */
+function mergeFields(id: BsonValue, documents: readonly Buffer[]): Buffer {
+  const fields = new Map<string, RawValue>();
+  for (const document of documents) {
+    const elements = new ElementCursor(document);
+    while (elements.next()) fields.set(elements.name, elements.toRawValue());
+  }
+  fields.delete("_id");
+  return buildBsonDocument((writer) => {
+    writer.field("_id", id);
+    for (const [name, value] of fields) writer.rawField(name, value);
+  });
 }
 
 const changedId =
@@ -445,4 +481,12 @@ interface Source {
   readonly given: Buffer;
   readonly document: Buffer;
   readonly verdicts: PausableEvaluator<Merged>;
+  pauses: number;
+  /** A large result, which is valid while `bucket` and `old` are. `steps` compute its index keys. */
+  prepared?: {
+    readonly bucket: Bucket;
+    readonly old: Buffer | undefined;
+    readonly merged: Merged;
+    readonly steps: Pausable<void>;
+  };
 }

@@ -69,7 +69,7 @@ export class CompiledIndexRules {
     return this.#unlessSparse(this.finder.keysOf(document));
   }
 
-  *#keysInSteps(document: Buffer): Pausable<DocumentIndexKeys> {
+  *keysInSteps(document: Buffer): Pausable<DocumentIndexKeys> {
     const { search } = this;
     if (this.#excludes(document)) return noKeys;
     if (search?.keysInSteps !== undefined) return searchKeys(yield* search.keysInSteps(document));
@@ -105,7 +105,7 @@ export class CompiledIndexRules {
     if (before && after && this.hasSameKeys(before, after)) return;
     for (const document of [after, before]) {
       if (document === undefined) continue;
-      const keys = yield* this.#keysInSteps(document);
+      const keys = yield* this.keysInSteps(document);
       (this.#preparedKeys ??= new WeakMap()).set(document, keys);
     }
     if (before === undefined || after === undefined) return;

@@ -14,6 +14,7 @@ import { bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../../mql/mql-error.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { compiledRulesOfBucket } from "./bucket-rules.ts";
@@ -198,13 +199,29 @@ export class BucketWriter {
    * that write the entries themselves.
    */
   keysToAdd(indexId: number): (document: Buffer) => readonly Key[] {
-    const rules = must(this.#rules.withEntries.find(({ index }) => index.id === indexId));
+    const rules = this.#rulesOf(indexId);
     return (document) => {
       if (rules.index.isRebuilding !== true) rules.search?.check(document);
       const found = rules.keysOf(document);
       this.#recordIndexFlags(rules, found);
       return found.keys;
     };
+  }
+
+  /** Works like keysToAdd(). The steps may outlast this writer; pass their result to acceptKeys(). */
+  keysToAddInSteps(indexId: number, document: Buffer): Pausable<DocumentIndexKeys> {
+    const rules = this.#rulesOf(indexId);
+    if (rules.index.isRebuilding !== true) rules.search?.check(document);
+    return rules.keysInSteps(document);
+  }
+
+  acceptKeys(indexId: number, found: DocumentIndexKeys): readonly Key[] {
+    this.#recordIndexFlags(this.#rulesOf(indexId), found);
+    return found.keys;
+  }
+
+  #rulesOf(indexId: number): CompiledIndexRules {
+    return must(this.#rules.withEntries.find(({ index }) => index.id === indexId));
   }
 
   /**

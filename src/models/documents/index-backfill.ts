@@ -12,8 +12,10 @@
  *   batch wrote, operations were lost and the batch restarts.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { keyToBytes, encodeKeyU32 } from "../../base/key.ts";
+import { LARGE_VALUE_BYTES } from "../../mql/large-values.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -22,6 +24,7 @@ import { documentIdKey } from "./bucket-writer.ts";
 import type { BucketWriter } from "./bucket-writer.ts";
 import { IndexEntryBatch } from "./entry-batch.ts";
 import type { BatchedIndexEntry } from "./entry-batch.ts";
+import type { DocumentIndexKeys } from "./index-keys.ts";
 import {
   indexBackfillBatchKey,
   documentRowPrefix,
@@ -70,6 +73,8 @@ export class IndexBackfillBatch {
   readonly #readsMax: number;
   #lastRead: Key | undefined;
   #isReading = true;
+  /** The last document that was read, while its keys are being computed. */
+  #large: { readonly idKey: Key; readonly steps: Pausable<DocumentIndexKeys> } | undefined;
   #sorting: Pausable<void> | undefined;
   #isLast = false;
   #isWriting = false;
@@ -110,14 +115,16 @@ export class IndexBackfillBatch {
   advance(tx: Transaction, slice: IndexBackfillTimeSlice): void {
     // Clear this first, so that isCurrent() returns false after an error.
     this.#stored = undefined;
-    if (this.#isReading) this.#read(tx, slice);
-    this.#isWriting = !this.#isReading && this.#sort(slice);
+    if (this.#large !== undefined) this.#continueLarge(slice);
+    else if (this.#isReading) this.#read(tx, slice);
+    this.#isWriting = !this.#isReading && this.#large === undefined && this.#sort(slice);
     this.#isDone = this.#isWriting && this.#write(tx);
     this.#stored = keyToBytes(encodeKeyU32(++this.#operations) + (this.#lastRead ?? ""));
     tx.put(indexBackfillBatchKey(this.#position.indexId), this.#stored);
   }
 
-  #read(tx: Transaction, { writer, isOver, bytesMax }: IndexBackfillTimeSlice): void {
+  #read(tx: Transaction, slice: IndexBackfillTimeSlice): void {
+    const { writer, isOver, bytesMax } = slice;
     const { bucketId, indexId } = this.#position;
     const head = documentRowPrefix(bucketId);
     const start = this.#lastRead === undefined ? head : `${head}${this.#lastRead}\0`;
@@ -142,12 +149,19 @@ export class IndexBackfillBatch {
     };
     const scan = new TombstoneLimitedScan(start, rowRangeOfPrefix(head).end);
     for (const [row, value] of scan.rows(tx, Infinity, where)) {
-      add(asBuffer(value));
+      const document = asBuffer(value);
+      if (document.length > LARGE_VALUE_BYTES) {
+        this.#large = {
+          idKey: documentIdKey(document),
+          steps: writer.keysToAddInSteps(indexId, document),
+        };
+        this.#continueLarge(slice);
+      } else add(document);
       count = 0;
       bytes = 0;
       this.#lastRead = row.slice(ROW_PREFIX_BYTES);
       const isFull = this.#entries.bytes >= bytesMax;
-      if (!isFull && !isOver()) continue;
+      if (!isFull && this.#large === undefined && !isOver()) continue;
       this.#isReading = !isFull && this.#operations + 1 < this.#readsMax;
       return;
     }
@@ -155,6 +169,16 @@ export class IndexBackfillBatch {
     this.#lastRead = scan.next?.slice(ROW_PREFIX_BYTES) ?? this.#lastRead;
     const hasRoom = this.#entries.bytes < bytesMax && this.#operations + 1 < this.#readsMax;
     this.#isReading = !this.#isLast && hasRoom;
+  }
+
+  #continueLarge({ writer, isOver, bytesMax }: IndexBackfillTimeSlice): void {
+    const { idKey, steps } = must(this.#large);
+    let step = steps.next();
+    for (; step.done !== true; step = steps.next()) if (isOver()) return;
+    for (const key of writer.acceptKeys(this.#position.indexId, step.value))
+      this.#entries.add(key, idKey);
+    this.#large = undefined;
+    if (this.#entries.bytes >= bytesMax) this.#isReading = false;
   }
 
   /** Continues the sort. Returns true when it is complete. */
