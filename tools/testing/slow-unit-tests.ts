@@ -112,6 +112,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/grpc/services/transaction-documents.test.ts",
   "src/protocols/http/console/describe-session.test.ts",
   "src/protocols/http/documents/insert-documents.test.ts",
+  "src/protocols/http/documents/large-documents.test.ts",
   "src/protocols/http/documents/page-cursor-registry.test.ts",
   "src/protocols/http/forward-requests.test.ts",
   "src/protocols/http/heavy-json.test.ts",
