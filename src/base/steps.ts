@@ -26,6 +26,21 @@ export function finishSteps<T>(steps: Steps<T>): T {
   }
 }
 
+/** Calls `run` as the only step. */
+export function* asOneStep<T>(run: () => T): Steps<T> {
+  yield* [];
+  return run();
+}
+
+/** Runs each step inside `wrap`, for a setting that must not apply to others during a pause. */
+export function* wrapEachStep<T>(steps: Steps<T>, wrap: <R>(step: () => R) => R): Steps<T> {
+  for (;;) {
+    const step = wrap(() => steps.next());
+    if (step.done === true) return step.value;
+    yield;
+  }
+}
+
 /** A running total of the large rows that the thread has read from disk. It wraps around. */
 let largeReadBytes = 0;
 

@@ -63,6 +63,8 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** The assumed size of an atCommit() write if the caller gives none. */
 const SMALL_ROW_BYTES = 64;
 
+const allRows = { keys: [], ranges: [{ start: "", end: undefined }] };
+
 export interface MultiStepSavepoint {
   /** Runs one step of the statement. */
   write<T>(run: () => T): T;
@@ -148,6 +150,20 @@ export class InteractiveTransaction implements Transaction {
   /** Whether the transaction is exclusive, which blocks all other writes. */
   get holdsWrites(): boolean {
     return this.#priority !== undefined && this.#host.turns.exclusive === this.#priority;
+  }
+
+  /**
+   * Whether a pause in the commit must not let others write: the transaction is a retry, or has read
+   * rows while nobody wrote. An embedded transaction's last try relies on that.
+   */
+  get mustNotConflict(): boolean {
+    if (this.#priority !== undefined) return true;
+    return !this.#reads.isUnused && this.#reads.snapshot.conflict(allRows) === undefined;
+  }
+
+  /** Keeps the retry priority from expiring as idle. */
+  keepPriority(): void {
+    if (this.#priority !== undefined) this.#host.turns.markUsed(this.#priority);
   }
 
   /** The size of the buffered writes and the read set in bytes, as counted against the limit. */
@@ -564,7 +580,7 @@ export class InteractiveTransaction implements Transaction {
     this.completePausedWrite?.();
     if (this.#ended !== undefined) throw this.#ended;
     this.#idle.reset();
-    if (this.#priority !== undefined) this.#host.turns.markUsed(this.#priority);
+    this.keepPriority();
   }
 
   #release(): void {

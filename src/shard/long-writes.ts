@@ -22,6 +22,10 @@ export class LongWriteTracker {
     this.#clock = clock;
   }
 
+  get isClosed(): boolean {
+    return this.#closedAt !== undefined;
+  }
+
   /** Throws CLOSED if the database is closing and the grace period is over. */
   checkTime(): void {
     if (this.#closedAt === undefined) return;

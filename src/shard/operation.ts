@@ -177,6 +177,18 @@ export class OperationTransaction implements Transaction {
   }
 
   savepoint<T>(run: () => T): T {
+    const rollBack = this.mark();
+    try {
+      return run();
+    } catch (error) {
+      if (isInternalError(error)) this.fail(error);
+      rollBack();
+      throw error;
+    }
+  }
+
+  /** Returns a function that discards the writes and hooks from now on. */
+  mark(): () => void {
     const arena = this.#running();
     const writes = this.#overlay.mark();
     const mark = this.hasWrites ? arena.mark() : (this.#mark as ArenaSavepoint);
@@ -185,10 +197,7 @@ export class OperationTransaction implements Transaction {
     const applied = this.#applied?.length ?? 0;
     const durable = this.#durable?.length ?? 0;
     const undone = this.#undone?.length ?? 0;
-    try {
-      return run();
-    } catch (error) {
-      if (isInternalError(error)) this.fail(error);
+    return () => {
       arena.rewind(mark);
       this.consumedBytes = consumedBytes;
       if (this.#staged !== staged) this.#dropStaged();
@@ -197,8 +206,7 @@ export class OperationTransaction implements Transaction {
       this.#durable?.splice(durable);
       const hooks = this.#undone?.splice(undone) ?? noHooks;
       for (const hook of hooks.toReversed()) hook();
-      throw error;
-    }
+    };
   }
 
   observed<T>(observer: OperationObserver, run: () => T): T {
@@ -304,7 +312,7 @@ export class OperationTransaction implements Transaction {
     (this.#applied ??= []).push(run);
   }
 
-  onUndone(run: () => void): void {
+  onUndone(run: () => void, _redo?: () => void): void {
     this.#running();
     (this.#undone ??= []).push(run);
   }

@@ -48,6 +48,7 @@ import { ShardStorage } from "./shard-storage.ts";
 import type { WriterKind } from "./shard-storage.ts";
 import { RowsLockedError } from "./cross-shard-hooks.ts";
 import type { CrossShardHooks } from "./cross-shard-hooks.ts";
+import { SlicedOperationRunner } from "./sliced-operations.ts";
 import { CommitStager } from "./staged-commits.ts";
 import { CommitStampGenerator } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
@@ -84,6 +85,7 @@ export class Shard {
   readonly longWrites: LongWriteTracker;
   readonly stager: CommitStager;
   readonly drafts: DraftRegistry;
+  readonly sliced: SlicedOperationRunner;
   readonly stamps: CommitStampGenerator;
   readonly watched = new RowWatchRegistry();
   /** The cleanups that writers of keys and documents must not outrun. See room(). */
@@ -144,13 +146,10 @@ export class Shard {
       this.#commits.operationBytesMax,
       this.stamps.next,
     );
-    this.drafts = new DraftRegistry({
-      clock,
-      tip: store.tip,
-      bytesMax: this.#commits.operationBytesMax,
-      stager: this.stager,
-      longWrites: this.longWrites,
-    });
+    const { stager, longWrites, operationBytesMax: bytesMax } = this;
+    const drafting = { clock, tip: store.tip, bytesMax, stager, longWrites };
+    this.drafts = new DraftRegistry(drafting);
+    this.sliced = new SlicedOperationRunner({ ...drafting, now: () => this.now });
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions(options);
   }
@@ -306,6 +305,7 @@ export class Shard {
     if (history.active) tx.peekUnstaged(history.sinkFor(this.written + 1, tx.staged));
     if (this.watched.active) tx.peek(this.watched);
     this.drafts.observe(tx);
+    this.sliced.observe(tx);
     const copy = this.crossShard?.copying(tx);
     if (copy !== undefined) (this.#commits.open.copies ??= new Set()).add(copy);
     const mayStack = tx.staged !== undefined && this.#storage.canStack;
@@ -383,7 +383,8 @@ export class Shard {
    * shard is read-only.
    */
   execute<T>(operation: (tx: Transaction) => T, writer?: WriterKind): Promise<T> {
-    return this.#executeAfter(this.backpressure(writer), operation);
+    const run = writer === "due" ? this.sliced.yielding(operation) : operation;
+    return this.#executeAfter(this.backpressure(writer), run);
   }
 
   /** Works like execute() for a client's write of keys or documents, which waits for room(). */
@@ -420,13 +421,14 @@ export class Shard {
   }
 
   /**
-   * Returns a promise to await before the next run() if an exclusive transaction is open, or if the
+   * Returns a promise to await before the next run() if a transaction delays all writers, or if the
    * log or the base tree cannot keep up.
    */
   backpressure(writer?: WriterKind): Promise<void> | undefined {
     if (this.#operation.running) return this.#failNestedWait();
-    const { exclusive } = this.retryPriorities;
-    if (exclusive !== undefined) return exclusive.ended.then(() => this.backpressure(writer));
+    const sliced = writer === "due" ? undefined : this.sliced.writersResume;
+    const other = this.retryPriorities.exclusive?.ended ?? sliced;
+    if (other !== undefined) return other.then(() => this.backpressure(writer));
     return this.#storageBackpressure(writer);
   }
 
@@ -653,6 +655,7 @@ export class Shard {
     this.#storage.rollBack();
     this.watched.deleteRange("", undefined);
     this.drafts.invalidateAll();
+    this.sliced.invalidate();
     this.#transactions.lost(cause);
     this.#status.appendFailed(cause);
   }

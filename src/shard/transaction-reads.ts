@@ -159,7 +159,7 @@ export class TransactionReadTracker implements ReadSet {
     this.#comparison = undefined;
   }
 
-  get #isUnused(): boolean {
+  get isUnused(): boolean {
     if (this.#isReleased || this.#allRanges.length > 0) return false;
     return this.#allKeys().next().done === true;
   }
@@ -169,7 +169,7 @@ export class TransactionReadTracker implements ReadSet {
    * transaction has already read something or has ended.
    */
   renew(): boolean {
-    if (!this.#isUnused) return false;
+    if (!this.isUnused) return false;
     const before = this.#snapshot;
     this.pin();
     this.#snapshot = this.#takeSnapshot();
@@ -182,7 +182,7 @@ export class TransactionReadTracker implements ReadSet {
    * the transaction has already read something or has ended.
    */
   extend(writes: WriteOverlay): void {
-    if (!this.#isUnused) return;
+    if (!this.isUnused) return;
     this.#snapshot.view = writes.over(this.#snapshot.view);
     this.#hasFullHistory = false;
   }

@@ -177,9 +177,14 @@ export interface Transaction extends ConflictCheckedView {
   onApplied(run: () => void): void;
   /**
    * Registers a hook that restores the caller's in-memory state if the operation is undone. The
-   * newest hook runs first.
+   * newest hook runs first. `redo` makes the change again, which lets a long commit pause after it
+   * (pausable-operation.ts). Both may then run many times, in turn.
    */
-  onUndone(run: () => void): void;
+  onUndone(run: () => void, redo?: () => void): void;
+  /** Declares rows that were used without this transaction. Only a pausable operation has this. */
+  dependOnRows?(keys: Iterable<Key>): void;
+  /** Works like dependOnRows() for state in memory, which must still meet the condition at the end. */
+  dependOn?(condition: () => boolean): void;
   /**
    * Registers a hook that runs once the operation's log record is durable. It does not run if
    * appending the record fails.

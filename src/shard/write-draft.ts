@@ -188,12 +188,16 @@ export class WriteDraft implements ReadView {
       else if (value !== undefined) tx.put(key, value);
     }
     this.release();
-    tx.onUndone(() => this.#valid.add(this));
+    tx.onUndone(
+      () => this.#valid.add(this),
+      () => this.release(),
+    );
     return true;
   }
 
   /** Returns whether applyTo() would succeed after the writes of an operation or a dry run. */
   isValidAfter(tx: Transaction): boolean {
+    tx.dependOnRows?.(this.#keys.keys());
     if (!(tx instanceof OperationTransaction)) return false;
     if (this.isValid) tx.peek(this.observer);
     // If the operation must start again, that should happen before it has done much work.

@@ -1,0 +1,225 @@
+/**
+ * Runs the calls of a long commit in time slices, ahead of the operation that applies them. A shard
+ * has one such operation at a time. See docs/design/scheduler.md.
+ *
+ * Correctness rests on validation: a write to the footprint discards the attempt. Waiting only
+ * ensures progress. Background work on the footprint waits from the start, and after a discarded
+ * attempt all writes of clients do.
+ *
+ * Invariant: it waits only for time slices and flushes, so nothing that waits for it can deadlock.
+ */
+import { isCronosError } from "../base/errors.ts";
+import type { ShardTimeMs } from "../base/ids.ts";
+import type { Steps } from "../base/steps.ts";
+import { schedulerOf, TIME_SLICE_MS } from "../ports/scheduler.ts";
+import { RowsLockedError } from "./cross-shard-hooks.ts";
+import { OperationFootprint } from "./operation-footprint.ts";
+import type { RowUnits } from "./operation-footprint.ts";
+import { OperationTransaction } from "./operation.ts";
+import { PausableOperation } from "./pausable-operation.ts";
+import type { Transaction } from "./transaction.ts";
+import type { DraftDependencies } from "./write-draft.ts";
+
+/** After this many discarded attempts, the commit runs its calls in one step. */
+const ATTEMPTS_MAX = 3;
+/** Others are waiting, so the slices are longer than usual. */
+const SLICE_MS = 2 * TIME_SLICE_MS;
+/** A slice works at least this many times as long as it took to redo the earlier slices. */
+const WORK_PER_REDO = 4;
+
+/** Undoes a commit that has turned out to be long. `rerun` runs its calls in slices first. */
+export class LongCommitError extends RowsLockedError {}
+
+/** Runs a commit, and again after a LongCommitError. Shard.execute() does this by itself. */
+export function commitOrSlice<T>(commit: () => Promise<T>): Promise<T> {
+  try {
+    return commit();
+  } catch (error) {
+    if (!(error instanceof LongCommitError)) throw error;
+    return error.rerun(() => commitOrSlice(commit));
+  }
+}
+
+/** The calls to run, and how their model takes part. */
+export interface SlicedWork<T> {
+  readonly units: RowUnits;
+  readonly count: number;
+  /** This ends a slice under a clock that stands still. */
+  readonly sliceStepsMax: number;
+  /** Whether the writes of clients wait from the first attempt on. */
+  readonly delaysWriters: boolean;
+  call(tx: Transaction, at: number): Steps<T>;
+  /** Must call `run`. Each attempt has its own `tx`. */
+  slice(tx: Transaction, run: () => boolean): boolean;
+  release(): void;
+}
+
+/**
+ * Applies the first calls, usually all, and returns their results. Returns undefined if the earlier
+ * writes of `tx` or others have made them invalid.
+ */
+export type AdoptCalls<T> = (tx: Transaction) => readonly T[] | undefined;
+
+interface Dependencies extends DraftDependencies {
+  readonly now: () => ShardTimeMs;
+}
+
+interface Running {
+  readonly footprint: OperationFootprint;
+  readonly ended: Promise<void>;
+  delaysWriters: boolean;
+  isValid: boolean;
+}
+
+export class SlicedOperationRunner {
+  /** Whether the operation that adopts the calls is running. */
+  #isCommitting = false;
+  readonly #deps: Dependencies;
+  #running: Running | undefined;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** Whether the running operation may throw LongCommitError. One that adopts calls would lose them. */
+  get isAvailable(): boolean {
+    return !this.#isCommitting && !this.#deps.longWrites.isClosed;
+  }
+
+  /** Resolves when the current sliced operation has ended. */
+  get ended(): Promise<void> | undefined {
+    return this.#running?.ended;
+  }
+
+  /** Works like `ended`, if the writes of clients must wait. */
+  get writersResume(): Promise<void> | undefined {
+    return this.#running?.delaysWriters === true ? this.#running.ended : undefined;
+  }
+
+  /** Runs the calls, and then `commit`, which must adopt them before it awaits anything. */
+  async run<T, R>(work: SlicedWork<T>, commit: (adopt: AdoptCalls<T>) => Promise<R>): Promise<R> {
+    // The result is wrapped, because closing the shard must not wait for a commit's locks.
+    const { committed } = await this.#deps.longWrites.run(async () => {
+      while (this.#running !== undefined) await this.#running.ended;
+      let end!: () => void;
+      const ended = new Promise<void>((resolve) => (end = resolve));
+      const footprint = new OperationFootprint(work.units);
+      const running = { footprint, ended, delaysWriters: work.delaysWriters, isValid: true };
+      this.#running = running;
+      try {
+        const adopt = await this.#attempts(work, running);
+        this.#isCommitting = true;
+        return { committed: commit(adopt) };
+      } finally {
+        this.#isCommitting = running.isValid = false;
+        this.#running = undefined;
+        work.release();
+        end();
+      }
+    });
+    return committed;
+  }
+
+  /** Must be called for each operation that has succeeded, before it finishes. */
+  observe(operation: OperationTransaction): void {
+    const running = this.#running;
+    if (
+      running?.isValid === true &&
+      (this.#isCommitting || running.footprint.isWrittenBy(operation))
+    )
+      running.isValid = false;
+  }
+
+  /** Must be called when the tip rolls back, or the memory of a held unit changes without a write. */
+  invalidate(): void {
+    if (this.#running !== undefined) this.#running.isValid = false;
+  }
+
+  /** Makes an operation throw RowsLockedError if it writes to the footprint. It must be repeatable. */
+  yielding<T>(operation: (tx: Transaction) => T): (tx: Transaction) => T {
+    return (tx) => {
+      const result = operation(tx);
+      const footprint = this.#running?.footprint;
+      if (footprint && tx instanceof OperationTransaction && footprint.isWrittenBy(tx))
+        this.refuse();
+      return result;
+    };
+  }
+
+  /** Makes the running operation start again when the sliced one has ended. */
+  refuse(): never {
+    const { ended = Promise.resolve() } = this;
+    throw new RowsLockedError((run) => ended.then(run));
+  }
+
+  async #attempts<T>(work: SlicedWork<T>, running: Running): Promise<AdoptCalls<T>> {
+    try {
+      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        const adopt = await this.#attempt(work, running);
+        if (adopt !== undefined) return adopt;
+        running.delaysWriters = true;
+      }
+    } catch (error) {
+      // A commit that has begun still completes while the database is closing.
+      if (!isCronosError(error, "CLOSED")) throw error;
+    }
+    return () => undefined;
+  }
+
+  async #attempt<T>(work: SlicedWork<T>, running: Running): Promise<AdoptCalls<T> | undefined> {
+    const { clock, now, stager, longWrites } = this.#deps;
+    // Each slice counts as a request's first, and so overtakes those of long queries.
+    const nextSlice = () => schedulerOf(clock).join()();
+    await nextSlice();
+    running.isValid = true;
+    running.footprint.beginAttempt();
+    // One time for all slices keeps the order of events whose due time passes meanwhile.
+    const operation = new PausableOperation(this.#deps, running.footprint, now());
+    const results: T[] = [];
+    const steps = runCalls(work, operation, results);
+    for (let hasMore = true; hasMore;) {
+      longWrites.checkTime();
+      hasMore = work.slice(operation, () => this.#slice(operation, steps, work.sliceStepsMax));
+      await nextSlice();
+      if (!running.isValid || running.footprint.isHeldTooLate) return undefined;
+    }
+    await operation.seal(stager);
+    await nextSlice();
+    const isValid = (): boolean => running.isValid && operation.areConditionsMet;
+    if (!isValid()) return undefined;
+    return (tx) => {
+      if (!(tx instanceof OperationTransaction)) return undefined;
+      if (!isValid() || running.footprint.isWrittenBy(tx)) return undefined;
+      operation.adoptIn(tx);
+      return results;
+    };
+  }
+
+  /** Returns whether further steps follow. */
+  #slice(operation: PausableOperation, steps: Steps<void>, stepsMax: number): boolean {
+    const { clock } = this.#deps;
+    const began = clock.monotonic();
+    operation.resume();
+    const end = began + Math.max(SLICE_MS, WORK_PER_REDO * (clock.monotonic() - began));
+    try {
+      for (let left = stepsMax; steps.next().done !== true; left--)
+        if (left === 1 || clock.monotonic() >= end) return true;
+      return false;
+    } finally {
+      operation.pause();
+    }
+  }
+}
+
+function* runCalls<T>(
+  work: SlicedWork<T>,
+  operation: PausableOperation,
+  results: T[],
+): Steps<void> {
+  while (results.length < work.count) {
+    const done = yield* operation.tryCall(work.call(operation, results.length));
+    if (done === undefined) return;
+    results.push(done.result);
+    yield;
+  }
+}
