@@ -149,13 +149,16 @@ export class RunsService implements RunsApi {
   }
 
   #apply(tx: Transaction, command: Parameters<WorkflowRuns["apply"]>[2]): RunReply {
-    const { runs } = this.#parts.options.model;
+    const { runs, catalog, sliced } = this.#parts.options.model;
     const { request } = command;
     const namespaceId = this.#namespaceId();
+    const ref = topicRef(namespaceId, request.topic);
+    // A worker's calls wait before they run, because one may depend on an earlier one that waits.
+    if ("deliveryId" in request && catalog.find(ref)?.isHeld === true) sliced.refuse();
     if ("unlessDocument" in request && request.unlessDocument === true)
       this.#refuseDocument(tx, command);
     const reply = runs.apply(tx, namespaceId, command);
-    if ("deliveryId" in request) runs.reserved.respect(tx, topicRef(namespaceId, request.topic));
+    if ("deliveryId" in request) runs.reserved.respect(tx, ref);
     return reply;
   }
 

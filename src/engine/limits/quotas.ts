@@ -373,7 +373,8 @@ export class QuotaEnforcer {
     const uses = this.#usesOf(view, namespaceId);
     const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
     for (const { topics } of uses) topics.add(pending, bytes);
-    if (uses.length > 0) view.onUndone(() => uses.forEach(({ topics }) => topics.invalidate()));
+    const invalidate = (): void => uses.forEach(({ topics }) => topics.invalidate());
+    if (uses.length > 0) view.onUndone(invalidate, invalidate);
     const overdrawn: NamespaceUse[] = [];
     for (const use of uses) {
       const { subject, topics } = use;
@@ -394,7 +395,8 @@ export class QuotaEnforcer {
     const roomOf = (use: NamespaceUse): QuotaRoom => {
       return getOrCreate(rooms, use, () => measureRoom(use, tree));
     };
-    tx.onUndone(() => rooms.forEach((_, { topics }) => topics.invalidate()));
+    const invalidate = (): void => rooms.forEach((_, { topics }) => topics.invalidate());
+    tx.onUndone(invalidate, invalidate);
     return new Map(Array.from(namespaceIds, (id) => [id, this.#usesOf(tx, id).map(roomOf)]));
   }
 

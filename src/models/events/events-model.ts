@@ -520,6 +520,17 @@ export class EventsModel implements DerivedState {
     return this.#alarm;
   }
 
+  get sliced(): Shard["sliced"] {
+    return this.#shard.sliced;
+  }
+
+  /** Continues to fire and deliver the events of a topic that was held (topic-holds.ts). */
+  resume(topic: Topic): void {
+    if (this.catalog.byId(topic.id) !== topic) return;
+    for (const partition of topic.partitions) this.#firing.arm(partition);
+    for (const group of this.groups.of(topic).values()) this.dispatcher.requestPump(group);
+  }
+
   /** Yields the groups of all topics. */
   *allGroups(): Iterable<Group> {
     for (const topic of this.catalog.topics()) yield* this.groups.of(topic).values();

@@ -152,9 +152,10 @@ export function recordChangeHistory(
 
 export function countCancelled(tx: Transaction, partition: Partition, count: number): void {
   partition.cancelled += count;
-  tx.onUndone(() => {
-    partition.cancelled -= count;
-  });
+  tx.onUndone(
+    () => (partition.cancelled -= count),
+    () => (partition.cancelled += count),
+  );
 }
 
 export function reportCancelled(

@@ -4,10 +4,12 @@
  * stored by one operation, which writes each group position once. An outcome that is part of a
  * transaction is stored by that transaction.
  */
+import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import { activeRecordingSpan } from "../../../ports/tracing.ts";
+import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { computeBackoffMs, retryPolicyOfEvent } from "../messages/retry-policy.ts";
@@ -152,14 +154,25 @@ export class DeliveryOutcomeWriter {
     // start until the outcome is stored.
     if (isRecalled && delivery.group.order !== undefined) this.#dispatcher.lease(delivery);
     delivery.isSettling = true;
-    delivery.isAcknowledged = outcome.ok;
     const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
     return new Promise((resolve, reject) => {
-      this.#pending.push({ delivery, outcome, at, traced: activeRecordingSpan(), resolve, reject });
-      if (this.#scheduled) return;
-      this.#scheduled = true;
-      this.#clock.soon(() => this.flush());
+      this.#queue({ delivery, outcome, at, traced: activeRecordingSpan(), resolve, reject });
     });
+  }
+
+  #queue(pending: Pending): void {
+    const { delivery, outcome } = pending;
+    // The outcome follows a paused commit, which may have cancelled the event already.
+    if (delivery.group.topic.isHeld) return this.#queueAfterCommit(pending);
+    delivery.isAcknowledged = outcome.ok;
+    this.#pending.push(pending);
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    this.#clock.soon(() => this.flush());
+  }
+
+  #queueAfterCommit(pending: Pending): void {
+    void must(this.#shard.sliced.ended).then(() => this.#queue(pending));
   }
 
   /**
@@ -205,8 +218,13 @@ export class DeliveryOutcomeWriter {
     if (batch.length === 0) return;
     const touched = new Set<GroupPartition>();
     try {
-      this.#shard.run((tx) => this.#store(tx, batch, touched));
+      this.#shard.run(this.#shard.sliced.yielding((tx) => this.#store(tx, batch, touched)));
     } catch (error) {
+      if (error instanceof RowsLockedError && this.#shard.sliced.ended !== undefined) {
+        if (batch.length === 1) return this.#queueAfterCommit(must(batch[0]));
+        for (const each of batch) if (checkStillOpen(each)) this.#storeBatch([each]);
+        return;
+      }
       const done = batch.filter(freesSpace);
       if (isCronosError(error, "DISK_FULL") && done.length > 0 && done.length < batch.length) {
         this.#storeBatch(done);

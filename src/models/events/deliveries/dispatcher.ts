@@ -207,6 +207,7 @@ export class DeliveryDispatcher {
    */
   drop(delivery: Delivery): void {
     if (!delivery.isOpen) return;
+    if (!delivery.isSettledInTransaction) this.#changesQueueOf(delivery.group);
     delivery.isOpen = false;
     this.open.remove(delivery);
     if (delivery.heldBackEvents > 0) refundDeliveryRateLimit(delivery);
@@ -445,6 +446,7 @@ export class DeliveryDispatcher {
    * delivery.
    */
   createUnassigned(group: Group, content: DeliveryContent): Delivery {
+    this.#changesQueueOf(group);
     const delivery = new Delivery({ group, member: undefined }, content, this.#hooks);
     delivery.releaseBytes();
     return delivery;
@@ -500,6 +502,11 @@ export class DeliveryDispatcher {
     if (!member.group.ephemeral || member.hasAnswered) return;
     member.isWatching = true;
     for (const delivery of member.deliveries) this.#listener.done(delivery);
+  }
+
+  /** A paused commit has seen which events are delivered, and no row records that. */
+  #changesQueueOf({ topic }: Group): void {
+    if (topic.isHeld) this.#shard.sliced.invalidate();
   }
 
   #markResponsive(member: GroupMember): void {

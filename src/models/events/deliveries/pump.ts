@@ -102,6 +102,7 @@ export class DeliveryPump {
 
   #run(group: Group): void {
     if (areDeliveriesPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
+    if (group.topic.isHeld) return;
     if (!this.#shard.isCurrent) return this.#retryLater(group);
     const now = this.#clock.now();
     const mayOvertake = allowsPriorityOvertaking(group);

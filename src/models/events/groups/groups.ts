@@ -152,9 +152,10 @@ export class GroupRegistry {
     const known = group.partitions.get(partition.number);
     if (known !== undefined) return known;
     const at = this.#addPosition(group, partition);
-    tx.onUndone(() => {
-      this.#removePosition(group, at);
-    });
+    tx.onUndone(
+      () => this.#removePosition(group, at),
+      () => this.#attachPosition(group, at),
+    );
     this.#store(tx, at, startPosition(tx, partition, target));
     tx.useReserve(POSITION_BYTES);
     return at;
@@ -364,10 +365,14 @@ export class GroupRegistry {
       onWork: () => this.#onWork(group),
       blocks: this.#blocks,
     });
-    group.partitions.set(partition.number, at);
-    group.positionChanges++;
-    partition.positions.add(at);
+    this.#attachPosition(group, at);
     return at;
+  }
+
+  #attachPosition(group: Group, at: GroupPartition): void {
+    group.partitions.set(at.partition.number, at);
+    group.positionChanges++;
+    at.partition.positions.add(at);
   }
 
   #removePosition(group: Group, at: GroupPartition): void {

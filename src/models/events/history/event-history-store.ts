@@ -45,10 +45,10 @@ interface TopicIdentity {
 export class EventHistoryStore {
   readonly #newest = new WeakMap<TopicIdentity, NewestGeneration>();
   /**
-   * The time and counter of the last stored history entry. The counter orders the entries within
-   * one millisecond.
+   * The time and counter of each topic's last entry. The counter orders the entries within one
+   * millisecond. A sliced commit writes with an earlier time than operations on other topics.
    */
-  #last = { time: 0, number: 0 };
+  readonly #last = new WeakMap<TopicIdentity, { time: number; number: number }>();
 
   put(
     tx: Transaction,
@@ -60,8 +60,9 @@ export class EventHistoryStore {
     const newest = this.#generation(tx, topic);
     newest.notes++;
     const time = tx.now;
-    const number = time === this.#last.time ? (this.#last.number + 1) & 0xffff : 0;
-    this.#last = { time, number };
+    const last = this.#last.get(topic);
+    const number = time === last?.time ? (last.number + 1) & 0xffff : 0;
+    this.#last.set(topic, { time, number });
     const generation = topicHistoryNotesPrefix(topic.id) + encodeKeyU48(newest.begunAt);
     tx.put(
       generation + idKey + encodeKeyU48(time) + encodeKeyU16(number),

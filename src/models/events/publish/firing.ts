@@ -64,6 +64,7 @@ export class DueEventScheduler {
 
   /** Fires the partition's due events, and sets its alarm for the remaining events. */
   fire(partition: Partition): void {
+    if (partition.topic.isHeld === true) return;
     const now = this.#clock.now();
     if (partition.nextDue <= now) {
       try {

@@ -417,12 +417,15 @@ export class Publisher {
     );
     if (share.dueNow < count) this.#schedule(tx, share, first);
     if (share.dueNow > 0) this.#fire(tx, share, first);
-    partition.nextOffset = first + count;
-    partition.bytes += size;
+    const append = (): void => {
+      partition.nextOffset = first + count;
+      partition.bytes += size;
+    };
+    append();
     tx.onUndone(() => {
       partition.nextOffset = first;
       partition.bytes -= size;
-    });
+    }, append);
     tx.onApplied(() => {
       partition.appliedOffset = partition.nextOffset;
       this.#hooks.onPublished(partition, { events: count, bytes: size });

@@ -157,7 +157,9 @@ export class BatchCoordinator {
     const { namespaceId, join } = batch;
     if (isBatchStarted(batch, findBatch(tx, batch))) return false;
     const isShared = this.#deps.capabilities?.supports("homeBatches") === false;
-    const number = isShared ? this.newSharedNumber(tx) : this.newNumber(tx, namespaceId, tx.now);
+    // Reading the table through `tx` would make a sliced commit depend on all other batches.
+    const { tip } = this.#deps.shard;
+    const number = isShared ? this.newSharedNumber(tx) : this.newNumber(tip, namespaceId, tx.now);
     if ("reserved" in batch) {
       for (const children of batch.reserved)
         this.#deps.largeBatches.commit(tx, { ...children, namespaceId, number });

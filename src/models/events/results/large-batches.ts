@@ -61,6 +61,7 @@ export class LargeBatches {
   readonly #reservations = new Map<string, Reservation>();
   /** The children that the running operation commits. */
   readonly #committing = new Set<ChildSet>();
+  #reservedChunks = 0;
 
   constructor(deps: LargeBatchDependencies) {
     this.#deps = deps;
@@ -71,6 +72,7 @@ export class LargeBatches {
   reserve(ref: TopicRef, bytes: Uint8Array, key: string = this.#begin(ref)): string {
     const { shard, clock } = this.#deps;
     const own = this.#get(key);
+    this.#reservedChunks++;
     const { children, suspects, overlaps } = own;
     const others = this.#reservationsOf(ref).filter((other) => other !== own);
     const chunk = { position: children.chunks.length, bytes };
@@ -117,6 +119,9 @@ export class LargeBatches {
 
   /** Must be called before the events of `list` are published, or their ids are looked up for that. */
   beforePublish(tx: Transaction, list: EventList, namespaceId: number): void {
+    // Ids that are reserved while a commit is paused would not be compared with these.
+    const reservedChunks = this.#reservedChunks;
+    tx.dependOn?.(() => this.#reservedChunks === reservedChunks);
     if (this.#reservations.size === 0 && this.backlog.isEmpty) return;
     let name: string | undefined;
     let topic: Topic | undefined;

@@ -141,6 +141,7 @@ export class CrossShardOutbox {
   send(tx: Transaction, message: OutboxMessage): void {
     if (this.#isDiscarded(tx, message)) return;
     const isLocal = this.#isLocal(tx, message);
+    if (isLocal && this.linked !== undefined) tx.dependOn?.(() => this.#isUnlocked(message));
     if (isLocal && this.#fitsOperation(tx, message)) return this.#deps.receive(tx, message);
     if (message.kind === "run" && (isLocal || this.#belongsInBacklog(tx, message)))
       this.#addToBacklog(tx, tx, message);
@@ -165,7 +166,9 @@ export class CrossShardOutbox {
 
   /** Must be called in the operation that stores the rows of write(), before it sends anything. */
   deliverAfter(tx: Transaction): void {
-    this.#local.mayHaveMessages = true;
+    this.#noteMessages();
+    // The sender may find the outbox empty while the operation is paused.
+    tx.onUndone(() => {}, this.#noteMessages);
     tx.onApplied(this.onAdded ?? this.#wakeLocal);
   }
 
@@ -186,6 +189,7 @@ export class CrossShardOutbox {
     return this.linked?.hasBatchesOf(namespaceId) ?? this.#deps.isOnlyShard();
   }
 
+  readonly #noteMessages = (): void => void (this.#local.mayHaveMessages = true);
   readonly #wakeLocal = (): void => this.#deps.alarm.set(this.#local, 0);
 
   #addToQueue(rows: Pick<Transaction, "put">, message: OutboxMessage): void {
@@ -226,7 +230,11 @@ export class CrossShardOutbox {
     if (this.#cancels === 0) {
       const reset = (): void => void (this.#cancels = 0);
       tx.onApplied(reset);
-      tx.onUndone(reset);
+      let cancels = 0;
+      tx.onUndone(
+        () => ([cancels, this.#cancels] = [this.#cancels, 0]),
+        () => (this.#cancels = cancels),
+      );
     }
     return ++this.#cancels <= CANCELS_PER_OPERATION;
   }
@@ -249,6 +257,13 @@ export class CrossShardOutbox {
     // The messages of runs are drafted before their operation, when its locks are not known yet.
     if (message.kind === "run" || topic?.isWhole !== true) return false;
     return this.linked?.isTopicLocked(topic.id) === false;
+  }
+
+  /** Returns the part of #isLocal() that can change without a write. */
+  #isUnlocked(message: OutboxMessage): boolean {
+    if (!("topic" in message)) return this.ownsTable(tableOfBatch(message));
+    const topic = this.#deps.catalog.find(topicRef(message.namespaceId, message.topic));
+    return this.#deps.isMeta() || !topic || this.linked?.isTopicLocked(topic.id) === false;
   }
 
   /** The messages of runs keep their order, also if their target has just moved to this shard. */

@@ -215,6 +215,7 @@ export class RetentionRunner implements AlarmTarget {
 
   /** Removes the topic's expired data, and records when more of it expires. */
   async *#visit(topic: Topic, run: Run): Steps {
+    if (topic.isHeld && run.options === automatic) return this.touch(topic.id);
     for (const partition of partitionsOf(topic, run.options.partition)) {
       if (partition.nextOffset === 0) continue;
       yield* this.#removeFired(topic, partition, run);

@@ -52,7 +52,7 @@ export class NewRunWorkQuota {
     const runBytes = this.#add(namespaceId, added);
     const forget = (): void => void this.#add(namespaceId, -added);
     tx.onApplied(forget);
-    tx.onUndone(forget);
+    tx.onUndone(forget, () => this.#add(namespaceId, added));
     onStored?.({ view: tx, namespaceId, pending: 0, bytes: 0, runBytes, outputBytes });
   }
 

@@ -59,6 +59,8 @@ export class TopicCatalog {
   firstGroupId: number | undefined;
   /** Called before an operation is refused because the topic is on another shard or is moving. */
   onRemote: (topic: Topic) => void = () => {};
+  /** Called for each lookup while a slice of a commit is running. */
+  onFind: ((ref: TopicRef, topic: Topic | undefined) => void) | undefined;
   /** The topics of the namespace "global", by name. */
   readonly #topics = new Map<string, Topic>();
   /** The topics of the other namespaces, by namespace id and name. Empty maps are removed. */
@@ -96,7 +98,9 @@ export class TopicCatalog {
   }
 
   byId(topicId: number): Topic | undefined {
-    return this.#byId.get(topicId);
+    const topic = this.#byId.get(topicId);
+    if (topic !== undefined) this.onFind?.(topic.ref, topic);
+    return topic;
   }
 
   /** Returns the namespace id of the topic with this id. */
@@ -104,9 +108,11 @@ export class TopicCatalog {
     return this.#namespaces.get(topicId) ?? GLOBAL_TOPIC_NAMESPACE_ID;
   }
 
-  find(topic: TopicRef): Topic | undefined {
-    if (typeof topic !== "object") return this.#topics.get(topic);
-    return this.#named(topic.namespaceId)?.get(topic.name);
+  find(ref: TopicRef): Topic | undefined {
+    const topic =
+      typeof ref === "object" ? this.#named(ref.namespaceId)?.get(ref.name) : this.#topics.get(ref);
+    this.onFind?.(ref, topic);
+    return topic;
   }
 
   /** Returns the topic, or throws NOT_FOUND. */
@@ -203,8 +209,12 @@ export class TopicCatalog {
     const before = [...topic.priorities];
     const { length } = topic.partitions;
     topic.setPriorities([...before, priority]);
-    tx.onUndone(() => topic.setPriorities(before));
-    this.#onPartitions(tx, topic, topic.partitions.slice(length));
+    const added = topic.partitions.slice(length);
+    tx.onUndone(
+      () => topic.setPriorities(before),
+      () => topic.restorePriority(priority, added),
+    );
+    this.#onPartitions(tx, topic, added);
     this.#put(tx, topic);
     return length;
   }
@@ -220,7 +230,10 @@ export class TopicCatalog {
   /** Records that the topic has received an event with a partition_key. */
   setKeyed(tx: Transaction, topic: Topic): void {
     topic.isKeyless = false;
-    tx.onUndone(() => (topic.isKeyless = true));
+    tx.onUndone(
+      () => (topic.isKeyless = true),
+      () => (topic.isKeyless = false),
+    );
     this.#put(tx, topic);
   }
 
@@ -228,8 +241,11 @@ export class TopicCatalog {
     const before = topic.jobs;
     const after = JSON.stringify({ ...before, ...change });
     if (after === JSON.stringify(before)) return;
-    topic.jobs = JSON.parse(after) as TopicJobSettings;
-    tx.onUndone(() => (topic.jobs = before));
+    const jobs = (topic.jobs = JSON.parse(after) as TopicJobSettings);
+    tx.onUndone(
+      () => (topic.jobs = before),
+      () => (topic.jobs = jobs),
+    );
     this.#put(tx, topic);
   }
 
@@ -351,9 +367,10 @@ export class TopicCatalog {
   #setAwaited(tx: Transaction, topic: Topic, awaited: ProvisionalTopicState | undefined): void {
     const before = topic.awaited;
     topic.awaited = awaited;
-    tx.onUndone(() => {
-      topic.awaited = before;
-    });
+    tx.onUndone(
+      () => (topic.awaited = before),
+      () => (topic.awaited = awaited),
+    );
     this.#put(tx, topic);
   }
 
@@ -375,7 +392,10 @@ export class TopicCatalog {
     topic.awaited = awaited;
     topic.isKeyless = settings.partitions > 1;
     this.#remember(topic);
-    tx.onUndone(() => this.#forget(topic));
+    tx.onUndone(
+      () => this.#forget(topic),
+      () => this.#remember(topic),
+    );
     tx.onApplied(() => this.#onCreated(topic));
     this.#put(tx, topic);
     return topic;

@@ -52,9 +52,10 @@ export function appendFiredLog(
   row.writeUIntLE(scheduledFrom, 6, 6);
   row.writeUInt32LE(sequence - first, 12);
   partition.nextSequence = sequence;
-  tx.onUndone(() => {
-    partition.nextSequence = first;
-  });
+  tx.onUndone(
+    () => (partition.nextSequence = first),
+    () => (partition.nextSequence = sequence),
+  );
   return fired;
 }
 

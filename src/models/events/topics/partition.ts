@@ -18,6 +18,7 @@ export interface TopicInfoForPartition {
   readonly name: string;
   readonly ref: TopicRef;
   readonly settings: { readonly dedupTtlMs: number };
+  readonly isHeld?: boolean;
 }
 
 export class Partition implements AlarmTarget {

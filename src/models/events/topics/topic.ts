@@ -171,6 +171,8 @@ export class Topic {
   hasArrived = false;
   /** Whether the topic is about to move to another shard, which suspends its deliveries. */
   isLeaving = false;
+  /** Whether a commit that runs in time slices uses the topic. See topic-holds.ts. */
+  isHeld = false;
   /** The committed children of large batches that are not published yet, oldest first. */
   backlog: readonly ChildSet[] = [];
 
@@ -244,6 +246,13 @@ export class Topic {
       this.priorities.push(priority);
       this.#addPartitions(priority);
     }
+  }
+
+  /** Adds a priority again, with the partitions that setPriorities() has removed. */
+  restorePriority(priority: number, partitions: readonly Partition[]): void {
+    this.priorities.push(priority);
+    for (const partition of partitions)
+      this.#partitions.push((this.#numbered[partition.number] = partition));
   }
 
   /** Returns the allowed number of attempts for an event with the retry policy `own`. */
