@@ -87,8 +87,8 @@ export function watchGroups(t: TestContext): boolean[] {
   t.mock.method(
     CallGroup.prototype,
     "apply",
-    function (this: CallGroup, ...args: Parameters<typeof apply>) {
-      apply.apply(this, args);
+    function* (this: CallGroup, ...args: Parameters<typeof apply>) {
+      yield* apply.apply(this, args);
       applied.push(this.isApplied);
     },
   );

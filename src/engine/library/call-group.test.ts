@@ -85,7 +85,7 @@ for (const [name, [after, call]] of Object.entries(groupedCalls)) {
         await lives.advance(1000);
         const single = isGrouped
           ? undefined
-          : t.mock.method(CallGroup.prototype, "apply", () => {});
+          : t.mock.method(CallGroup.prototype, "apply", () => []);
         outcomes.push(await commit(call));
         single?.mock.restore();
       }

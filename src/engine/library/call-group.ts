@@ -4,6 +4,7 @@
  * by one, which also gives the client the right error. See docs/design/scheduler.md.
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { Steps } from "../../base/steps.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -58,7 +59,7 @@ export abstract class CallGroup implements CommitPreparation {
   abstract prepare(): Promise<void>;
   abstract release(): void;
   /** If it returns false, its changes are undone. */
-  protected abstract applyTogether(tx: Transaction): boolean;
+  protected abstract applyTogether(tx: Transaction): Steps<boolean>;
 
   accepts({ kind, namespaceId, topic, ids }: GroupedCall): boolean {
     if (kind !== this.first.kind || namespaceId !== this.first.namespaceId) return false;
@@ -87,21 +88,27 @@ export abstract class CallGroup implements CommitPreparation {
   }
 
   /** Applies all calls and sets `isApplied`, or changes nothing. */
-  apply(tx: Transaction, bytesMax = Infinity): void {
+  *apply(tx: Transaction, bytesMax = Infinity): Steps<void> {
     if (!this.mayApply) return;
     // Single changes of events would write even more, and take seconds to fail.
     const throwsTooLarge = this.first.operation.kind !== "run";
-    if (!tryToApply(tx, { bytesMax, throwsTooLarge }, () => this.applyTogether(tx))) return;
+    if (!(yield* tryToApply(tx, { bytesMax, throwsTooLarge }, this.applyTogether(tx)))) return;
     this.isApplied = true;
-    tx.onUndone(() => (this.isApplied = false));
+    tx.onUndone(
+      () => (this.isApplied = false),
+      () => (this.isApplied = true),
+    );
   }
 
   /** Applies all calls, one by one if necessary. */
-  applyAll(tx: Transaction): void {
-    this.apply(tx);
+  *applyAll(tx: Transaction): Steps<void> {
+    yield* this.apply(tx);
     if (this.isApplied) return;
     const events = this.eventsIn(tx);
-    for (const { operation } of this.calls) applyDeferredEventOperation(events, operation);
+    for (const { operation } of this.calls) {
+      applyDeferredEventOperation(events, operation);
+      yield;
+    }
   }
 
   protected get mayApply(): boolean {

@@ -1,5 +1,6 @@
 /** Calls that each cancel one run, or events by their ids. They become one cancel for each topic. */
 import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { RunCancellation } from "../../models/events/runs/run-cancellation.ts";
 import { isWorkflowTopic, readTextRow, runRowKey } from "../../models/events/runs/run-keys.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
@@ -45,12 +46,13 @@ export class CancelGroup extends CallGroup {
     return this.first.kind === "cancel" ? super.mayApply : this.#drafted.size > 0;
   }
 
-  protected applyTogether(tx: Transaction): boolean {
-    if (this.first.kind !== "cancel") return this.#cancelRuns(tx);
+  protected *applyTogether(tx: Transaction): Steps<boolean> {
+    if (this.first.kind !== "cancel") return yield* this.#cancelRuns(tx);
     if (this.#selectsParent(tx)) return false;
     for (const [topic, calls] of this.topics) {
       const count = this.findTopic(topic) && this.#drafted.get(topic)?.change.applyPrepared(tx);
       if (count === undefined) this.eventsIn(tx).cancel({ topic, ids: [...calls.keys()] });
+      yield;
     }
     return true;
   }
@@ -81,7 +83,7 @@ export class CancelGroup extends CallGroup {
     return runs;
   }
 
-  #cancelRuns(tx: Transaction): boolean {
+  *#cancelRuns(tx: Transaction): Steps<boolean> {
     for (const [name, { change, runs }] of this.#drafted) {
       if (runs === undefined || runs.topic !== this.findTopic(name) || !runs.topic.isWhole)
         return false;
@@ -92,7 +94,9 @@ export class CancelGroup extends CallGroup {
     const events = this.eventsIn(tx);
     for (const { topic, ids, operation } of this.calls) {
       const isCancelled = ids.every((id) => this.#drafted.get(topic)?.runs?.cancelled.has(id));
-      if (!isCancelled) applyDeferredEventOperation(events, operation);
+      if (isCancelled) continue;
+      applyDeferredEventOperation(events, operation);
+      yield;
     }
     return true;
   }

@@ -29,6 +29,14 @@ export function isRunCheck(operation: {
   return operation.command?.seenStatus !== undefined;
 }
 
+export function topicsNamedBy(change: DeferredEventOperation): readonly string[] {
+  if (change.kind === "publish") return [change.event.topic];
+  if (change.kind === "run") return [change.command.request.topic];
+  if (change.kind === "batch")
+    return [change.batch.join, ...change.batch.children].map(({ topic }) => topic);
+  return change.kind === "settle" ? [] : [change.selector.topic];
+}
+
 export function applyDeferredEventOperation(
   events: EventsScope,
   change: DeferredEventOperation,

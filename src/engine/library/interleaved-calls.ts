@@ -3,7 +3,7 @@
  * things for each item. The commit applies them sorted into groups (call-order.ts). If that is not
  * possible or fails, it applies them in the given order, which also gives the client the right error.
  */
-import { forEachInSteps } from "../../base/steps.ts";
+import { forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
@@ -24,7 +24,7 @@ import { tryToApply } from "./try-to-apply.ts";
 const ALTERNATIONS_MIN = 100;
 
 interface SortedGroup extends CommitPreparation {
-  applyAll(tx: Transaction): void;
+  applyAll(tx: Transaction): Steps<void>;
 }
 
 export class InterleavedCalls implements CommitPreparation {
@@ -69,18 +69,34 @@ export class InterleavedCalls implements CommitPreparation {
   }
 
   /** Applies all calls and sets `isApplied`, or changes nothing. */
-  apply(tx: Transaction, bytesMax = Infinity): void {
+  *apply(tx: Transaction, bytesMax = Infinity): Steps<void> {
     if (this.#groups.length === 0) return;
-    this.isApplied = tryToApply(tx, { bytesMax }, () => {
-      if (this.#postponed?.areUnchanged(tx) === false) return false;
-      if (!this.calls.every((call) => isSelfContained(this.#deps.model, tx, call))) return false;
-      const namespaceIds = this.#mayFreeQuota ? this.#namespaceIds : [];
-      withinQuotaRoom(this.#deps.model, { tx, namespaceIds }, () => {
-        for (const group of this.#groups) group.applyAll(tx);
-      });
-      return true;
-    });
-    tx.onUndone(() => (this.isApplied = false));
+    this.isApplied = yield* tryToApply(tx, { bytesMax }, this.#applySorted(tx));
+    if (this.isApplied)
+      tx.onUndone(
+        () => (this.isApplied = false),
+        () => (this.isApplied = true),
+      );
+  }
+
+  *#applySorted(tx: Transaction): Steps<boolean> {
+    const { model } = this.#deps;
+    if (this.#postponed !== undefined && !(yield* this.#postponed.areUnchanged(tx))) return false;
+    const meter = new StepMeter();
+    for (const call of this.calls) {
+      if (!isSelfContained(model, tx, call)) return false;
+      if (meter.add(0)) yield;
+    }
+    const namespaceIds = this.#mayFreeQuota ? this.#namespaceIds : [];
+    yield* withinQuotaRoom(model, { tx, namespaceIds }, this.#applyGroups(tx));
+    return true;
+  }
+
+  *#applyGroups(tx: Transaction): Steps<void> {
+    for (const group of this.#groups) {
+      yield* group.applyAll(tx);
+      yield;
+    }
   }
 
   *#sortIntoGroups(): Steps<SortedGroup[]> {

@@ -1,4 +1,7 @@
 /** Queues the event operations of one interactive transaction for its commit on this shard. */
+import { asOneStep } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { TopicName } from "../../models/events/topic-holds.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { AtomicEventChange } from "../events/atomic-event-change.ts";
@@ -8,10 +11,16 @@ import type { CallGroup, GroupedCall } from "./call-group.ts";
 import { CallGrouper } from "./call-grouper.ts";
 import { sortableCallOf } from "./call-order.ts";
 import type { SortableCall } from "./call-order.ts";
-import { applyDeferredEventOperation, isRunCheck } from "./deferred-event-operation.ts";
+import {
+  applyDeferredEventOperation,
+  isRunCheck,
+  topicsNamedBy,
+} from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
 import { InterleavedCalls } from "./interleaved-calls.ts";
 import { LocalPublishes } from "./local-publishes.ts";
+import { SlicedCalls } from "./sliced-calls.ts";
+import type { SlicedCall } from "./sliced-calls.ts";
 
 export class LocalEventChanges {
   readonly #deps: ReplacementDraftDependencies;
@@ -21,11 +30,13 @@ export class LocalEventChanges {
   /** The checks of runs, which precede all changes. */
   readonly #checks: ((tx: Transaction) => void)[] = [];
   #interleaved: InterleavedCalls | undefined;
+  readonly #topics: TopicName[] = [];
+  #sliced: SlicedCalls | undefined;
 
   constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
     this.#deps = deps;
     this.#transaction = transaction;
-    this.#publishes = new LocalPublishes(deps, transaction);
+    this.#publishes = new LocalPublishes(deps, transaction, this.#atCommit);
     this.#groups = new CallGrouper(deps);
     transaction.atCommit((tx) => {
       for (const check of this.#checks) check(tx);
@@ -40,28 +51,49 @@ export class LocalEventChanges {
       transaction.atCommit(() => {}, heldBytes);
       return void this.#checks.push((tx) => model.runs.apply(tx, namespaceId, change.command));
     }
+    for (const name of topicsNamedBy(change)) this.#topics.push([namespaceId, name]);
     const call = sortableCallOf(namespaceId, change);
     if (call !== undefined) return this.#addSortable(call, heldBytes);
     this.#endGroups();
     if (change.kind === "publish") this.#groups.addOtherPublish(change.event);
     if ("selector" in change) {
       const atomic = new AtomicEventChange(model, { ...change, namespaceId }, () => clock.now());
-      transaction.atCommit((tx) => atomic.apply(tx), heldBytes);
+      this.#atCommit((tx) => asOneStep(() => void atomic.apply(tx)), heldBytes);
       return transaction.prepareCommit(atomic);
     }
-    if (change.kind === "batch") this.beforeOtherPublish();
-    else if (change.kind !== "settle") this.#publishes.beforeOtherPublish();
-    transaction.atCommit((tx) => {
+    const apply = (tx: Transaction): void => {
       applyDeferredEventOperation(createTransactionEventsApi(model, tx, namespaceId), change);
-    }, heldBytes);
+    };
+    if (change.kind === "settle") {
+      // A delivery can end at any time, so its outcome is not stored ahead of the commit.
+      this.#sliced = undefined;
+      return transaction.atCommit(apply, heldBytes);
+    }
+    if (change.kind === "batch") this.#groups.addOtherPublish();
+    this.#publishes.beforeOtherPublish();
+    return this.#atCommit((tx) => asOneStep(() => apply(tx)), heldBytes);
   }
 
-  /** Keeps later publishes behind an operation that publishes events by itself. */
+  /** Keeps later calls behind an operation that publishes events by itself. */
   beforeOtherPublish(): void {
     this.#endGroups();
     this.#groups.addOtherPublish();
     this.#publishes.beforeOtherPublish();
+    this.#sliced = undefined;
   }
+
+  readonly #atCommit = (call: SlicedCall, heldBytes: number): void => {
+    const transaction = this.#transaction;
+    const sliced = (this.#sliced ??= new SlicedCalls({
+      ...this.#deps,
+      transaction,
+      topics: () => this.#topics,
+    }));
+    const at = sliced.calls.length;
+    transaction.atCommit((tx) => sliced.apply(tx, at), heldBytes);
+    sliced.calls.push(call);
+    transaction.onUndone(() => sliced.calls.pop());
+  };
 
   /** No group may reach beyond its InterleavedCalls, which applies either all of its calls or none. */
   #endGroups(): void {
@@ -73,10 +105,7 @@ export class LocalEventChanges {
 
   #addSortable(call: SortableCall, heldBytes: number): void {
     const interleaved = (this.#interleaved ??= new InterleavedCalls(this.#deps, this.#groups));
-    const applySorted = (tx: Transaction): boolean => {
-      if (interleaved.calls[0] === call) interleaved.apply(tx);
-      return interleaved.isApplied;
-    };
+    const applySorted = (tx: Transaction) => applyWithOthers(tx, interleaved, call);
     if (call.kind === "publish") {
       const { event, options } = call.operation;
       this.#groups.addOtherPublish(event);
@@ -93,27 +122,35 @@ export class LocalEventChanges {
     });
   }
 
-  #addToGroup(
-    call: GroupedCall,
-    heldBytes: number,
-    applySorted: (tx: Transaction) => boolean,
-  ): void {
-    const { namespaceId, operation } = call;
+  #addToGroup(call: GroupedCall, heldBytes: number, applySorted: SlicedCall<boolean>): void {
+    const { operation } = call;
     const transaction = this.#transaction;
     if (operation.kind === "run") this.#publishes.beforeOtherPublish();
     else this.#publishes.endGroups();
     // This comes first, because it throws if the transaction is too large.
-    transaction.atCommit((tx) => {
-      if (applySorted(tx)) return;
-      if (group.calls[0] === call) group.apply(tx);
-      if (group.isApplied) return;
-      applyDeferredEventOperation(
-        createTransactionEventsApi(this.#deps.model, tx, namespaceId),
-        operation,
-      );
-    }, heldBytes);
+    this.#atCommit((tx) => this.#applyCall(tx, call, { group, applySorted }), heldBytes);
     const group: CallGroup = this.#groups.add(call);
     if (group.calls.length === 1) transaction.prepareCommit(group);
     transaction.onUndone(() => group.removeLast());
   }
+
+  *#applyCall(
+    tx: Transaction,
+    call: GroupedCall,
+    { group, applySorted }: { group: CallGroup; applySorted: SlicedCall<boolean> },
+  ): Steps<void> {
+    if ((yield* applySorted(tx)) || (yield* applyWithOthers(tx, group, call))) return;
+    const events = createTransactionEventsApi(this.#deps.model, tx, call.namespaceId);
+    applyDeferredEventOperation(events, call.operation);
+  }
+}
+
+/** Applies the group at its first call. Returns whether the call is applied. */
+function* applyWithOthers(
+  tx: Transaction,
+  group: CallGroup | InterleavedCalls,
+  call: SortableCall,
+): Steps<boolean> {
+  if (group.calls[0] === call) yield* group.apply(tx);
+  return group.isApplied;
 }

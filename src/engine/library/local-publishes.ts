@@ -1,4 +1,6 @@
 /** Queues the publishes of an interactive transaction in groups, for its commit on this shard. */
+import { finishSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
@@ -10,6 +12,7 @@ import { encodePublishChunk, listPublishes, publishListedChunk } from "../events
 import type { Predictions, PublishChunk } from "../events/publish-chunks.ts";
 import { OpenPublishGroups } from "../events/publish-group.ts";
 import type { GroupedPublish, PublishGroup } from "../events/publish-group.ts";
+import type { SlicedCall } from "./sliced-calls.ts";
 
 /** A transaction with fewer publishes encodes them in its commit. */
 const PREPARED_EVENTS_MIN = 500;
@@ -31,9 +34,12 @@ interface QueuedGroup {
   chunks?: PublishChunk[] | undefined;
 }
 
+type AtCommit = (call: SlicedCall, heldBytes: number) => void;
+
 export class LocalPublishes implements CommitPreparation {
   readonly #deps: ReplacementDraftDependencies;
   readonly #transaction: InteractiveTransaction;
+  readonly #atCommit: AtCommit;
   readonly #open = new OpenPublishGroups();
   readonly #queued: QueuedGroup[] = [];
   /** The groups that prepare() has seen. A rollback empties #queued before release() is called. */
@@ -43,21 +49,25 @@ export class LocalPublishes implements CommitPreparation {
   #events = 0;
   #bytes = 0;
 
-  constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
+  /** `atCommit` must register one callback of the transaction for each call. */
+  constructor(
+    deps: ReplacementDraftDependencies,
+    transaction: InteractiveTransaction,
+    atCommit: AtCommit = (call, bytes) =>
+      transaction.atCommit((tx) => finishSteps(call(tx)), bytes),
+  ) {
+    this.#atCommit = atCommit;
     this.#deps = deps;
     this.#transaction = transaction;
   }
 
   /** The commit skips a group if `applySorted` of its first publish returns true. */
-  add(publish: QueuedPublish, applySorted?: (tx: Transaction) => boolean): void {
+  add(publish: QueuedPublish, applySorted?: SlicedCall<boolean>): void {
     const transaction = this.#transaction;
     let first: QueuedGroup | undefined;
     // Each event has a callback, which counts toward the transaction's size.
-    const run = (tx: Transaction): void => {
-      if (first !== undefined && applySorted?.(tx) !== true) this.#apply(tx, first);
-    };
-    transaction.atCommit(run, publish.heldBytes);
-    this.#lastCallback = run;
+    this.#atCommit((tx) => this.#apply(tx, first, applySorted), publish.heldBytes);
+    this.#lastCallback = transaction.lastAtCommit;
     const group = this.#open.add(publish);
     if (group.publishes.length === 1) {
       const replacement = new DraftedReplacement(this.#deps, group);
@@ -123,7 +133,13 @@ export class LocalPublishes implements CommitPreparation {
     }
   }
 
-  #apply(tx: Transaction, { group, replacement, chunks }: QueuedGroup): void {
+  *#apply(
+    tx: Transaction,
+    queued: QueuedGroup | undefined,
+    applySorted: SlicedCall<boolean> | undefined,
+  ): Steps<void> {
+    if (queued === undefined || (applySorted !== undefined && (yield* applySorted(tx)))) return;
+    const { group, replacement, chunks } = queued;
     const { model } = this.#deps;
     const { namespaceId, topic, options } = group;
     model.catalog.findWhole(topicRef(namespaceId, topic));
@@ -131,12 +147,17 @@ export class LocalPublishes implements CommitPreparation {
     const publishList = (expected: Predictions): void =>
       publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });
     if (chunks === undefined) {
-      for (const some of group.chunks()) publishList(listPublishes(model.list, some, tx.now));
+      let count = 0;
+      for (const some of group.chunks()) {
+        if (count++ > 0) yield;
+        publishList(listPublishes(model.list, some, tx.now));
+      }
       return;
     }
     for (const { events, expected } of chunks) {
       model.list.scanBatch(events);
       publishList(expected);
+      yield;
     }
   }
 }

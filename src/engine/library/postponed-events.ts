@@ -3,6 +3,8 @@
  * their reschedules commute with publishes (call-order.ts), unless they fire before the commit.
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { PendingEventSet } from "../../models/events/changes/pending-event-set.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -30,9 +32,9 @@ export class PostponedEvents {
     return true;
   }
 
-  areUnchanged(tx: Transaction): boolean {
+  *areUnchanged(tx: Transaction): Steps<boolean> {
     if (this.#earliestAt <= Math.max(tx.now, this.#deps.clock.now())) return false;
     const pending = new PendingEventSet(tx);
-    return this.#events.every((event) => pending.add(event));
+    return !(yield* mapInSteps(this.#events, (event) => pending.add(event))).includes(false);
   }
 }

@@ -1,4 +1,6 @@
 /** Calls that reschedule events by their ids. Each has its own time, but a block is rewritten only once. */
+import { mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { LocatedIds } from "../../models/events/changes/located-ids.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { createRescheduleChange } from "../events/event-lookup-and-change.ts";
@@ -29,9 +31,9 @@ export class RescheduleGroup extends CallGroup {
     this.#located.clear();
   }
 
-  protected applyTogether(tx: Transaction): boolean {
+  protected *applyTogether(tx: Transaction): Steps<boolean> {
     for (const [name, calls] of this.topics) {
-      const times = Array.from(new Set(calls.values()), ({ ids, operation }) => {
+      const times = yield* mapInSteps(new Set(calls.values()), ({ ids, operation }) => {
         const { at } = operation as { readonly at: number };
         // It throws if the time is invalid.
         createRescheduleChange(at, tx.now);
@@ -39,7 +41,8 @@ export class RescheduleGroup extends CallGroup {
       });
       const topic = this.findTopic(name);
       const request = { times, located: this.#located.get(name) };
-      if (!topic || !this.deps.model.changes.rescheduleEach(tx, topic, request)) return false;
+      if (!topic || !(yield* this.deps.model.changes.rescheduleEach(tx, topic, request)))
+        return false;
     }
     return true;
   }

@@ -1,4 +1,5 @@
 /** A group of publishes among interleaved calls. Their delays begin at the commit. */
+import type { Steps } from "../../base/steps.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
@@ -33,7 +34,7 @@ export class SortedPublishes implements CommitPreparation {
     this.#replacement.release();
   }
 
-  applyAll(tx: Transaction): void {
+  *applyAll(tx: Transaction): Steps<void> {
     const { model, isRouted = false } = this.#deps;
     const { namespaceId, topic, options } = this.#group;
     // These throw if the topic is elsewhere.
@@ -43,6 +44,7 @@ export class SortedPublishes implements CommitPreparation {
     for (const publishes of this.#group.chunks()) {
       const expected = listPublishes(model.list, publishes, tx.now);
       publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });
+      yield;
     }
   }
 

@@ -1,4 +1,5 @@
 /** Calls that start or signal runs. They share one draft, whatever their workflows. */
+import type { Steps } from "../../base/steps.ts";
 import type {
   DraftedRunCommands,
   StartOrSignal,
@@ -40,8 +41,8 @@ export class StartSignalGroup extends CallGroup {
     return this.#drafted !== undefined;
   }
 
-  protected applyTogether(tx: Transaction): boolean {
-    return this.#drafted?.result.apply(tx) === true;
+  protected *applyTogether(tx: Transaction): Steps<boolean> {
+    return this.#drafted !== undefined && (yield* this.#drafted.result.apply(tx));
   }
 
   *#commands(): Generator<StartOrSignal> {

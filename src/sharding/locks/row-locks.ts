@@ -96,11 +96,12 @@ export class RowLockTable {
    * never wait for another.
    */
   unchecked<T>(run: () => T): T {
+    const before = this.#isUnchecked;
     this.#isUnchecked = true;
     try {
       return run();
     } finally {
-      this.#isUnchecked = false;
+      this.#isUnchecked = before;
     }
   }
 

@@ -19,6 +19,7 @@ import { schedulerOf } from "../../ports/scheduler.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { OperationTransaction } from "../../shard/operation.ts";
+import { commitOrSlice } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { PreparedUsage } from "../../shard/write-usage.ts";
 import { allKeysReadWriteSet, RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
@@ -518,13 +519,15 @@ export class TransactionBranch {
         if (waitsForCapacity && open.isLong) await shard.backpressure();
         const room = waitsForCapacity && open.purpose !== "move" ? this.#roomInCache() : undefined;
         if (room !== undefined) await room;
-        this.#stillOpen(open);
-        assert(locks.isHeld(lock), "A branch must hold its lock when it prepares or commits");
         let result: ReturnType<typeof operation> | undefined;
         const apply = (tx: Transaction): void => void (result = operation(tx));
         const stored = () => namespaces.assuming(assumedPaths, () => store(apply, open, lock));
         const run = () => shard.stamps.withStamp(stamp, stored);
-        await (open.purpose === "move" ? withoutQuotas(shard, run) : run());
+        await commitOrSlice(() => {
+          this.#stillOpen(open);
+          assert(locks.isHeld(lock), "A branch must hold its lock when it prepares or commits");
+          return open.purpose === "move" ? withoutQuotas(shard, run) : run();
+        });
         return result as ReturnType<typeof operation>;
       });
       return { place: position, claim };

@@ -31,6 +31,7 @@ import {
 } from "../../models/keys/rows.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import { OperationTransaction } from "../../shard/operation.ts";
+import { LongCommitError } from "../../shard/sliced-operations.ts";
 import type { StagedWrites } from "../../shard/staged-writes.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
@@ -153,6 +154,9 @@ export class DryRunExecutor {
     try {
       run(started.operation);
       return started.result();
+    } catch (error) {
+      if (error instanceof LongCommitError) started.operation.undo();
+      throw error;
     } finally {
       started.release();
     }

@@ -12,6 +12,7 @@ import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import { commitOrSlice } from "../../shard/sliced-operations.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import { stageWrites } from "../../shard/staged-writes.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
@@ -293,15 +294,17 @@ export class PreparedTransactionStore {
       for (const hook of entry.hooks) tx.onDurable(hook);
     };
     schedulerOf(this.#own.clock).nameIfUnnamed("commit", entry.clientAddress);
-    withoutQuotas(shard, () => {
-      locks.asHolder(entry.lock, () => held.unchecked(() => shard.run(finish)));
+    await commitOrSlice(() => {
+      withoutQuotas(shard, () => {
+        locks.asHolder(entry.lock, () => held.unchecked(() => shard.run(finish)));
+      });
+      entry.onOutcome?.(isCommitted);
+      entry.onOutcome = undefined;
+      // Measure quota usage again if it was measured while this transaction was prepared, because
+      // that missed its rows.
+      if (namespaces.version !== entry.version) namespaces.touch();
+      return shard.tipDurable();
     });
-    entry.onOutcome?.(isCommitted);
-    entry.onOutcome = undefined;
-    // Measure quota usage again if it was measured while this transaction was prepared, because
-    // that missed its rows.
-    if (namespaces.version !== entry.version) namespaces.touch();
-    await shard.tipDurable();
     this.#forget(entry);
   }
 

@@ -9,6 +9,8 @@
  * Ids are looked up in the tip (the newest state).
  */
 import { partlyAppliedError } from "../../../base/outcome.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -147,17 +149,18 @@ export class CancelRescheduleService {
   }
 
   /** Reschedules each id to its time. If it returns false, the caller must undo its changes. */
-  rescheduleEach(
+  *rescheduleEach(
     tx: Transaction,
     topic: Topic,
     { times, located }: { times: readonly TimeOfIds[]; located: LocatedIds | undefined },
-  ): boolean {
+  ): Steps<boolean> {
     const allIds = times.flatMap(({ ids }) => ids);
     compileEventSelector({ topic: topic.ref, ids: allIds });
     for (const id of allIds) this.#backlog.publishNow(tx, topic, id);
     const views = { tip: tx, view: tx, blocks: new RecentBlocks() };
     const known = located && currentLookups(tx, topic, located);
     const byPartition = new Map<Partition, Map<number, number>>();
+    const meter = new StepMeter();
     for (const { ids, at } of times) {
       const events: EventLocation[] = [];
       for (const id of ids) {
@@ -166,13 +169,14 @@ export class CancelRescheduleService {
         // A run with events in several partitions must see all of them changed.
         if (hasMore || places.some((it) => it.partition !== places[0]?.partition)) return false;
         events.push(...places);
+        if (meter.add(0)) yield;
       }
       for (const { partition, offset } of events.sort((a, b) => a.offset - b.offset))
         byPartition.set(partition, (byPartition.get(partition) ?? new Map()).set(offset, at));
     }
-    return [...byPartition].every(([partition, byOffset]) =>
-      rescheduleEach(tx, { partition, times: byOffset }, this.#hooks),
-    );
+    for (const [partition, byOffset] of byPartition)
+      if (!(yield* rescheduleEach(tx, { partition, times: byOffset }, this.#hooks))) return false;
+    return true;
   }
 
   /** Changes the selected events, using as many operations as necessary. */

@@ -3,6 +3,8 @@
  * Events fire, and fired events are published again, in the given order, as with one call for each.
  */
 import { must } from "../../../base/assert.ts";
+import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { deleteDueSpan, putDueSpan } from "../topics/due-index.ts";
@@ -19,6 +21,9 @@ import type { EventChange, PendingEventEditorHooks } from "./pending-event-edito
 import { PendingEventSet, spansWithout } from "./pending-event-set.ts";
 import type { PartitionEdits } from "./pending-event-set.ts";
 
+/** Each of these may be the event of a run, whose rows then change too. */
+const STEP_EVENTS = 64;
+
 type Changed = EventLocation & { readonly hasFired: boolean };
 
 interface Hooks extends PendingEventEditorHooks, FiredEventEditorHooks {
@@ -32,28 +37,37 @@ export interface NewTimes {
 }
 
 /** Returns false, and changes nothing, if the events would not fire in the given order. */
-export function rescheduleEach(
+export function* rescheduleEach(
   tx: Transaction,
   { partition, times }: NewTimes,
   hooks: Hooks,
-): boolean {
+): Steps<boolean> {
   const now = Math.min(hooks.wallNow(), tx.now);
   const pending = new PendingEventSet(tx);
   const fired = new FiredEventEditor(tx, hooks);
   const changed: Changed[] = [];
-  for (const offset of Float64Array.from(times.keys()).sort()) {
+  yield* forEachInSteps(Float64Array.from(times.keys()).sort(), (offset) => {
     const location = { partition, offset };
     const hasFired = fired.isKnownAsFired(location) || !pending.add(location);
     if (!hasFired || isUnfinished(fired.add(location)))
       changed.push({ partition, offset, hasFired });
-  }
+    return 0;
+  });
   const due = changed.filter(({ offset }) => must(times.get(offset)) <= now);
   if (due.some(({ hasFired }) => hasFired !== due[0]?.hasFired)) return false;
   // Runs read their new time from their event.
-  const onChanged = hooks.onChanging(tx, changed, { kind: "reschedule", at: now });
-  for (const edits of pending.partitions()) storePending(tx, { edits, times, now }, hooks);
+  const change = { kind: "reschedule", at: now } as const;
+  const reports: (() => void)[] = [];
+  for (let from = 0; from < changed.length; from += STEP_EVENTS) {
+    reports.push(hooks.onChanging(tx, changed.slice(from, from + STEP_EVENTS), change));
+    yield;
+  }
+  for (const edits of pending.partitions()) yield* storePending(tx, { edits, times, now }, hooks);
   fired.storeEach(partition, times);
-  onChanged();
+  for (const report of reports) {
+    report();
+    yield;
+  }
   return true;
 }
 
@@ -62,23 +76,28 @@ interface PendingTimes extends Pick<NewTimes, "times"> {
   readonly now: number;
 }
 
-function storePending(tx: Transaction, pending: PendingTimes, hooks: Hooks): void {
+function* storePending(tx: Transaction, pending: PendingTimes, hooks: Hooks): Steps<void> {
+  const meter = new StepMeter();
   const { edits, times, now } = pending;
   const { partition } = edits;
   const offsets = Float64Array.from(edits.offsets);
   for (const span of edits.spans.values()) {
     deleteDueSpan(tx, partition, span);
     for (const rest of spansWithout(span, offsets)) putDueSpan(tx, partition, rest);
+    if (meter.add(0)) yield;
   }
   recordHistory(tx, pending, hooks);
   const changeOf = (offset: number) => {
     const at = must(times.get(offset));
     return { kind: "reschedule", at, due: at <= now ? tx.now : at } as const;
   };
-  for (const edit of edits.blocks.values())
+  for (const edit of edits.blocks.values()) {
     editAndStoreBlock(tx, partition, { ...edit, change: changeOf });
+    if (meter.add(edit.block.bytes.length)) yield;
+  }
   let dueMin = Infinity;
   for (const span of spansInOrder(pending)) {
+    if (meter.add(0)) yield;
     if (span.due > now) {
       putDueSpan(tx, partition, span);
       dueMin = Math.min(dueMin, span.due);

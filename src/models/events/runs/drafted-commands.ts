@@ -90,7 +90,7 @@ export class DraftedRunCommands {
   }
 
   /** Applies all commands. If it returns false, the caller must undo its changes. */
-  apply(tx: Transaction): boolean {
+  *apply(tx: Transaction): Steps<boolean> {
     const { quota, namespaceId } = this.#deps;
     const workflows = [...this.#workflows.values()];
     if (!this.#draft.isValidAfter(tx)) return false;
@@ -106,18 +106,20 @@ export class DraftedRunCommands {
         tx,
         kept.flatMap(({ event }) => event ?? []),
       );
+      yield;
     }
     const accepted: RunCommand[] = [];
     for (const { command, workflow, part, rehearsed, event } of this.#entries) {
       if (part.isDropped) {
-        workflow.events.flush(tx);
+        yield* workflow.events.flush(tx);
         this.#deps.apply(tx, withStartTime(command, this.#startedAt));
+        yield;
         continue;
       }
       if (event !== undefined) workflow.events.queue(event);
       if (rehearsed?.result === true) accepted.push(command);
     }
-    for (const { events } of workflows) events.flush(tx);
+    for (const { events } of workflows) yield* events.flush(tx);
     quota.checkAll(tx, namespaceId, accepted);
     return true;
   }

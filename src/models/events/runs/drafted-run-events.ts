@@ -5,6 +5,7 @@
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { pushToMapList } from "../../../base/maps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -27,6 +28,7 @@ import type { RunDependencies, RunEvents } from "./run-dependencies.ts";
 /** Ends a rehearsal. No client sees it. */
 export const notDraftable = new CronosError("CONFLICT", "The command cannot be drafted");
 const cancel = { kind: "cancel" } as const;
+const STEP_EVENTS = 512;
 const onlyEvent = Uint8Array.of(1);
 
 export interface DraftedRunEventsDependencies {
@@ -119,9 +121,16 @@ export class DraftedRunEvents {
     this.#queued.push(event);
   }
 
-  flush(tx: Transaction): void {
-    const { runs, results } = this.#deps;
+  *flush(tx: Transaction): Steps<void> {
     const queued = this.#queued.splice(0);
+    for (let from = 0; from < queued.length; from += STEP_EVENTS) {
+      this.#publish(tx, queued.slice(from, from + STEP_EVENTS));
+      yield;
+    }
+  }
+
+  #publish(tx: Transaction, queued: readonly DraftedRunEvent[]): void {
+    const { runs, results } = this.#deps;
     runs.events.publishAll(
       tx,
       this.#topic,

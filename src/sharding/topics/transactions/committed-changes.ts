@@ -16,15 +16,20 @@ import {
   encodeJsonRowValue,
   decodeJsonRowValue,
 } from "../../../models/events/topics/rows.ts";
+import { LongCommitError } from "../../../shard/sliced-operations.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { LocalShardServices } from "../../links/local-shard.ts";
 import type { ApplyDraft, DraftedTopicChanges } from "./drafted-changes.ts";
 import { singleChunksOf } from "./grouped-publishes.ts";
+import { sliceChanges } from "./sliced-changes.ts";
+import type { ApplyChange } from "./sliced-changes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import { applyTopicChange, batchOfChange } from "./topic-change.ts";
 import type { ShardTopicChange, TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import { must } from "../../../base/assert.ts";
+import { wrapEachStep } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 
 type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShardServices, "held"> };
 
@@ -38,6 +43,8 @@ export class CommittedChangeApplier {
    * wait for its own transaction's lock.
    */
   readonly #changing = new Set<number | undefined>();
+  /** The changes of the transactions that are being finished in time slices, by transaction id. */
+  readonly #sliced = new Map<string, readonly ApplyChange[]>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -56,8 +63,7 @@ export class CommittedChangeApplier {
     if (this.#inSteps.has(id)) throw new CronosError("UNAVAILABLE", "Events are being changed");
     const hasSteps = tx.get(stepKey(id, 0)) !== undefined;
     try {
-      if (!hasSteps)
-        return changes.map((change, at) => this.#apply(tx, change, () => drafts?.apply(tx, at)));
+      if (!hasSteps) return this.#applyAll(tx, stored, drafts);
       let at = 0;
       const results = changes.map((change) => {
         let result: TopicChangeResult = {};
@@ -77,6 +83,43 @@ export class CommittedChangeApplier {
       }
       throw error;
     }
+  }
+
+  #applyAll(
+    operation: Transaction,
+    stored: PreparedTopicChangeSet,
+    drafts: DraftedTopicChanges | undefined,
+  ): TopicChangeResult[] {
+    const {
+      model,
+      clock,
+      host: { held },
+    } = this.#deps;
+    const steps =
+      this.#sliced.get(stored.id) ??
+      sliceChanges({ model, clock }, stored.changes, (tx, change, at) =>
+        wrapEachStep(this.#applyWithGroup(tx, change, { drafts, at }), (step) =>
+          held.unchecked(() => this.#withoutQuota(step)),
+        ),
+      );
+    try {
+      return steps.map((step) => step(operation));
+    } catch (error) {
+      if (!(error instanceof LongCommitError)) throw error;
+      throw new LongCommitError((finish) => {
+        this.#sliced.set(stored.id, steps);
+        return error.rerun(finish).finally(() => this.#sliced.delete(stored.id));
+      });
+    }
+  }
+
+  *#applyWithGroup(
+    tx: Transaction,
+    change: PreparedTopicChange,
+    { drafts, at }: { drafts: DraftedTopicChanges | undefined; at: number },
+  ): Steps<TopicChangeResult> {
+    if (drafts !== undefined) yield* drafts.applyGroup(tx, at);
+    return this.#apply(tx, change, () => drafts?.apply(tx, at));
   }
 
   async #applyInSteps({ id, changes }: PreparedTopicChangeSet): Promise<void> {

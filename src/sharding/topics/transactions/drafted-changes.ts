@@ -2,6 +2,7 @@
  * Drafts the large cancels, reschedules, replacements and groups of calls among a transaction's
  * changes on one shard, before an operation runs them. See docs/design/scheduler.md.
  */
+import type { Steps } from "../../../base/steps.ts";
 import { AtomicEventChange } from "../../../engine/events/atomic-event-change.ts";
 import { DraftedReplacement } from "../../../engine/events/drafted-replacement.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
@@ -82,10 +83,15 @@ export class DraftedTopicChanges implements CommitPreparation {
     for (const group of this.#grouped.groups) if (group.isNeeded) await group.prepare();
   }
 
+  /** Must precede apply(). Applies the group of calls that begins at this position, if any. */
+  applyGroup(tx: Transaction, at: number): Steps<void> {
+    return this.#grouped.apply(tx, at);
+  }
+
   /** Returns undefined, and changes nothing, if the change at this position has no valid draft. */
   apply(tx: Transaction, at: number): TopicChangeResult | undefined {
     const change = this.#changes.get(at);
-    if (change === undefined) return this.#grouped.apply(tx, at) ? {} : undefined;
+    if (change === undefined) return this.#grouped.isApplied(at) ? {} : undefined;
     this.#deps.model.catalog.findOpen(change.topic);
     // A dry run needs the drafted rows only if a later change could read them.
     return change.apply(tx, tx.atFinish !== undefined && !change.isReadLater);

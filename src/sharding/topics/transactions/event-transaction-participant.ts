@@ -6,6 +6,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { AuditActor, AuditEntry, AuditLog } from "../../../engine/auth/audit-log.ts";
@@ -37,6 +38,8 @@ import { CommittedChangeApplier, stepsOf } from "./committed-changes.ts";
 import { DraftedTopicChanges } from "./drafted-changes.ts";
 import type { ApplyDraft } from "./drafted-changes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "../routing/topic-locks.ts";
+import { sliceChanges } from "./sliced-changes.ts";
+import type { ApplyChange } from "./sliced-changes.ts";
 import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import {
@@ -143,7 +146,17 @@ export class EventTransactionParticipant {
       const drafts = new DraftedTopicChanges(this.#deps, all, (isBusy) => {
         if (isBusy) branch.prolongEverywhere();
       });
-      transaction.atCommit((tx) => this.#commit(tx, all, drafts));
+      let isDryRun = false;
+      const { model, clock } = this.#deps;
+      const onLong = (): void => branch.prolongEverywhere();
+      const options = { model, clock, transaction, onLong, isLocked: request.isLocked };
+      const steps = sliceChanges(options, all.changes, (tx, change, at) =>
+        this.#applyInSteps(tx, change, { drafts, at, isDryRun }),
+      );
+      transaction.atCommit((tx) => {
+        isDryRun = tx.atFinish !== undefined;
+        this.#commit(tx, all, steps);
+      });
       transaction.prepareCommit(drafts);
       return { id, busy: request.isLocked ? branch.tryClaim() : undefined };
     } catch (error) {
@@ -212,13 +225,11 @@ export class EventTransactionParticipant {
     throw transactionAbortedError(abortReasonTopicsChanged);
   }
 
-  #commit(tx: Transaction, all: PreparedTopicChangeSet, drafts: DraftedTopicChanges): void {
-    if (tx.atFinish === undefined)
-      return this.#report(tx, all, this.#applyAll(tx, all.changes, drafts));
+  #commit(tx: Transaction, all: PreparedTopicChangeSet, steps: readonly ApplyChange[]): void {
+    const applyAll = () => this.#applyAll(tx, all.changes, steps);
+    if (tx.atFinish === undefined) return this.#report(tx, all, applyAll());
     const { open } = this.#deps.model.dispatcher;
-    const results = tryAndUndo(tx, () =>
-      all.changes.map((change, at) => this.#applyIfItFits(tx, change, () => drafts.apply(tx, at))),
-    );
+    const results = tryAndUndo(tx, applyAll);
     const changes = all.changes.map((change, at): PreparedTopicChange => {
       const isBatchDelivery =
         change.kind === "settle" && open.decodeId(change.deliveryId) === undefined;
@@ -251,9 +262,26 @@ export class EventTransactionParticipant {
   #applyAll(
     tx: Transaction,
     changes: readonly ShardTopicChange[],
-    drafts?: DraftedTopicChanges,
+    steps?: readonly ApplyChange[],
   ): TopicChangeResult[] {
-    return changes.map((change, at) => this.#apply(tx, change, () => drafts?.apply(tx, at)));
+    return changes.map((change, at) => {
+      // These checks also cover the changes that have run ahead in slices.
+      const { namespaceId: id, namespace: name } = change;
+      if (name !== undefined) this.#deps.host.namespaces.check(tx, { id, name });
+      this.#topicOf(change);
+      return steps?.[at]?.(tx) ?? this.#apply(tx, change, () => undefined);
+    });
+  }
+
+  *#applyInSteps(
+    tx: Transaction,
+    change: ShardTopicChange,
+    { drafts, at, isDryRun }: { drafts: DraftedTopicChanges; at: number; isDryRun: boolean },
+  ): Steps<TopicChangeResult> {
+    yield* drafts.applyGroup(tx, at);
+    const applyDraft = () => drafts.apply(tx, at);
+    if (isDryRun) return this.#applyIfItFits(tx, change, applyDraft);
+    return this.#apply(tx, change, applyDraft);
   }
 
   /**
@@ -291,8 +319,7 @@ export class EventTransactionParticipant {
    * received.
    */
   #apply(tx: Transaction, change: ShardTopicChange, applyDraft: ApplyDraft): TopicChangeResult {
-    const { namespaceId: id, namespace: name, expected, foreseen } = change;
-    if (name !== undefined) this.#deps.host.namespaces.check(tx, { id, name });
+    const { expected, foreseen } = change;
     this.#topicOf(change);
     if (change.kind === "record") this.#checkNumber(tx, change.batch);
     const result = this.#resultOf(tx, change, applyDraft);

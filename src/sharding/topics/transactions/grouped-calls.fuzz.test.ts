@@ -60,7 +60,7 @@ for (const seed of seeds(2, 40)) {
   test(`interleaved calls on two shards have the effect of single ones, seed ${seed}`, async (t) => {
     if (seed % 2 === 0) t.mock.method(ChangePreparer.prototype, "isLarge", () => true);
     const grouped = await outcomeOf(t, seed);
-    t.mock.method(GroupedTopicChanges.prototype, "apply", () => false);
+    t.mock.method(GroupedTopicChanges.prototype, "apply", () => []);
     assert.deepEqual(grouped, await outcomeOf(t, seed));
   });
 }

@@ -2,6 +2,7 @@
  * Finds the groups of calls (engine/library/call-group.ts) among a transaction's changes on one shard.
  * The changes are still sent, locked and stored one by one, so every release can finish them.
  */
+import type { Steps } from "../../../base/steps.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { CallGroup } from "../../../engine/library/call-group.ts";
 import { CallGrouper } from "../../../engine/library/call-grouper.ts";
@@ -51,24 +52,20 @@ export class GroupedTopicChanges {
   }
 
   /** Returns whether the change at this position was applied with its group. */
-  apply(tx: Transaction, at: number): boolean {
-    if (this.#applySorted(tx, at)) return true;
-    const group = this.#byPosition[at];
-    if (group === undefined) return false;
-    if (this.#byPosition[at - 1] !== group && this.#hasTopics(group, at)) {
-      // A dry run limits the size of each command, and would count the group as its first one.
-      const isLimited = tx.atFinish !== undefined && this.#changes[at]?.kind === "run";
-      group.apply(tx, isLimited ? this.#deps.shard.operationBytesMax : Infinity);
-    }
-    return group.isApplied;
+  isApplied(at: number): boolean {
+    return this.#interleaved[at]?.isApplied === true || this.#byPosition[at]?.isApplied === true;
   }
 
-  #applySorted(tx: Transaction, at: number): boolean {
-    const calls = this.#interleaved[at];
-    if (calls?.isNeeded !== true) return false;
-    if (this.#interleaved[at - 1] !== calls && this.#hasTopics(calls, at))
-      calls.apply(tx, tx.atFinish === undefined ? Infinity : this.#deps.shard.operationBytesMax);
-    return calls.isApplied;
+  /** Applies the group that begins at this position, if any. */
+  *apply(tx: Transaction, at: number): Steps<void> {
+    // A dry run has no size limit of its own, and must not accept a command that cannot be finished.
+    const bytesMax = tx.atFinish === undefined ? Infinity : this.#deps.shard.operationBytesMax;
+    const sorted = this.#interleaved[at];
+    if (sorted?.isNeeded && this.#interleaved[at - 1] !== sorted && this.#hasTopics(sorted, at))
+      yield* sorted.apply(tx, bytesMax);
+    const group = sorted?.isApplied === true ? undefined : this.#byPosition[at];
+    if (group !== undefined && this.#byPosition[at - 1] !== group && this.#hasTopics(group, at))
+      yield* group.apply(tx, this.#changes[at]?.kind === "run" ? bytesMax : Infinity);
   }
 
   /** A topic may have been deleted since it was routed or prepared. Only the meta shard creates one. */

@@ -1,0 +1,117 @@
+/**
+ * Consecutive calls on events that a commit applies. Whether they are slow depends on the data, so
+ * the commit just begins. If it takes too long, it is undone, the calls run in time slices
+ * (shard/sliced-operations.ts), and the commit runs again and adopts them.
+ */
+import { must } from "../../base/assert.ts";
+import { asOneStep, finishSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { EventsModel } from "../../models/events/events-model.ts";
+import { TopicHolds } from "../../models/events/topic-holds.ts";
+import type { TopicName } from "../../models/events/topic-holds.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { LongCommitError } from "../../shard/sliced-operations.ts";
+import type { AdoptCalls } from "../../shard/sliced-operations.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import { tryToApply } from "./try-to-apply.ts";
+
+/** When a commit counts as long, and how many steps a slice has at most. Only tests change this. */
+export const slicedCallLimits = { ms: 50, stepsMin: 4, stepsMax: 2_000, sliceStepsMax: 2_000 };
+
+/** A step that is faster, and writes nothing, belongs to a call that was applied with its group. */
+const WORKING_STEP_MS = 0.1;
+
+/** It must leave no scan open and no shared buffer filled when it yields. */
+export type SlicedCall<T = void> = (tx: Transaction) => Steps<T>;
+
+export interface SlicedCallsOptions {
+  readonly model: EventsModel;
+  readonly clock: Clock;
+  /** The topics that the calls name. */
+  readonly topics: () => Iterable<TopicName>;
+  /** The transaction, unless it is already decided. */
+  readonly transaction?: InteractiveTransaction | undefined;
+  /** Called before the first slice. */
+  readonly onLong?: (() => void) | undefined;
+}
+
+export class SlicedCalls<T = void> {
+  readonly calls: SlicedCall<T>[] = [];
+  readonly #options: SlicedCallsOptions;
+  #wasSliced = false;
+  #adopt: AdoptCalls<T> | undefined;
+  #adopted: readonly T[] = [];
+  #spent = { steps: 0, ms: 0, longestMs: 0 };
+
+  constructor(options: SlicedCallsOptions) {
+    this.#options = options;
+  }
+
+  /** The commit must call this for each position in order. It may throw LongCommitError. */
+  apply(tx: Transaction, at: number): T {
+    if (at === 0) {
+      this.#adopted = this.#adopt?.(tx) ?? [];
+      this.#spent = { steps: 0, ms: 0, longestMs: 0 };
+    }
+    if (at < this.#adopted.length) return this.#adopted[at] as T;
+    const steps = must(this.calls[at])(tx);
+    const { model, clock } = this.#options;
+    const isShort = this.calls.length < 2 * slicedCallLimits.stepsMin;
+    if (isShort || this.#wasSliced || !model.sliced.isAvailable) return finishSteps(steps);
+    for (;;) {
+      const { writtenBytes } = tx;
+      const began = clock.monotonic();
+      const step = steps.next();
+      const ms = clock.monotonic() - began;
+      const isLong = (ms >= WORKING_STEP_MS || tx.writtenBytes !== writtenBytes) && this.#count(ms);
+      // Starting again is not worth it after half of the work.
+      if (isLong && (step.done !== true || this.calls.length - at > this.#spent.steps))
+        throw new LongCommitError((commit) => this.#runInSlices(commit));
+      if (step.done === true) return step.value;
+    }
+  }
+
+  /** Counts a step, and returns whether the commit is long. Slices cannot shorten its longest step. */
+  #count(ms: number): boolean {
+    const spent = this.#spent;
+    spent.ms += ms;
+    spent.longestMs = Math.max(spent.longestMs, ms);
+    const isSlow = spent.ms - spent.longestMs >= slicedCallLimits.ms;
+    return ++spent.steps >= (isSlow ? slicedCallLimits.stepsMin : slicedCallLimits.stepsMax);
+  }
+
+  #runInSlices<R>(commit: () => Promise<R>): Promise<R> {
+    const { model, topics, transaction, onLong } = this.#options;
+    const holds = new TopicHolds(model, topics());
+    this.#wasSliced = true;
+    onLong?.();
+    const work = {
+      units: holds,
+      count: this.calls.length,
+      sliceStepsMax: slicedCallLimits.sliceStepsMax,
+      delaysWriters: transaction?.mustNotConflict === true,
+      call: (tx: Transaction, at: number) => must(this.calls[at])(tx),
+      slice: (tx: Transaction, run: () => boolean) => {
+        transaction?.keepPriority();
+        return holds.during(tx, run);
+      },
+      release: () => {
+        this.#adopt = undefined;
+        holds.release();
+      },
+    };
+    return model.sliced.run(work, (adopt) => {
+      this.#adopt = (tx) => {
+        let results: readonly T[] | undefined;
+        const adopting = asOneStep(() => {
+          results = adopt(tx);
+          if (results !== undefined) holds.adopted(tx);
+          return true;
+        });
+        return finishSteps(tryToApply(tx, { bytesMax: Infinity }, adopting)) ? results : undefined;
+      };
+      return commit();
+    });
+  }
+}
