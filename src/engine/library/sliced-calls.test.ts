@@ -1,0 +1,250 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { CrashableDatabase } from "../../../test/support/crashable-database.ts";
+import { Inbox } from "../../../test/support/sharded-topics.ts";
+import { sliceCommits } from "../../../test/support/sliced-commits.ts";
+import { must } from "../../base/assert.ts";
+import { sleep } from "../../ports/sleep.ts";
+import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
+import type { AsyncTransactionWithoutJobs } from "./async-transaction-api.ts";
+
+const eventOf = (topic: string, id: string, delayMs = 0) => ({
+  topic,
+  id,
+  payload: "1",
+  in: delayMs,
+});
+const codeOf = (call: Promise<unknown>) =>
+  call.then(
+    () => "ok",
+    (error: { code: string }) => error.code,
+  );
+
+async function start(t: TestContext) {
+  const lives = await CrashableDatabase.start(t);
+  const { db } = lives;
+  const done = async <T>(promise: Promise<T>): Promise<T> => {
+    const state = { isDone: false };
+    void Promise.allSettled([promise]).then(() => (state.isDone = true));
+    for (let ms = 0; !state.isDone; ms += 10) {
+      assert.ok(ms < 20_000, "The call hangs");
+      await lives.advance(10);
+    }
+    return promise;
+  };
+  const pass = (ms = 50) => sleep(lives.node.clock, ms);
+  const commits = sliceCommits(t);
+  for (const topic of ["t", "other"])
+    await done(db.events.configureTopic(topic, { partitions: 1 }));
+  /** Replaces the events "old…" of "t" with "a" and "b". `act` runs when only "b" is missing. */
+  const commit = async (
+    act: () => Promise<unknown>,
+    first?: (tx: AsyncTransactionWithoutJobs) => Promise<unknown>,
+  ) => {
+    const acting = commits.afterSlice(3, act);
+    const committing = db.transactAsync(
+      async (tx) => {
+        await first?.(tx);
+        await tx.events.cancel({ topic: "t", prefix: "old" });
+        await tx.events.publish(eventOf("t", "a", 1e6));
+        await tx.events.cancel({ topic: "missing", ids: ["x"] });
+        await tx.events.publish(eventOf("t", "b", 1e6));
+      },
+      { tries: 1 },
+    );
+    const [code] = await done(Promise.all([codeOf(committing), acting]));
+    await lives.advance(50);
+    return code;
+  };
+  const pending = async (topic = "t") =>
+    (await lives.db.events.listPending({ topic })).items.map(({ id }) => id).join();
+  const subscribe = async (topic: string, ...ids: string[]) => {
+    const inbox = new Inbox();
+    for (const id of ids) await done(db.events.publish(eventOf(topic, id)));
+    const subscription = await done(
+      db.events.subscribeEncoded({ topic, group: "g", handlers: 2 }, inbox),
+    );
+    await lives.advance(20);
+    const idOf = (id: string) => must(inbox.deliveries[inbox.ids.indexOf(id)]).deliveryId;
+    return { inbox, subscription, idOf };
+  };
+  return { lives, db, done, pass, commits, commit, pending, subscribe };
+}
+
+test("other topics and keys continue while a commit is paused, and its own topic follows it", async (t) => {
+  const { db, done, pass, commits, commit, pending, subscribe } = await start(t);
+  const [own, other] = [await subscribe("t"), await subscribe("other")];
+  await done(db.events.publishBatch([eventOf("t", "old", 300), eventOf("t", "due", 300)]));
+  await commit(async () => {
+    await db.keys.set("k", "v");
+    await db.events.publish(eventOf("other", "payment", 20));
+    await pass(500);
+    await db.events.settleEncoded(other.idOf("payment"), { ok: true });
+    assert.deepEqual([own.inbox.ids, await pending()], [[], "old,due"]);
+  });
+  assert.deepEqual([own.inbox.ids, await done(pending())], [["due"], "a,b"]);
+  assert.deepEqual([commits.attempts, commits.adopted], [1, 1]);
+});
+
+test("acknowledgements and progress on a held topic take effect after the commit", async (t) => {
+  const { db, done, pass, commits, commit, subscribe } = await start(t);
+  const { idOf } = await subscribe("t", "old", "kept");
+  let replies: Promise<unknown>[] = [];
+  await commit(async () => {
+    replies = [
+      db.events.settleEncoded(idOf("old"), { ok: true }),
+      db.events.reportProgress(idOf("kept"), "1"),
+      db.events.settleEncoded(idOf("kept"), { ok: true }),
+    ].map(codeOf);
+    await pass(500);
+  });
+  assert.deepEqual(await done(Promise.all(replies)), ["NOT_FOUND", "ok", "ok"]);
+  assert.deepEqual([commits.attempts, commits.adopted], [1, 1]);
+});
+
+test("an acknowledgement that releases a join in a held topic waits alone", async (t) => {
+  const { db, done, commits, commit, subscribe } = await start(t);
+  const batch = { id: "b", children: [eventOf("other", "child")], join: eventOf("t", "join") };
+  await done(db.transactAsync((tx) => tx.events.startBatch(batch)));
+  const [own, other] = [await subscribe("t"), await subscribe("other", "payment")];
+  await commit(async () => {
+    void db.events.settleEncoded(other.idOf("child"), { ok: true });
+    await db.events.settleEncoded(other.idOf("payment"), { ok: true });
+  });
+  assert.deepEqual([own.inbox.ids, commits.attempts, commits.adopted], [["join"], 1, 1]);
+});
+
+test("a consumer that leaves during the pause does not get its event back twice", async (t) => {
+  const { commits, commit, subscribe } = await start(t);
+  const { subscription } = await subscribe("t", "old1", "old2", "old3", "kept");
+  await commit(async () => void subscription.close("gone", []));
+  assert.deepEqual([(await subscribe("t")).inbox.ids, commits.attempts], [["kept"], 2]);
+});
+
+for (const [topic, id] of [
+  ["t", "old"],
+  ["missing", "x"],
+] as const) {
+  test(`a publish to ${topic} precedes the paused commit, whose next attempt makes writers wait`, async (t) => {
+    const { db, done, pass, commits, commit, pending } = await start(t);
+    const second = commits.afterSlice(5, async () => {
+      void db.events.publish(eventOf("t", "old-later", 2e6));
+      await pass();
+    });
+    await commit(() => db.events.publish(eventOf(topic, id, 1e6)));
+    await second;
+    assert.equal(await done(db.events.cancel({ topic, ids: [id] })), 0);
+    assert.deepEqual(
+      [await done(pending()), commits.attempts, commits.adopted],
+      ["a,b,old-later", 2, 1],
+    );
+  });
+}
+
+test("a pause does not make the only try of a transaction conflict", async (t) => {
+  const { db, pass, commit } = await start(t);
+  const write = async () => {
+    void db.keys.set("k", "later");
+    await pass(3000);
+  };
+  assert.equal(await commit(write, (tx) => tx.keys().get("k")), "ok");
+});
+
+test("a quota that others fill after the last slice refuses the whole commit", async (t) => {
+  const { db, done, commits, commit, pending } = await start(t);
+  await done(db.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 2 }));
+  const filling = commits.afterSlice(4, () => db.events.publish(eventOf("other", "x", 1e6)));
+  assert.equal(await commit(async () => {}), "LIMIT_EXCEEDED");
+  await filling;
+  assert.equal(await done(pending()), "");
+});
+
+test("a failed append during the pause makes the calls run again", async (t) => {
+  const { lives, db, done, pass, commits, commit, pending } = await start(t);
+  await commit(async () => {
+    lives.node.disk.failNext("write", "ENOSPC");
+    await assert.rejects(db.keys.set("k", "v"));
+    await pass(1500);
+  });
+  assert.deepEqual([await done(pending()), commits.attempts], ["a,b", 2]);
+});
+
+test("a transaction's acknowledgement is stored with its sliced calls", async (t) => {
+  for (const topic of ["other", "t"]) {
+    await t.test(topic, async (each) => {
+      const { db, done, commit, pending, subscribe } = await start(each);
+      const { idOf } = await subscribe(topic, "job");
+      await commit(
+        async () => {},
+        (tx) => tx.events.ack(idOf("job")),
+      );
+      assert.deepEqual(
+        [await done(pending()), await done(db.events.eventState(topic, "job"))],
+        ["a,b", "acknowledged"],
+      );
+    });
+  }
+});
+
+test("events keep their order if their due time passes during the pause", async (t) => {
+  const { lives, db, done, pass, commits, subscribe } = await start(t);
+  const { inbox } = await subscribe("t");
+  const at = db.clock.now() + 200;
+  const pausing = commits.afterSlice(1, () => pass(500));
+  const committing = db.transactAsync(async ({ events }) => {
+    await events.publish({ topic: "t", id: "second", payload: "1", at });
+    await events.cancel({ topic: "t", prefix: "x" });
+    await events.publish({ topic: "t", id: "third", payload: "1", at });
+    await events.publish(eventOf("t", "first", 100));
+  });
+  await done(Promise.all([committing, pausing]));
+  await lives.advance(50);
+  assert.deepEqual([inbox.ids, commits.adopted], [["first", "second", "third"], 1]);
+});
+
+test("a topic that the commit reaches only after a write to it does not go back in time", async (t) => {
+  const { db, done, pass, commits, subscribe } = await start(t);
+  const batch = { id: "b", children: [eventOf("t", "child", 1e6)], join: eventOf("other", "join") };
+  await done(db.transactAsync((tx) => tx.events.startBatch(batch)));
+  const writing = commits.afterSlice(1, () =>
+    pass().then(() => db.events.publish(eventOf("other", "x"))),
+  );
+  const committing = db.transactAsync(async ({ events }) => {
+    await events.publish(eventOf("t", "a"));
+    await events.cancel({ topic: "t", ids: ["child"] });
+  });
+  await done(Promise.all([committing, writing]));
+  const [x, join] = await done(Promise.all(["x", "join"].map((id) => db.events.get("other", id))));
+  assert.ok(must(join).at >= must(x).at);
+  assert.deepEqual([(await subscribe("other")).inbox.ids, commits.attempts], [["x", "join"], 2]);
+});
+
+test("close() waits for a paused commit", async (t) => {
+  const { lives, db, done, pass, commit, pending } = await start(t);
+  let closing: Promise<void> | undefined;
+  const code = await commit(() => {
+    closing = db.close();
+    return pass();
+  });
+  await done(must(closing));
+  await lives.open();
+  assert.deepEqual([code, await done(pending())], ["ok", "a,b"]);
+});
+
+test("a commit of thousands of calls is sliced by default, and survives a crash", async (t) => {
+  const { lives, db, done, commits } = await start(t);
+  commits.restore();
+  const count = STAGED_WRITES_MIN / 2;
+  await done(
+    db.transactAsync(async (tx) => {
+      for (let n = 0; n < count; n++) {
+        await tx.events.publish(eventOf("t", String(n), 1e6));
+        await tx.events.cancel({ topic: "other", prefix: "x" });
+      }
+    }),
+  );
+  void lives.die();
+  await lives.open();
+  assert.deepEqual([(await done(lives.db.stats())).eventsPending, commits.adopted], [count, 1]);
+});

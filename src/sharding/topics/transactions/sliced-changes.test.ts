@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { TopicShards } from "../../../../test/support/sharded-topics.ts";
+import { sliceCommits } from "../../../../test/support/sliced-commits.ts";
+import { sleep } from "../../../ports/sleep.ts";
+
+/** Shard 1 has "t" and prepares. The meta shard has "u" and decides. Each phase takes one slice. */
+async function start(t: TestContext) {
+  const world = await TopicShards.start(t, { count: 2 });
+  await world.create("t", 1);
+  await world.create("u", 0);
+  for (const topic of ["t", "u"]) await world.publish(topic, 2, { in: 1e7 });
+  const commits = sliceCommits(t, 100);
+  const commit = (lastAt: number = world.all.time.now()) =>
+    world.done(
+      world.transact(async (tx) => {
+        for (const topic of ["t", "u"]) {
+          await tx.cancel({ topic, prefix: `${topic}-0` });
+          await tx.publish({ topic, id: "new", payload: "1", in: 2e7 });
+        }
+        await tx.reschedule({ topic: "u", ids: ["unknown"] }, lastAt);
+      }),
+    );
+  const pending = async () => {
+    const pages = await world.done(
+      Promise.all(["t", "u"].map((topic) => world.events.listPending({ topic }))),
+    );
+    return pages.flatMap(({ items }) => items.map(({ id }) => id)).join();
+  };
+  return { world, commits, commit, pending };
+}
+
+const before = "t-0,t-1,u-0,u-1";
+const after = "t-1,new,u-1,new";
+
+test("a sliced prepare leaves nothing behind if the deciding shard refuses", async (t) => {
+  const { world, commit, pending } = await start(t);
+  await assert.rejects(commit(-1), { code: "INVALID_ARGUMENT" });
+  assert.equal(await pending(), before);
+  await commit();
+  assert.equal(await pending(), after);
+  assert.equal(await world.done(world.events.cancel({ topic: "t", ids: ["new"] })), 1);
+});
+
+for (const [index, phase] of ["prepare", "decision", "finish"].entries()) {
+  test(`other topics are delivered during a long ${phase}`, async (t) => {
+    const { world, commits, commit, pending } = await start(t);
+    await world.create("other", phase === "decision" ? 0 : 1);
+    const { inbox } = await world.subscribe({ topic: "other", group: "g" });
+    const delivered = commits.afterSlice(index + 1, async () => {
+      await world.events.publish({ topic: "other", id: "payment", payload: "1", in: 10 });
+      await sleep(world.all.time, 12_000);
+      return inbox.ids;
+    });
+    await commit();
+    assert.deepEqual(
+      [await world.done(delivered), await pending(), commits.adopted],
+      [["payment"], after, 3],
+    );
+  });
+
+  test(`a crash of the participant during the sliced ${phase} leaves all or nothing`, async (t) => {
+    const { world, commits, commit, pending } = await start(t);
+    void commits.afterSlice(index + 1, () => void world.all.kill(1));
+    const isCommitted = await commit().then(
+      () => true,
+      () => false,
+    );
+    await world.all.restart(1);
+    assert.deepEqual(
+      [isCommitted, await pending()],
+      phase === "prepare" ? [false, before] : [true, after],
+    );
+  });
+}
