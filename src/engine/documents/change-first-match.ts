@@ -1,6 +1,6 @@
 /**
  * Reads a document and writes what a protocol derives from it, atomically. That is one operation,
- * or for a large document a transaction of its own, which can pause.
+ * or for a large document a statement of a transaction, which can pause.
  */
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { firstDocument } from "./document-cursor.ts";
@@ -29,7 +29,7 @@ export function changeFirstMatch<T extends object>(
   context: SessionCallContext,
   { request, updateBytes, mayPause, change }: FirstMatchChange<T>,
 ): MaybePromise<T> {
-  const canSlice = mayPause && canUseOwnTransaction(documents, context);
+  const canSlice = mayPause && !context.isAtomic;
   const find = (own: SessionCallContext) =>
     firstDocument(documents.find(own, { ...request, limit: 1 }));
   const small = documents.atomically(context, request.bucket, (own) => {
@@ -40,16 +40,8 @@ export function changeFirstMatch<T extends object>(
   });
   return andThen(small, (result) => {
     if (result !== undefined) return result;
-    return documents.atomicallyInSlices(context, request.bucket, (own) => {
-      return andThen(find(own), (found) => change(own, found, !own.isAtomic));
+    return documents.atomicallyInSlices(context, request.bucket, (own, pauses) => {
+      return andThen(find(own), (found) => change(own, found, pauses));
     });
   });
-}
-
-/** With several shards, atomicallyInSlices() does not pause. */
-export function canUseOwnTransaction(
-  documents: DocumentService,
-  context: SessionCallContext,
-): boolean {
-  return context.isAutocommit && documents.shardParts.parts.buckets.router === undefined;
 }

@@ -68,6 +68,12 @@ export interface RoutableDocumentOperations {
  */
 export type AtomicCallback<T> = (context: SessionCallContext) => MaybePromise<T>;
 
+/** Like `AtomicCallback`. Without `mayPause`, it must wait for nothing but its calls. */
+export type SlicedAtomicCallback<T> = (
+  context: SessionCallContext,
+  mayPause: boolean,
+) => MaybePromise<T>;
+
 export interface WriteBatchTask<T> {
   readonly run: () => MaybePromise<T>;
   /** Whether the client waits for the result. */
@@ -99,6 +105,12 @@ export interface DocumentRouter {
     bucket: string,
     work: AtomicCallback<T>,
   ): MaybePromise<T>;
+  /** Returns undefined, and has written nothing, if the work must run without pauses. */
+  tryInSlices<T>(
+    context: SessionCallContext,
+    bucket: string,
+    work: AtomicCallback<T>,
+  ): MaybePromise<{ readonly value: T } | undefined>;
   transactionsOf(session: Session, namespace?: string): DocumentTransactionControl;
   outcomeOf: TransactionControl["outcomeOf"];
   joinTransaction(context: SessionCallContext, address: TransactionAddress): SessionCallContext;

@@ -38,6 +38,7 @@ import { BucketManager } from "./bucket-manager.ts";
 import { BucketChangeFeed, ChangeFeedNotifier } from "./change-feeds.ts";
 import type {
   AtomicCallback,
+  SlicedAtomicCallback,
   WriteBatchTask,
   RoutableDocumentOperations,
   DocumentRouter,
@@ -323,22 +324,26 @@ export class DocumentService extends BucketDefinitionService {
   }
 
   /**
-   * Works like atomically() for much work, which pauses in a transaction of its own if it can. The
-   * client's later calls must wait for the result.
+   * Works like atomically() for much work, which pauses if it can: in the caller's transaction, or in
+   * one of its own. The client's later calls must wait for the result.
    */
   atomicallyInSlices<T>(
     context: SessionCallContext,
     bucket: string,
-    work: AtomicCallback<T>,
+    work: SlicedAtomicCallback<T>,
   ): MaybePromise<T> {
     const { buckets, shard } = this.#parts;
-    const atOnce = () => this.atomically(context, bucket, work);
-    const isAlone = buckets.router === undefined && shard.retryPriorities.exclusive === undefined;
-    if (!isAlone || !context.isAutocommit) return atOnce();
-    const tried = tryInOwnTransaction(this.#parts, context, async (transaction) => {
-      return work(context.inTransaction(transaction));
-    });
-    return tried.then((result) => (result ? result.value : andThen(context.room(), atOnce)));
+    const atOnce = () => this.atomically(context, bucket, (own) => work(own, false));
+    const sliced: AtomicCallback<T> = (own) => work(own, true);
+    const priority = context.transaction?.priority ?? shard.retryPriorities.exclusive;
+    if (context.isAtomic || priority !== undefined) return atOnce();
+    if (!buckets.router && !context.isAutocommit) return context.asOneStatement(sliced);
+    const tried = buckets.router
+      ? buckets.router.tryInSlices(context, bucket, sliced)
+      : tryInOwnTransaction(this.#parts, context, async (own) =>
+          sliced(context.inTransaction(own)),
+        );
+    return andThen(tried, (result) => (result ? result.value : andThen(context.room(), atOnce)));
   }
 
   /**

@@ -11,7 +11,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 
-const ATTEMPTS_MAX = 3;
+export const OWN_TRANSACTION_ATTEMPTS_MAX = 3;
 
 export interface OwnTransactionDependencies {
   readonly shard: Shard;
@@ -43,7 +43,7 @@ export function tryInOwnTransaction<T>(
     return context.write(operation);
   };
   return shard.longWrites.run(async () => {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < OWN_TRANSACTION_ATTEMPTS_MAX; attempt++) {
       let transaction: InteractiveTransaction | undefined;
       try {
         // Earlier calls that are waiting for room go first.

@@ -7,10 +7,12 @@
  * further step throws the reason. No step is committed alone, joins the session's next transaction,
  * or runs in the namespace that the session has entered since.
  */
-import { CronosError, isCronosError } from "../../base/errors.ts";
+import { must } from "../../base/assert.ts";
+import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { PendingWrites } from "../../shard/batch.ts";
-import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { InteractiveTransaction, MultiStepSavepoint } from "../../shard/interactive.ts";
+import { isInternalError } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -37,6 +39,8 @@ export interface SessionCallContextOptions {
   readonly namespace: CachedNamespaceResolver;
   readonly transaction: InteractiveTransaction | undefined;
   readonly snapshot?: DurableSnapshot;
+  /** Runs each write of asOneStatement(). */
+  readonly inStatement?: MultiStepSavepoint["write"];
   /** The value of SessionState.resets when the call started. */
   readonly resets: number;
   /** The call started after its session was closed, so it must not write. */
@@ -176,8 +180,40 @@ export class SessionCallContext {
   write<T>(operation: (tx: Transaction) => T): T {
     this.completePausedReads();
     const transaction = this.#state.operation ?? this.transaction;
-    if (transaction !== undefined) return transaction.savepoint(() => operation(transaction));
-    return this.#commitAlone(operation);
+    if (transaction === undefined) return this.#commitAlone(operation);
+    const { inStatement } = this.#binding;
+    const run = (): T => operation(transaction);
+    return inStatement ? inStatement(() => transaction.savepoint(run)) : transaction.savepoint(run);
+  }
+
+  /**
+   * Runs calls of the transaction that may pause, and undoes all their writes on this shard if `work`
+   * fails. `work` must not catch their errors, and the transaction's later calls must wait for it.
+   */
+  async asOneStatement<T>(work: (context: SessionCallContext) => T | Promise<T>): Promise<T> {
+    const transaction = must(this.transaction);
+    const savepoint = transaction.longSavepoint();
+    let depth = 0;
+    const inStatement: MultiStepSavepoint["write"] = (run) => {
+      try {
+        return depth++ === 0 ? savepoint.write(run) : run();
+      } finally {
+        depth--;
+      }
+    };
+    try {
+      return await work(new SessionCallContext(this.#state, { ...this.#binding, inStatement }));
+    } catch (error) {
+      if (isInternalError(error)) transaction.end(toCronosError(error));
+      savepoint.undo(error);
+      throw error;
+    }
+  }
+
+  /** Long savepoints cannot be nested, so within asOneStatement() the undoing is left to it. */
+  longSavepoint(): MultiStepSavepoint {
+    const write = this.#binding.inStatement;
+    return write ? { write, undo: () => {} } : must(this.transaction).longSavepoint();
   }
 
   completePausedReads(): void {

@@ -58,7 +58,7 @@ export function writeInOpenTransaction<T>(
 ): T | Promise<T> {
   const transaction = must(context.transaction);
   context.completePausedReads();
-  const savepoint = transaction.longSavepoint();
+  const savepoint = context.longSavepoint();
   let steps: Steps<T> | undefined;
   const advance = (isLast: boolean): IteratorResult<undefined, T> => {
     transaction.completePausedWrite = undefined;

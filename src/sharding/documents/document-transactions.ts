@@ -4,12 +4,14 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
+import { OWN_TRANSACTION_ATTEMPTS_MAX } from "../../engine/documents/own-transaction.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import {
   convertAbortToNotRunError,
   abortReasonProcessDown,
+  isOutcomeUnknown,
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
@@ -128,4 +130,40 @@ export async function transactWithRetries<T>(
   } finally {
     coordinator.close();
   }
+}
+
+/**
+ * Works like tryInOwnTransaction() on any shards. Each attempt has a new session, because the
+ * priority of a retry would expire while `work` pauses.
+ */
+export async function tryInCrossShardTransaction<T>(
+  host: DocumentShardDependencies,
+  outer: SessionCallContext,
+  work: (context: SessionCallContext) => MaybePromise<T>,
+): Promise<{ readonly value: T } | undefined> {
+  await outer.settled();
+  let scope: SnapshotScope = "none";
+  for (let attempt = 0; attempt < OWN_TRANSACTION_ATTEMPTS_MAX; attempt++) {
+    const session = host.openSession();
+    session.enterNamespace(outer.namespaceName);
+    const coordinator = new CrossShardCoordinator(host, session);
+    try {
+      await coordinator.begin(false, scope);
+      const value = await work(session.context);
+      await coordinator.end();
+      return { value };
+    } catch (error) {
+      if (isCronosError(error, "CONFLICT")) continue;
+      const isLimit = isCronosError(error, "TOO_LARGE") || isCronosError(error, "OVERLOADED");
+      if (isLimit && !isOutcomeUnknown(error)) break;
+      // An error can reveal a write that is not durable yet.
+      outer.seeNewest();
+      // Separate snapshots can show a document on both its old and its new shard.
+      if (!isCronosError(error, "ALREADY_EXISTS") || coordinator.isAligned) throw error;
+      scope = "all";
+    } finally {
+      coordinator.close();
+    }
+  }
+  return undefined;
 }

@@ -12,6 +12,7 @@ import {
 import { CallGate } from "../../engine/common/call-gate.ts";
 import { DocumentLocks } from "../../engine/documents/document-locks.ts";
 import { DocumentQueryExecutor } from "../../engine/documents/document-query-executor.ts";
+import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 
@@ -186,5 +187,29 @@ for (const shard of [0, 1]) {
     ]);
     assert.equal((await db.all.until(calls))[2], 599);
     assert.equal((await db.find("b", { filter: { v: 2 } })).length, 1);
+  });
+}
+
+for (const shard of [0, 1]) {
+  test(`BUCKET commands on large documents of shard ${shard} pause, and are atomic`, async (t) => {
+    const db = await BucketShards.start(t, { count: 2 });
+    const pad = "x".repeat(600_000);
+    await db.run({ createIndexes: "b", indexes: [{ key: { n: 1 }, name: "n", unique: true }] });
+    await db.move("b", shard);
+    await db.run({ insert: "b", documents: [1, 2].map((n) => ({ _id: n, n, pad })) });
+    const unpaused = t.mock.method(IndexKeyExtractor.prototype, "keysOf").mock;
+    const client = db.all.connect(0);
+    const ask = (...command: string[]) => db.all.until(client.call(command));
+    const add = '{"$inc": {"n": 10}}';
+    assert.match(String(await ask("BUCKET.UPDATE", "b", "{}", '{"$set": {"n": 9}}')), /DUPLICATE/);
+    await ask("BUCKET.UPDATE", "b", "{}", add);
+    await ask("BEGIN");
+    await ask("BUCKET.UPDATE", "b", "{}", add);
+    await ask("COMMIT");
+    const modify = ["BUCKET.FINDANDMODIFY", "b", '{"_id": 2}', add, "PROJECTION", '{"n": 1}'];
+    await ask(...modify);
+    assert.equal(unpaused.callCount(), 0);
+    await db.all.until(Promise.all([0, 1, 0, 1, 0].map((at) => db.all.connect(at).call(modify))));
+    assert.deepEqual(await db.find("b", { projection: { n: 1, _id: 0 } }), [{ n: 21 }, { n: 82 }]);
   });
 }

@@ -40,7 +40,11 @@ import { BucketTrafficTracker } from "./bucket-traffic.ts";
 import { CatalogReplicator } from "./catalog-replicator.ts";
 import { ChangeStreamOutbox } from "./change-outbox.ts";
 import { sumOf } from "./divided-bucket-reader.ts";
-import { createCoordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
+import {
+  createCoordinatedTransaction,
+  transactWithRetries,
+  tryInCrossShardTransaction,
+} from "./document-transactions.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { ChangeHistoryStarter } from "./change-history-starter.ts";
 import { ChangeFeedRouter } from "./change-feed-router.ts";
@@ -197,6 +201,20 @@ export class ShardedDocumentService implements DocumentRouter {
         return traffic.asOneCommand(() => context.atomically(() => expectSync(work(context))));
       if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
       return this.#routes.abortIfPartial(context, () => work(context));
+    });
+  }
+
+  tryInSlices<T>(
+    context: SessionCallContext,
+    name: string,
+    work: AtomicCallback<T>,
+  ): MaybePromise<{ readonly value: T } | undefined> {
+    return this.#routes.retrying(context, name, async () => {
+      const { bucket = {} } = this.#routes.find(context, name) ?? {};
+      if (context.isAutocommit) return tryInCrossShardTransaction(this.#host, context, work);
+      const isHere = this.#host.links.own === META_SHARD && isOnlyOnShard(bucket, META_SHARD);
+      if (isHere) return { value: await context.asOneStatement(work) };
+      return { value: await this.#routes.abortIfPartial(context, () => work(context)) };
     });
   }
 

@@ -4,10 +4,7 @@
  */
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import {
-  canUseOwnTransaction,
-  OWN_TRANSACTION_BYTES_MIN,
-} from "../../../engine/documents/change-first-match.ts";
+import { OWN_TRANSACTION_BYTES_MIN } from "../../../engine/documents/change-first-match.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import { LARGE_DOCUMENT_BYTES } from "../../../engine/documents/large-write-preparer.ts";
 import {
@@ -144,12 +141,11 @@ export class UpdateOrDeleteCursor implements BucketCursor {
     if (found.length <= 1 && readsDocuments !== true) return change(context, found, true);
     const service = client.server.engine.documents;
     const bytes = found.reduce((sum, { length }) => sum + length + updateBytes, 0);
-    if (bytes < OWN_TRANSACTION_BYTES_MIN || !canUseOwnTransaction(service, context))
-      return undefined;
-    return service.atomicallyInSlices<readonly BsonValue[]>(context, bucket, (inner) => {
+    if (bytes < OWN_TRANSACTION_BYTES_MIN) return undefined;
+    return service.atomicallyInSlices<readonly BsonValue[]>(context, bucket, (inner, mayPause) => {
       const current = readsDocuments === true ? this.#readAgain(inner, found) : found;
       return andThen(current, (documents) => {
-        if (inner.isAtomic) return change(inner, documents, false);
+        if (!mayPause) return change(inner, documents, false);
         const parts = isolateLarge(documents, updateBytes);
         const ids = mapAsyncInSlices(client.server.clock, parts, (part) =>
           change(inner, part, true),

@@ -58,3 +58,24 @@ bucketScenario(
     assert.deepEqual(await client.find("b", {}, "PROJECTION", { list: 1 }), [{ list: [9, 3] }]);
   },
 );
+
+bucketScenario(
+  "after BEGIN, a paused BUCKET.UPDATE that fails undoes only itself",
+  async (client) => {
+    await client.ask("BUCKET.CREATE", "b", "INDEXES", { n: { bson_type: "int32", unique: true } });
+    await client.ask("BUCKET.INSERT", "b", "DOCS", { a, n: 1 }, { a, n: 2 });
+    const unpaused = mock.method(IndexKeyExtractor.prototype, "keysOf").mock;
+    try {
+      await client.ask("BEGIN");
+      await client.ask("BUCKET.UPDATE", "b", {}, { $inc: { n: 2 } });
+      const refused = await client.ask("BUCKET.UPDATE", "b", {}, { $set: { n: 9, more: 1 } });
+      assert.match(String(refused), /DUPLICATEKEY/);
+      await client.ask("BUCKET.FINDANDMODIFY", "b", { n: 4 }, { $inc: { n: 1 } });
+      await client.ask("COMMIT");
+      assert.equal(unpaused.callCount(), 0);
+      assert.deepEqual(await client.find("b", {}, "PROJECTION", { a: 0 }), [{ n: 3 }, { n: 5 }]);
+    } finally {
+      unpaused.restore();
+    }
+  },
+);
