@@ -68,8 +68,8 @@ export function insertDocuments(
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const { documents, pausesIfLarge, isAtomic } = request;
-  const mayPrepare =
-    pausesIfLarge && (isAtomic !== true || documents.length === 1 || request.mayPause === true);
+  const mayPause = request.mayPause ?? context.transaction !== undefined;
+  const mayPrepare = pausesIfLarge && (isAtomic !== true || documents.length === 1 || mayPause);
   if (!mayPrepare || !documents.some(isLarge)) return runInsert(deps, context, request);
   const { buckets, shard } = deps;
   const preparer = new LargeWritePreparer(deps, context, request);

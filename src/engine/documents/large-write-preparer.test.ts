@@ -226,3 +226,28 @@ test("expiry computes keys in steps, and keeps a document that was renewed meanw
     t.mock.reset();
   }
 });
+
+test("pipelines, insertMany() and statements on several documents prepare their keys", async (t) => {
+  const { bucket, engine, write } = await fixture(t);
+  await bucket.createIndex({ a: 1 });
+  const unpaused = watchUnpausedKeys(t);
+  await bucket.insertMany([2, 3].map((_id) => ({ _id, a: zeros, pad: "x".repeat(500_000) })));
+  await bucket.updateOne({ _id: 1 }, [{ $set: { a: [0] } }]);
+  await bucket.updateMany({}, [{ $set: { a: { $concatArrays: ["$a", [5]] } } }]);
+  const own = engine.openSession();
+  await own.begin();
+  await write(addToAll, { filter: new Map(), isMulti: true }, own);
+  await own.commit(own.transaction ?? assert.fail());
+  assert.equal(unpaused(), 0);
+  assert.deepEqual(await Promise.all([0, 1, 5, 6].map((a) => bucket.count({ a }))), [0, 3, 0, 3]);
+});
+
+test("a pipeline keeps a change that was made while it computed the keys", async (t) => {
+  const { bucket, clock, write, state } = await fixture(t);
+  await bucket.createIndex({ a: 1 });
+  await Promise.all([
+    duringKeys(t, clock, () => write(count, { pausesIfLarge: false })),
+    bucket.updateOne({ _id: 1 }, [{ $set: { a: [{ $add: ["$n", 4] }] } }]),
+  ]);
+  assert.deepEqual(await state(), [{ n: 1, a: "5" }]);
+});

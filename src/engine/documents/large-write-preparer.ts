@@ -4,6 +4,7 @@
  * are used only if the document and the bucket's definition are still the same, so the write stays
  * one atomic operation. See docs/design/queries.md.
  */
+import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
@@ -27,7 +28,7 @@ import { continueStepsInTransaction } from "../sessions/transaction-pauses.ts";
 import type { BucketManager } from "./bucket-manager.ts";
 import type { BaseBucketRequest, MaybePromise } from "./documents-api.ts";
 import { andThen } from "./maybe-promise.ts";
-import type { CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
+import type { CompiledUpdateOrDelete, MatchedDocument } from "./pausable-evaluator.ts";
 import { runInTimeSlices } from "./slow-values.ts";
 
 export const LARGE_DOCUMENT_BYTES = 128 * 1024;
@@ -80,7 +81,7 @@ export class LargeWritePreparer {
     this.#request = request;
   }
 
-  get #mayPause(): boolean {
+  get mayPause(): boolean {
     const { isAtomic, transaction } = this.#context;
     if (!this.#request.pausesIfLarge || isAtomic || this.#pauses >= PAUSES_MAX) return false;
     // A change of the shard key must lock the document in the step in which it reads it.
@@ -105,9 +106,8 @@ export class LargeWritePreparer {
     update: CompiledUpdate | undefined,
     document: Buffer,
   ): PreparedWrite | undefined {
-    const known = this.#prepared;
-    if (known?.bucket === bucket && known.document.equals(document)) return known;
-    if (!this.#mayPause) return undefined;
+    if (this.#isPrepared(bucket, document)) return this.#prepared;
+    if (!this.mayPause) return undefined;
     const row = documentRowKey(bucket, document);
     if (this.#context.isAutocommit && this.#deps.buckets.locks.hasQueue(row))
       throw new PreparationNeeded(
@@ -118,9 +118,31 @@ export class LargeWritePreparer {
     return this.#prepared;
   }
 
+  /** Prepares the index keys for the result of a pipeline. It can throw PreparationNeeded. */
+  prepareComputed(
+    bucket: Bucket,
+    { update }: CompiledUpdateOrDelete,
+    match: MatchedDocument,
+  ): MatchedDocument {
+    if (!this.#isPrepared(bucket, match.document)) {
+      if (!this.mayPause) return match;
+      const computed = { ...must(update), apply: () => match.applied?.changed };
+      finishOrAbort(
+        this.#prepare(bucket, computed, match.document),
+        documentRowKey(bucket, match.document),
+      );
+    }
+    const { document, update: known } = must(this.#prepared);
+    return { document, applied: { changed: known?.apply(document) } };
+  }
+
+  #isPrepared(bucket: Bucket, document: Buffer): boolean {
+    return this.#prepared?.bucket === bucket && this.#prepared.document.equals(document);
+  }
+
   /** Prepares the index keys of new documents. It can throw PreparationNeeded. */
   prepareInsert(bucket: Bucket, documents: readonly Buffer[]): void {
-    if (this.#mayPause) finishOrAbort(this.#prepareInsert(bucket, documents));
+    if (this.mayPause) finishOrAbort(this.#prepareInsert(bucket, documents));
   }
 
   /** Must be called when a write of several documents has made progress. */
@@ -226,6 +248,14 @@ export class LargeWritePreparer {
       (this.#inserted ??= new WeakSet()).add(document);
     }
   }
+}
+
+export function isLargePipelineResult(
+  { update }: CompiledUpdateOrDelete,
+  { document, applied }: MatchedDocument,
+): boolean {
+  if (update?.hasExpressions !== true || applied?.changed === undefined) return false;
+  return Math.max(document.length, applied.changed.document.length) >= LARGE_DOCUMENT_BYTES;
 }
 
 function finishOrAbort(steps: Pausable<void>, row?: Key): void {

@@ -4,7 +4,6 @@
  * checking each document against the filter again. Transactions also work in batches, and fail as a
  * whole if a later batch fails.
  */
-import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { mapInSteps, sortInSteps } from "../../base/steps.ts";
@@ -24,7 +23,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
-import { PreparationNeeded } from "./large-write-preparer.ts";
+import { isLargePipelineResult, PreparationNeeded } from "./large-write-preparer.ts";
 import type { LargeWritePreparer } from "./large-write-preparer.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
@@ -148,7 +147,8 @@ function modifyUnlocked(
       const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : TIME_SLICE_MS);
       const isLate = (): boolean => clock.monotonic() > deadline;
       const isTooMuch = (count: number, bytes: number): boolean => {
-        return !isInTransaction && (count > BATCH_DOCUMENTS || bytes > BATCH_BYTES);
+        if (!isInTransaction) return count > BATCH_DOCUMENTS || bytes > BATCH_BYTES;
+        return bytes > BATCH_BYTES && modification.preparer.mayPause;
       };
       const find = (): readonly Buffer[] => {
         return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
@@ -167,7 +167,10 @@ function modifyUnlocked(
           found = [large.document];
         }
       }
-      const matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found));
+      let matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found));
+      const match = matches.length === 1 ? matches[0] : undefined;
+      if (match !== undefined && isLargePipelineResult(prepared, match))
+        matches = [preparer.prepareComputed(bucket, prepared, match)];
       return change(deps, tx, { modification, bucket, prepared, matches });
     });
   } catch (error) {
@@ -345,7 +348,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async #writeInTransaction(keys: readonly Key[]): Promise<number> {
-    const savepoint = must(this.#context.transaction).longSavepoint();
+    const savepoint = this.#context.longSavepoint();
     let at = 0;
     try {
       while (at < keys.length) {
@@ -532,6 +535,11 @@ class TimeSlicedUpdateOrDelete {
         const match = isOver ? workBudgetExceeded : this.#evaluator.evaluate(document, judge);
         if (match === workBudgetExceeded) {
           done = at;
+          break;
+        }
+        if (match !== undefined && isLargePipelineResult(prepared, match)) {
+          if (at === 0) matches.push(preparer.prepareComputed(bucket, prepared, match));
+          done = Math.max(at, 1);
           break;
         }
         if (match !== undefined) {

@@ -1,5 +1,6 @@
 /** Lets an insertMany() of many documents run in time slices. It stores all of them or none. */
 import type { CallGate } from "../../common/call-gate.ts";
+import { OWN_TRANSACTION_BYTES_MIN } from "../change-first-match.ts";
 import type { BucketCall } from "./bucket-call-executor.ts";
 import { documentsIn, encodeReply } from "./run-call.ts";
 import type { BucketCallContext } from "./run-call.ts";
@@ -26,12 +27,21 @@ export function insertInSlices(
   if (shard.retryPriorities.exclusive !== undefined) return undefined;
   const given = documentsIn(args);
   const isRouted = buckets.router !== undefined;
-  const mayPause = !isRouted || given.length >= ROUTED_DOCUMENTS_MIN;
+  const hasLarge = given.some(({ length }) => length >= OWN_TRANSACTION_BYTES_MIN);
+  const mayPause = !isRouted || hasLarge || given.length >= ROUTED_DOCUMENTS_MIN;
+  const after: CallGate["after"] = (ready, call) => {
+    return gate.after(ready, (value) => {
+      // A write would create a namespace that has been removed during the pause.
+      void context.namespace;
+      return call(value);
+    });
+  };
   const request = {
     bucket,
     documents: given,
     isAtomic: true,
     mayPause,
+    pausesIfLarge: isRouted ? mayPause : { after },
     ...(!isRouted && { gate }),
   };
   const insert = async (): Promise<Buffer> => {
