@@ -483,16 +483,16 @@ export class Engine implements SliceableDatabase, StatsSource {
     return this.close();
   }
 
-  close(options?: CloseOptions, gate?: CallGate): Promise<void> {
-    return (this.#closing ??= this.#close(parseCloseTimeoutMs(options), gate));
+  close(options?: CloseOptions): Promise<void> {
+    return (this.#closing ??= this.#close(parseCloseTimeoutMs(options)));
   }
 
-  async #close(timeoutMs: number, gate: CallGate | undefined): Promise<void> {
+  async #close(timeoutMs: number): Promise<void> {
     // Running handlers and transactions may use any service, so they must finish first.
     const busy = [
       this.#services.events.stopWorkers(timeoutMs),
       this.#transactions.finished(timeoutMs),
-      gate && this.#services.buckets.drained(gate, timeoutMs),
+      this.#services.buckets.drained(timeoutMs),
     ];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
     this.stopReports?.();

@@ -1,4 +1,5 @@
 /** Implements `db.jobs`. A job is an event with a JSON payload, and its topic is its type. */
+import { inOwnSequence } from "../engine/common/call-sequence.ts";
 import { checkShape, functionShape, objectShape } from "../engine/common/shape.ts";
 import { checkIdFormat, unknownBatchError } from "../engine/events/batch-queries.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
@@ -100,7 +101,7 @@ function planOf<In>(
           await JobRunContext.flush(run)?.catch(() => {});
           throw error;
         };
-        const result = work.handler(data, run);
+        const result = inOwnSequence(() => work.handler(data, run));
         return isThenable(result) ? Promise.resolve(result).then(finish, fail) : finish(result);
       });
     },

@@ -19,8 +19,6 @@ const SLICE_CALLS_MAX = 1_000;
 /** Called when the gate gets a state that later calls need, and when it has none again. */
 type GateListener = (gate: CallGate, isIdle: boolean) => void;
 
-let lastClient = 0;
-
 export class CallGate {
   readonly #clock: SchedulerClock;
   readonly #onChange: GateListener | undefined;
@@ -28,7 +26,6 @@ export class CallGate {
   #priorityLane: CallGate | undefined;
   /** For a priority lane, the gate that it belongs to. */
   #main: CallGate | undefined;
-  #client: string | undefined;
   #holds = 0;
   #documentWrites = 0;
   /** Whether a waiting call is starting. What it calls in turn is a part of it. */
@@ -48,9 +45,9 @@ export class CallGate {
     return this.#waiting.size > 0;
   }
 
-  /** Identifies the calls of this process that keep their order among each other. */
-  get client(): string {
-    return (this.#client ??= String(++lastClient));
+  /** The sequence of a call made now (call-sequence.ts). It is unknown for a remote client. */
+  get sequence(): number | undefined {
+    return undefined;
   }
 
   /**

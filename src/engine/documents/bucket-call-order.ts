@@ -1,9 +1,9 @@
 /**
- * Keeps a client's calls on a bucket behind its write that has paused, for example in a long search.
- * Such a write can take minutes, so it does not hold the client's own gate, which would also delay
- * jobs. See docs/design/call-order.md.
+ * Keeps the calls of a sequence (common/call-sequence.ts) on a bucket behind its write that has
+ * paused, for example in a long search. Such a write can take minutes, so the client's other calls
+ * must not wait for it. See docs/design/call-order.md.
  *
- * Each call needs a context of its own, from SessionCallContext.ofClient().
+ * Each call needs a context of its own, from SessionCallContext.inSequence().
  */
 import { getOrCreate } from "../../base/maps.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
@@ -26,7 +26,7 @@ export class BucketCallOrder {
 
   /** Returns the gate that a call must pass, or undefined if the call may start now. */
   gateFor(context: SessionCallContext, bucket: string, isWrite: boolean): CallGate | undefined {
-    if (this.#gates.size === 0 || context.client === undefined) return undefined;
+    if (this.#gates.size === 0 || context.sequence === undefined) return undefined;
     // An exclusive transaction blocks the paused write, and its function may be awaiting this read.
     if (!isWrite && this.#shard.retryPriorities.exclusive !== undefined) return undefined;
     return this.#gates.get(keyOf(context, bucket));
@@ -35,7 +35,7 @@ export class BucketCallOrder {
   /** Returns the result of a write. If that is a promise, later calls wait until it has settled. */
   hold<T>(context: SessionCallContext, bucket: string, result: T): T {
     if (!(result instanceof Promise)) return result;
-    if (context.client === undefined || this.#released.has(context)) return result;
+    if (context.sequence === undefined || this.#released.has(context)) return result;
     const key = keyOf(context, bucket);
     const gate = getOrCreate(this.#gates, key, () => {
       return new CallGate(this.#clock, (_, isIdle) => void (isIdle && this.#gates.delete(key)));
@@ -58,11 +58,11 @@ export class BucketCallOrder {
     this.#releases.get(context)?.();
   }
 
-  /** Returns a promise if calls of the client are waiting. It resolves when they have run. */
-  drained(client: string): Promise<unknown> | undefined {
-    const ends = [...this.#gates]
-      .filter(([key, gate]) => key.startsWith(`${client}\0`) && gate.hasWaitingCalls)
-      .map(([, gate]) => gate.pass(async () => {}));
+  /** Returns a promise if calls are waiting. It resolves when they have run. */
+  drained(): Promise<unknown> | undefined {
+    const ends = [...this.#gates.values()]
+      .filter((gate) => gate.hasWaitingCalls)
+      .map((gate) => gate.pass(async () => {}));
     return ends.length === 0 ? undefined : Promise.all(ends);
   }
 }
@@ -79,6 +79,6 @@ export function writeInTurn<T>(
   });
 }
 
-function keyOf({ client, namespaceName }: SessionCallContext, bucket: string): string {
-  return `${client}\0${namespaceName}\0${bucket}`;
+function keyOf({ sequence, namespaceName }: SessionCallContext, bucket: string): string {
+  return `${sequence}\0${namespaceName}\0${bucket}`;
 }

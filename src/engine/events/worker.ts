@@ -16,6 +16,7 @@ import { WORKER_GROUP_NAME_DEFAULT } from "../../models/events/results/event-res
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, detachFromTrace } from "../../ports/tracing.ts";
+import { inOwnSequence } from "../common/call-sequence.ts";
 import { checkShape, objectWithFields, numberShape, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
@@ -231,7 +232,7 @@ export class Worker implements EventWorker {
   #callHandler(event: InProgressDelivery): unknown {
     const { timeoutMs } = this.#options;
     // The event doubles as the context, so its signal is created only if the handler reads it.
-    const work = this.#deps.clock.handle(() => this.#handler(event, event));
+    const work = this.#deps.clock.handle(() => inOwnSequence(() => this.#handler(event, event)));
     return timeoutMs === undefined ? work : this.#withTimeout(timeoutMs, event, work);
   }
 

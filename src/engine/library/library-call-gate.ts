@@ -3,6 +3,7 @@ import { pacerOf } from "../../ports/call-pacer.ts";
 import type { CallPacer } from "../../ports/call-pacer.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
 import { CallGate } from "../common/call-gate.ts";
+import { currentSequence } from "../common/call-sequence.ts";
 import { isInReservingTransaction } from "./transaction-limiter.ts";
 
 export class LibraryCallGate extends CallGate {
@@ -21,8 +22,9 @@ export class LibraryCallGate extends CallGate {
     return super.isOpen || (isInReservingTransaction() && this.priorityLane.isOpen);
   }
 
-  override get client(): string {
-    return isInReservingTransaction() ? this.priorityLane.client : super.client;
+  /** The two lanes never share a sequence, because a write may be waiting for the reservation. */
+  override get sequence(): number {
+    return isInReservingTransaction() ? -currentSequence() : currentSequence();
   }
 
   override enter(start: () => void): void {

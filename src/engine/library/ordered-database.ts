@@ -38,7 +38,6 @@ export interface SliceableDatabase extends EmbeddedDatabase {
   bucket<T extends object>(name: string, gate?: CallGate): BucketApi<T>;
   zmap(name?: string, gate?: CallGate): ZMapApi;
   transact<T>(operation: (tx: SyncTransactionWithoutJobs) => T, gate?: CallGate): Promise<T>;
-  close(options?: CloseOptions, gate?: CallGate): Promise<void>;
 }
 
 interface Target {
@@ -136,7 +135,7 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
   const keysOf = memoized(() => {
     return orderedKeys({ gate, api: db.namespace(globalNamespace.name, gate).keys });
   });
-  const close = (options?: CloseOptions): Promise<void> => gate.pass(() => db.close(options, gate));
+  const close = (options?: CloseOptions): Promise<void> => gate.pass(() => db.close(options));
   return {
     clock: db.clock,
     get commandItemsMax() {

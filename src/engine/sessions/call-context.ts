@@ -50,15 +50,15 @@ export interface SessionCallContextOptions {
 export class SessionCallContext {
   /** The call's transaction, which may have ended. If undefined, each write commits by itself. */
   readonly transaction: InteractiveTransaction | undefined;
-  /** The client whose calls on a bucket keep their order (documents/bucket-call-order.ts). */
-  readonly client: string | undefined;
+  /** The sequence whose calls on a bucket keep their order (documents/bucket-call-order.ts). */
+  readonly sequence: number | undefined;
   readonly #state: SessionState;
   readonly #binding: SessionCallContextOptions;
   /** The last result of inNamespace(), so that a loop resolves its namespace only once. */
   #sibling: SessionCallContext | undefined;
 
-  constructor(state: SessionState, binding: SessionCallContextOptions, client?: string) {
-    this.client = client;
+  constructor(state: SessionState, binding: SessionCallContextOptions, sequence?: number) {
+    this.sequence = sequence;
     this.transaction = binding.transaction;
     this.#state = state;
     this.#binding = binding;
@@ -88,9 +88,9 @@ export class SessionCallContext {
     return new SessionCallContext(this.#state, { ...this.#binding, transaction });
   }
 
-  /** A new context for one call of a client. The contexts that are derived from it have no client. */
-  ofClient(client: string): SessionCallContext {
-    return new SessionCallContext(this.#state, this.#binding, client);
+  /** A new context for one call of a sequence. Contexts derived from it have no sequence. */
+  inSequence(sequence: number): SessionCallContext {
+    return new SessionCallContext(this.#state, this.#binding, sequence);
   }
 
   /** The context for a read of an earlier durable state. The caller releases the snapshot. */

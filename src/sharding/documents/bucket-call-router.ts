@@ -173,10 +173,7 @@ export class BucketCallRouter {
       context.seeNewest();
     traffic.count(bucket.id);
     const part = { context, bucket, address: undefined };
-    const result = runBucketCallOnLocalShard(this.host, part, call);
-    if (isWriteCall(call.name) && orderedClientOf(target) !== undefined)
-      this.host.parts.buckets.locks.callOrder.hold(context, bucket.name, result);
-    return result as MaybePromise<DocumentResultOf<Name>>;
+    return runBucketCallOnLocalShard(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
   }
 
   /** Runs a call of a transaction that has begun on the shard of its bucket. */
@@ -221,7 +218,6 @@ export class BucketCallRouter {
       namespace,
       bucketId: bucket.id,
       batch: batch?.id,
-      client: mode === undefined ? orderedClientOf(target) : undefined,
     };
     if (context.transaction !== undefined) return this.#inTransaction(context, shard, call);
     // Wait until the session's pending writes are durable, so that the target shard sees them and
@@ -366,11 +362,6 @@ export class BucketCallRouter {
     const now = this.host.parts.buckets.catalog.find(this.host.shard.tip, namespaceId, name);
     return now?.id === id && String(now.placement?.shards) === String(placement?.shards);
   }
-}
-
-/** On a divided bucket, even small writes can wait for other shards, so they keep no order. */
-function orderedClientOf({ context, bucket }: RoutedBucketContext): string | undefined {
-  return placementOf(bucket).shards.length === 1 ? context.client : undefined;
 }
 
 function mayWrite({ name, mode, request }: BucketShardCall): boolean {

@@ -8,7 +8,6 @@ import { memoize } from "../../base/maps.ts";
 import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { writeInTurn } from "../../engine/documents/bucket-call-order.ts";
 import type {
   AggregateRequest,
   DocumentCursor,
@@ -61,8 +60,6 @@ export interface RoutedBucketCall<
   readonly bucketId?: number | undefined;
   /** The id of the write batch that the call belongs to. See shard-write-batcher.ts. */
   readonly batch?: number | undefined;
-  /** The SessionCallContext.client of the calling process. */
-  readonly client?: string | undefined;
   readonly transaction?: TransactionAddress | undefined;
 }
 
@@ -182,9 +179,7 @@ export class BucketShardServer {
     const unseenSince = snapshot?.unseenSince ?? this.#host.parts.changes.pendingSince;
     let hasOpenedCursor = false;
     try {
-      const running = this.#inOrder(context, { from, call }, (own) => {
-        return this.#interruptible(from, id, () => this.#run(from, own, call));
-      });
+      const running = this.#interruptible(from, id, () => this.#run(from, context, call));
       if (isWrite && call.bucketId !== undefined) traffic.trackWrite(call.request.bucket, running);
       const result = running instanceof Promise ? await running : running;
       if (!hasCursor(call)) return result;
@@ -202,28 +197,6 @@ export class BucketShardServer {
       if (!hasOpenedCursor) snapshot?.view.release();
       if (!call.transaction && !call.batch && context.pending) await context.settled();
     }
-  }
-
-  /** Runs a call after the paused writes of its client. See bucket-call-order.ts. */
-  #inOrder(
-    shared: SessionCallContext,
-    { from, call }: { readonly from: number; readonly call: RoutedBucketCall },
-    run: (context: SessionCallContext) => MaybePromise<unknown>,
-  ): MaybePromise<unknown> {
-    if (call.client === undefined) return run(shared);
-    const { links, parts } = this.#host;
-    const { callOrder } = parts.buckets.locks;
-    const { bucket } = call.request;
-    const context = shared.ofClient(from === links.own ? call.client : `${from}:${call.client}`);
-    const isWrite = isWriteCall(call.name);
-    const start = () => (isWrite ? callOrder.hold(context, bucket, run(context)) : run(context));
-    const busy = callOrder.gateFor(context, bucket, isWrite);
-    if (busy === undefined) return start();
-    if (isWrite) return writeInTurn(busy, context, async () => start());
-    return busy.pass(async () => {
-      context.seeNewest();
-      return start();
-    });
   }
 
   #interruptible<T>(from: number, id: number, run: () => MaybePromise<T>): MaybePromise<T> {

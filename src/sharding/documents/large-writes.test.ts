@@ -175,22 +175,6 @@ test("an update of a large document pauses on its shard, and is applied once des
 });
 
 for (const shard of [0, 1]) {
-  test(`a client's calls do not overtake its long update on shard ${shard}`, async (t) => {
-    const db = await BucketShards.start(t, { count: 2 });
-    await db.run({ insert: "b", documents: keyedDocuments(600) });
-    await db.move("b", shard);
-    const bucket = db.all.engine(0).bucket("b", new CallGate(db.all.time));
-    const calls = Promise.all([
-      bucket.updateMany({}, { $set: { v: 1 } }),
-      bucket.updateOne({ _id: 599 }, { $set: { v: 2 } }),
-      bucket.count({ v: 1 }),
-    ]);
-    assert.equal((await db.all.until(calls))[2], 599);
-    assert.equal((await db.find("b", { filter: { v: 2 } })).length, 1);
-  });
-}
-
-for (const shard of [0, 1]) {
   test(`BUCKET commands on large documents of shard ${shard} pause, and are atomic`, async (t) => {
     const db = await BucketShards.start(t, { count: 2 });
     const pad = "x".repeat(600_000);

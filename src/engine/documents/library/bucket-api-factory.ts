@@ -69,10 +69,10 @@ export class BucketApiFactory {
     );
   }
 
-  /** Returns a promise if calls of the client wait behind a long write. The timeout is in real time. */
-  drained(gate: CallGate, timeoutMs: number): Promise<unknown> | undefined {
+  /** Returns a promise if calls wait behind a long write. The timeout is in real time. */
+  drained(timeoutMs: number): Promise<unknown> | undefined {
     const { callOrder } = this.#deps.documents.shardParts.parts.buckets.locks;
-    const drained = callOrder.drained(gate.client);
+    const drained = callOrder.drained();
     return drained && awaitWithTimeout(new RealClock(), timeoutMs, drained);
   }
 

@@ -38,6 +38,8 @@ export interface BucketCall<Name extends string = string> {
   readonly bucket: string;
   readonly operation: Name;
   readonly args: Buffer;
+  /** The sequence in which an embedded client made the call (common/call-sequence.ts). */
+  readonly sequence?: number | undefined;
 }
 
 export type BucketCursorCall = BucketCall<"find" | "aggregate">;

@@ -2,6 +2,7 @@
  * Implements the library's bucket objects. They convert plain values to and from BSON, and pass
  * each call to a local or remote `BucketCallExecutor`.
  */
+import { queueSequenceEnd } from "../../common/call-sequence.ts";
 import type {
   BucketApi,
   BucketScope,
@@ -50,7 +51,10 @@ export function createBucketApi<T extends object>(
 ): BucketApi<T> {
   const calls = new BucketCalls(async (encode) => {
     const { read, ...call } = encode();
-    return read(await source.call({ ...call, bucket }));
+    const reply = await source.call({ ...call, bucket });
+    // One fsync resumes many unrelated callers, whose next calls must not form one sequence.
+    queueSequenceEnd();
+    return read(reply);
   });
   const others: Pick<BucketApi<T>, "find" | "aggregate" | "watch"> = {
     find: (filter?: object, options?: object) => {

@@ -4,9 +4,16 @@ import type { CallGate } from "../../common/call-gate.ts";
 import type { BucketCallExecutor } from "./bucket-call-executor.ts";
 
 export function gatedBucketCalls(source: BucketCallExecutor, gate: CallGate): BucketCallExecutor {
+  // The sequence is read before the gate, which starts the waiting calls of many sequences together.
   return {
-    call: (call) => gate.paced(gate.pass(() => source.call(call))),
-    read: (call) => gatedIterator(gate, () => source.read(call)),
+    call: ({ bucket, operation, args }) => {
+      const call = { bucket, operation, args, sequence: gate.sequence };
+      return gate.paced(gate.pass(() => source.call(call)));
+    },
+    read: ({ bucket, operation, args }) => {
+      const call = { bucket, operation, args, sequence: gate.sequence };
+      return gatedIterator(gate, () => source.read(call));
+    },
     watch: (bucket, after) => gatedIterator(gate, () => source.watch(bucket, after)),
   };
 }

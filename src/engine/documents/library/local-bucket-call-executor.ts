@@ -72,13 +72,13 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     return this.#parts.buckets.locks.callOrder;
   }
 
-  #newContext(): SessionCallContext {
-    const { context, gate } = this.#deps;
-    return gate === undefined ? context : context.ofClient(gate.client);
+  #contextOf({ sequence }: BucketCall): SessionCallContext {
+    const { context } = this.#deps;
+    return sequence === undefined ? context : context.inSequence(sequence);
   }
 
   #readOne(call: BucketCall<BucketCallName>): Answer {
-    const context = this.#newContext();
+    const context = this.#contextOf(call);
     const run = (): Answer => {
       this.#seeEarlierWrites();
       return this.#run(context, call, false);
@@ -88,7 +88,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   }
 
   #write(call: BucketCall<BucketCallName>): Answer {
-    const context = this.#newContext();
+    const context = this.#contextOf(call);
     const defer = () => this.#writeLater(context, call);
     const delayed = defer() ?? this.#insertInSlices(context, call, defer);
     if (delayed !== undefined) return delayed;
@@ -101,7 +101,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     return room.then(() => defer() ?? run(false));
   }
 
-  /** Returns undefined unless the write must wait for the client's earlier calls on its bucket. */
+  /** Returns undefined unless the write must wait for earlier calls of its sequence. */
   #writeLater(context: SessionCallContext, call: BucketCall<BucketCallName>): LaterAnswer {
     const busy = this.#order.gateFor(context, call.bucket, true);
     if (busy === undefined) return undefined;
@@ -120,8 +120,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     { bucket, operation }: BucketCall,
     answer: Answer,
   ): Answer {
-    // An index is built in the background. With several shards, only the bucket's shard can tell
-    // whether the write has paused, so it holds the bucket.
+    // An index is built in the background. With several shards, even a small write returns a promise.
     if (operation === "createIndex" || this.#parts.buckets.router !== undefined) return answer;
     return this.#order.hold(context, bucket, answer);
   }
@@ -188,7 +187,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
 
   async *read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
     const { use } = this.#deps;
-    const context = this.#newContext();
+    const context = this.#contextOf(call);
     const isWrite = this.#deps.writes(call);
     const busy = this.#order.gateFor(context, call.bucket, isWrite);
     await (use.refusal() ?? busy?.pass(async () => use.refusal()));
