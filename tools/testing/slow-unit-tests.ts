@@ -45,6 +45,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/documents/plans.fuzz.test.ts",
   "src/engine/documents/query-resource-tracker.test.ts",
   "src/engine/documents/search-indexes.fuzz.test.ts",
+  "src/engine/documents/sliced-entry-writer.test.ts",
   "src/engine/documents/unique-indexes.fuzz.test.ts",
   "src/engine/events/atomic-event-change.test.ts",
   "src/engine/events/atomic-fired-change.test.ts",

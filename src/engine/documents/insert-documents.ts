@@ -73,6 +73,7 @@ export function insertDocuments(
   if (!mayPrepare || !documents.some(isLarge)) return runInsert(deps, context, request);
   const { buckets, shard } = deps;
   const preparer = new LargeWritePreparer(deps, context, request);
+  preparer.writesSeveral = documents.length > 1;
   let withIds: PreparedInsertRequest["withIds"];
   return preparer.run(() => {
     const { id } = buckets.namespaceToWrite(context);

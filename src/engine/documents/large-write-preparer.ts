@@ -29,6 +29,7 @@ import type { BucketManager } from "./bucket-manager.ts";
 import type { BaseBucketRequest, MaybePromise } from "./documents-api.ts";
 import { andThen } from "./maybe-promise.ts";
 import type { CompiledUpdateOrDelete, MatchedDocument } from "./pausable-evaluator.ts";
+import { SlicedEntryWriter } from "./sliced-entry-writer.ts";
 import { runInTimeSlices } from "./slow-values.ts";
 
 export const LARGE_DOCUMENT_BYTES = 128 * 1024;
@@ -73,7 +74,11 @@ export class LargeWritePreparer {
   #deadline: number | undefined;
   #prepared: PreparedWrite | undefined;
   #inserted: WeakSet<Buffer> | undefined;
+  /** Set by a preparation with many index entries, until the pause takes it. */
+  #entries: SlicedEntryWriter | undefined;
   #pauses = 0;
+  /** Whether an attempt may write further documents after a large one. */
+  writesSeveral = false;
 
   constructor(deps: Dependencies, context: SessionCallContext, request: Request) {
     this.#deps = deps;
@@ -114,7 +119,7 @@ export class LargeWritePreparer {
         this.#prepareNewest(bucket, update, documentIdKey(document)),
         row,
       );
-    finishOrAbort(this.#prepare(bucket, update, document), row);
+    this.#finishOrAbort(this.#prepare(bucket, update, document), row);
     return this.#prepared;
   }
 
@@ -127,7 +132,7 @@ export class LargeWritePreparer {
     if (!this.#isPrepared(bucket, match.document)) {
       if (!this.mayPause) return match;
       const computed = { ...must(update), apply: () => match.applied?.changed };
-      finishOrAbort(
+      this.#finishOrAbort(
         this.#prepare(bucket, computed, match.document),
         documentRowKey(bucket, match.document),
       );
@@ -142,7 +147,7 @@ export class LargeWritePreparer {
 
   /** Prepares the index keys of new documents. It can throw PreparationNeeded. */
   prepareInsert(bucket: Bucket, documents: readonly Buffer[]): void {
-    if (this.mayPause) finishOrAbort(this.#prepareInsert(bucket, documents));
+    if (this.mayPause) this.#finishOrAbort(this.#prepareInsert(bucket, documents));
   }
 
   /** Must be called when a write of several documents has made progress. */
@@ -162,6 +167,18 @@ export class LargeWritePreparer {
     }
   }
 
+  #finishOrAbort(steps: Pausable<void>, row?: Key): void {
+    const rest = remainingSteps(steps);
+    // Many entries take long to write, even if their keys were quick to compute.
+    if (rest || this.#entries) throw new PreparationNeeded(rest ?? steps, row);
+  }
+
+  #takeEntries(): SlicedEntryWriter | undefined {
+    const entries = this.#entries;
+    this.#entries = undefined;
+    return entries;
+  }
+
   #retry<T>(error: unknown, attempt: () => MaybePromise<T>): Promise<T> {
     if (!(error instanceof PreparationNeeded)) throw error;
     const { shard, buckets } = this.#deps;
@@ -169,13 +186,26 @@ export class LargeWritePreparer {
     this.#deadline ??= buckets.locks.deadlineOf(this.#request.maxTimeMs);
     if (this.#context.isAutocommit)
       return shard.longWrites.run(() => this.#retryInTurn(error, attempt));
-    return this.#pauseInTransaction(error).then(() => this.run(attempt));
+    return this.#retryInTransaction(error, attempt);
+  }
+
+  async #retryInTransaction<T>(
+    { steps, row }: PreparationNeeded,
+    attempt: () => MaybePromise<T>,
+  ): Promise<T> {
+    const context = this.#context;
+    await this.#pauseInTransaction(steps, row);
+    const entries = this.#takeEntries();
+    if (entries === undefined || this.writesSeveral) return this.run(attempt);
+    await this.#pauseInTransaction(entries.checkIn(must(context.transaction)));
+    return this.run(() => entries.writeAfter(attempt, context, this.#deps.clock));
   }
 
   #retryInTurn<T>({ steps, row }: PreparationNeeded, attempt: () => MaybePromise<T>): Promise<T> {
     const { shard, buckets } = this.#deps;
     const context = this.#context;
     const turn = row === undefined ? undefined : buckets.locks.enqueue(row);
+    let entries: SlicedEntryWriter | undefined;
     const ready = context.interruptions.during(async (checkInterrupt) => {
       const check = (): void => {
         shard.longWrites.checkTime();
@@ -183,22 +213,37 @@ export class LargeWritePreparer {
       };
       await turn?.begun;
       await runInTimeSlices(steps, this.#deps, { check, deadline: this.#deadline });
+      entries = this.#takeEntries();
+      if (entries !== undefined) {
+        await entries.buildDraft(shard);
+        check();
+        this.#checkDeadline();
+      }
       if (shard.retryPriorities.exclusive === undefined) await context.room();
     });
     // The turn and the gate are released when the attempt has started, because it may then wait
     // for a transaction.
     const start = async (): Promise<T> => {
       turn?.end();
-      if (shard.retryPriorities.exclusive === undefined) return this.run(attempt);
+      if (shard.retryPriorities.exclusive === undefined)
+        return this.run(() => (entries ? entries.withDraft(attempt) : attempt()));
       this.#pauses = PAUSES_MAX;
       return andThen(context.room(), attempt);
     };
     const gate = this.#request.pausesIfLarge;
     const result = typeof gate === "object" ? gate.after(ready, start) : ready.then(start);
-    return result.finally(turn?.end);
+    return result.finally(() => {
+      turn?.end();
+      entries?.release();
+    });
   }
 
-  #pauseInTransaction({ steps, row }: PreparationNeeded): Promise<void> {
+  #checkDeadline(): void {
+    if (this.#deps.clock.monotonic() > (this.#deadline ?? Number.POSITIVE_INFINITY))
+      throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+  }
+
+  #pauseInTransaction(steps: Pausable<void>, row?: Key): Promise<void> {
     const { clock, buckets } = this.#deps;
     const { transaction, interruptions } = this.#context;
     // Without the lock, frequent writes of the document would make every attempt conflict.
@@ -208,8 +253,7 @@ export class LargeWritePreparer {
       const advance = (isLast: boolean): IteratorResult<undefined, void> => {
         checkInterrupt();
         this.#context.throwIfEnded();
-        if (clock.monotonic() > (this.#deadline ?? Number.POSITIVE_INFINITY))
-          throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+        this.#checkDeadline();
         return isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, clock);
       };
       return continueStepsInTransaction(advance, clock, () => {});
@@ -236,8 +280,14 @@ export class LargeWritePreparer {
         throw error;
       };
     }
-    if (update === undefined || changed !== undefined)
+    if (update === undefined || changed !== undefined) {
       yield* prepareKeys(bucket, document, changed?.document);
+      this.#entries = yield* SlicedEntryWriter.of({
+        bucket,
+        before: document,
+        after: changed?.document,
+      });
+    }
     this.#prepared = { bucket, document, update: update && { ...update, apply } };
   }
 
@@ -245,6 +295,8 @@ export class LargeWritePreparer {
     for (const document of documents) {
       if (this.#inserted?.has(document) === true) continue;
       yield* prepareKeys(bucket, undefined, document);
+      if (!this.writesSeveral)
+        this.#entries = yield* SlicedEntryWriter.of({ bucket, before: undefined, after: document });
       (this.#inserted ??= new WeakSet()).add(document);
     }
   }
@@ -256,11 +308,6 @@ export function isLargePipelineResult(
 ): boolean {
   if (update?.hasExpressions !== true || applied?.changed === undefined) return false;
   return Math.max(document.length, applied.changed.document.length) >= LARGE_DOCUMENT_BYTES;
-}
-
-function finishOrAbort(steps: Pausable<void>, row?: Key): void {
-  const rest = remainingSteps(steps);
-  if (rest !== undefined) throw new PreparationNeeded(rest, row);
 }
 
 function remainingSteps(steps: Pausable<void>): Pausable<void> | undefined {

@@ -349,6 +349,7 @@ class TimeSlicedUpdateOrDelete {
 
   async #writeInTransaction(keys: readonly Key[]): Promise<number> {
     const savepoint = this.#context.longSavepoint();
+    this.#modification.preparer.writesSeveral = keys.length > 1;
     let at = 0;
     try {
       while (at < keys.length) {
@@ -417,6 +418,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async #writeAll(keys: readonly Key[], pace: WriteThrottle): Promise<void> {
+    this.#modification.preparer.writesSeveral = keys.length > 1;
     for (let at = 0; at < keys.length;) {
       await pace.next();
       if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.#deadline);

@@ -15,6 +15,7 @@ import { indexStoresEntryRows } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { KEY_WORK, IndexKeyExtractor } from "./index-keys.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
+import type { PreparedEntries } from "./prepared-entries.ts";
 import { usableTextAndGeoIndexes } from "./search-definition.ts";
 import { createFieldsEqualPredicate } from "./search/same-fields.ts";
 import { createSearchKeyExtractor } from "./search/search-keys.ts";
@@ -116,6 +117,20 @@ export class CompiledIndexRules {
     (this.#preparedChanges ??= new WeakMap()).set(after, { before, found, added, removed });
   }
 
+  /** Returns what prepare() has computed for these Buffer objects, if anything. */
+  preparedChangeOf(
+    before: Buffer | undefined,
+    after: Buffer | undefined,
+  ): Omit<IndexKeyChange, "found"> | undefined {
+    if (before !== undefined && after !== undefined) {
+      const change = this.#preparedChanges?.get(after);
+      return change?.before === before ? change : undefined;
+    }
+    const added = after ? this.#preparedKeys?.get(after)?.keys : [];
+    const removed = before ? this.#preparedKeys?.get(before)?.keys : [];
+    return added && removed && { added, removed };
+  }
+
   #hasSameSource(a: Buffer, b: Buffer): boolean {
     if (this.search !== undefined) return this.search.hasSameSource(a, b);
     const { fields, state } = this.index;
@@ -164,6 +179,8 @@ export class CompiledBucketRules {
   /** The index definitions that $text, $near and $geoNear need. */
   readonly searchIndexes: TextAndGeoIndexes;
   readonly validator: DocumentValidator | undefined;
+  /** It is only set during the synchronous call that may use it. */
+  preparedEntries: PreparedEntries | undefined;
   #plain: ReadonlyMap<string, Index> | undefined;
 
   constructor(bucket: Bucket) {

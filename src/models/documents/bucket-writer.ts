@@ -25,6 +25,7 @@ import { parseCappedLimits, CappedInsertionOrder } from "./capped.ts";
 import { duplicateKeyError } from "./duplicate-key.ts";
 import { addToBucketTotals } from "./bucket-totals.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
+import type { DoubtfulKeys } from "./prepared-entries.ts";
 import { isIncompleteUniqueIndex, readIndexBuildPosition } from "./rebuilt-index.ts";
 import type { VectorChange, VectorRowWriter } from "./vector/vector-row-writer.ts";
 import {
@@ -119,8 +120,9 @@ export class BucketWriter {
     const row = this.#head + idKey;
     if (!hasNewId && tx.get(row) !== undefined)
       throw duplicateIdError(this.#options.fullName, document);
+    const prepared = this.#applyPrepared(undefined, document);
     for (const index of this.#rules.withEntries) {
-      this.#change(index, { idKey, document, before: undefined });
+      this.#change(index, { idKey, document, before: undefined, prepared });
     }
     this.#changeVectors(idKey, undefined, document);
     if (idKey.length === ID_KEY_BYTES_MAX && !this.#bucket.hasLongIds) {
@@ -157,8 +159,9 @@ export class BucketWriter {
     this.#check(after, before);
     const idKey = documentIdKey(before);
     this.#options.tx.checkRow?.(this.#head + idKey);
+    const prepared = this.#applyPrepared(before, after);
     for (const index of this.#rules.withEntries) {
-      this.#change(index, { idKey, document: after, before });
+      this.#change(index, { idKey, document: after, before, prepared });
     }
     this.#changeVectors(idKey, before, after);
     this.#options.tx.put(this.#head + idKey, after);
@@ -172,7 +175,9 @@ export class BucketWriter {
     const { tx, onWritten } = this.#options;
     const idKey = documentIdKey(document);
     tx.checkRow?.(this.#head + idKey);
+    const prepared = this.#applyPrepared(document, undefined);
     for (const rules of this.#rules.withEntries) {
+      if (prepared?.has(rules.index) === true) continue;
       for (const key of rules.storedKeysOf(document)) this.#removeEntry(rules.index, key + idKey);
     }
     this.#changeVectors(idKey, document, undefined);
@@ -296,6 +301,15 @@ export class BucketWriter {
     if (this.#options.skipsValidator !== true) this.#rules.validator?.check(document, before);
   }
 
+  #applyPrepared(before: Buffer | undefined, after: Buffer | undefined): DoubtfulKeys | undefined {
+    const entries = this.#rules.preparedEntries;
+    if (entries === undefined || entries.before !== before || entries.after !== after)
+      return undefined;
+    // The entries were prepared without regard to other documents, which a capped bucket also evicts.
+    const isAlone = this.#order === undefined && Object.values(this.counts).every((n) => n === 0);
+    return isAlone ? entries.applyTo(this.#options.tx) : undefined;
+  }
+
   /** Updates the entries of one index for a change from `before` to `document`. */
   #change(
     rules: CompiledIndexRules,
@@ -305,6 +319,7 @@ export class BucketWriter {
       readonly before: Buffer | undefined;
       /** Whether the document existed before the index was created. */
       readonly isOld?: boolean;
+      readonly prepared?: DoubtfulKeys | undefined;
     },
   ): void {
     const { tx } = this.#options;
@@ -313,15 +328,16 @@ export class BucketWriter {
     if (keyChange === undefined) return;
     const { found, added, removed } = keyChange;
     const head = indexEntryPrefix(rules.index.id);
+    const doubtful = change.prepared?.get(rules.index);
     if (added.length > 0) {
       const { isUnique, preparesUnique } = rules.index;
       if ((isUnique || preparesUnique) && change.isOld !== true && rules.search === undefined) {
-        this.#checkUnique(rules, { idKey, document, keys: added });
+        this.#checkUnique(rules, { idKey, document, keys: doubtful ?? added });
       }
       const value = encodeIndexEntryValue(idKey);
-      for (const key of added) tx.put(joinKey(head, key + idKey), value);
+      if (!doubtful) for (const key of added) tx.put(joinKey(head, key + idKey), value);
     }
-    for (const key of removed) this.#removeEntry(rules.index, key + idKey);
+    if (!doubtful) for (const key of removed) this.#removeEntry(rules.index, key + idKey);
     this.#recordIndexFlags(rules, found);
   }
 

@@ -1,0 +1,162 @@
+/**
+ * Writes the many index entries of one document in time slices. In autocommit they go into a draft,
+ * which the document's operation applies. In a transaction they follow the document, before any
+ * other call can use the transaction. If neither works, BucketWriter writes them as usual.
+ */
+import { must } from "../../base/assert.ts";
+import { isCronosError, toCronosError } from "../../base/errors.ts";
+import type { Steps } from "../../base/steps.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
+import { documentIdKey } from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import {
+  findTakenKeys,
+  sortEntries,
+  writeEntries,
+} from "../../models/documents/prepared-entries.ts";
+import type {
+  DoubtfulKeys,
+  EntryChange,
+  PreparedEntries,
+} from "../../models/documents/prepared-entries.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { WriteDraft } from "../../shard/write-draft.ts";
+import type { SessionCallContext } from "../sessions/call-context.ts";
+import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
+import type { MaybePromise } from "./documents-api.ts";
+
+/** Slices take three times as long in total, so they are used where one step would exceed 60 ms. */
+const SLICED_ENTRIES_MIN = 24_000;
+const UNIQUE_ENTRY_WEIGHT = 3;
+
+export interface DocumentWrite extends Pick<PreparedEntries, "before" | "after"> {
+  readonly bucket: Bucket;
+}
+
+export class SlicedEntryWriter {
+  readonly #write: DocumentWrite;
+  readonly #changes: readonly EntryChange[];
+  #draft: WriteDraft | undefined;
+  /** In autocommit, this transaction only reads, to notice unique keys that are taken meanwhile. */
+  #reader: InteractiveTransaction | undefined;
+  #taken: DoubtfulKeys | undefined;
+  /** The size of the client's transaction when the search for taken keys began. */
+  #writtenBytes = 0;
+
+  /** Returns undefined unless the write's keys are prepared, and many. */
+  static *of(write: DocumentWrite): Steps<SlicedEntryWriter | undefined> {
+    const { bucket, before, after } = write;
+    const idKey = documentIdKey(must(before ?? after));
+    const changes = compiledRulesOfBucket(bucket).withEntries.flatMap((rules) => {
+      const { index } = rules;
+      // A write must also inform the build of an index.
+      if (index.state !== "ready" || index.isRebuilding === true) return [];
+      const change = rules.preparedChangeOf(before, after);
+      return change ? [{ index, idKey, added: change.added, removed: change.removed }] : [];
+    });
+    let count = 0;
+    for (const { index, added, removed } of changes)
+      count += (added.length + removed.length) * (index.isUnique ? UNIQUE_ENTRY_WEIGHT : 1);
+    if (count < SLICED_ENTRIES_MIN) return undefined;
+    return new SlicedEntryWriter(write, yield* sortEntries(changes));
+  }
+
+  private constructor(write: DocumentWrite, changes: readonly EntryChange[]) {
+    this.#write = write;
+    this.#changes = changes;
+  }
+
+  /** The caller must call release() afterwards. */
+  async buildDraft(shard: Shard): Promise<void> {
+    this.#draft = (await shard.drafts.build((draft) => this.#fill(draft, shard)))?.draft;
+  }
+
+  *#fill(draft: WriteDraft, shard: Shard): Steps<true> {
+    yield* writeEntries(draft, this.#changes);
+    this.#taken ??= yield* this.#findTaken(() => (this.#reader ??= shard.begin()));
+    return true;
+  }
+
+  /** Runs an attempt of the write, which applies the draft if it gets that far without a pause. */
+  withDraft<T>(attempt: () => T): T {
+    try {
+      return this.#offer(attempt, (tx) =>
+        this.#draft?.applyTo(tx) === true ? this.#doubtfulKeys() : undefined,
+      );
+    } finally {
+      this.release();
+    }
+  }
+
+  #doubtfulKeys(): DoubtfulKeys {
+    try {
+      this.#reader?.checkReads();
+      return must(this.#taken);
+    } catch (error) {
+      if (!isCronosError(error)) throw error;
+      return new Map(this.#changes.map(({ index, added }) => [index, added]));
+    }
+  }
+
+  release(): void {
+    this.#draft?.release();
+    this.#reader?.rollback();
+  }
+
+  *checkIn(transaction: InteractiveTransaction): Steps<void> {
+    this.#writtenBytes = transaction.writtenBytes;
+    this.#taken = yield* this.#findTaken(() => transaction);
+  }
+
+  /** Runs an attempt that writes no other document, and then writes the entries that it left out. */
+  async writeAfter<T>(
+    attempt: () => MaybePromise<T>,
+    context: SessionCallContext,
+    clock: Clock,
+  ): Promise<T> {
+    const transaction = must(context.transaction);
+    let isOwed = false;
+    const applyTo: PreparedEntries["applyTo"] = (tx) => {
+      if (tx !== transaction || transaction.writtenBytes !== this.#writtenBytes) return undefined;
+      isOwed = true;
+      tx.onUndone(() => (isOwed = false));
+      return must(this.#taken);
+    };
+    const writeDocument = async (): Promise<T> => this.#offer(attempt, applyTo);
+    const writeOwed = async (): Promise<void> => {
+      if (isOwed) await writeInOpenTransaction(context, clock, (tx) => this.#writeOrEnd(tx));
+    };
+    const [result] = await Promise.all([writeDocument(), writeOwed()]);
+    return result;
+  }
+
+  *#writeOrEnd(transaction: InteractiveTransaction): Steps<void> {
+    try {
+      yield* writeEntries(transaction, this.#changes);
+    } catch (error) {
+      // The document must not be committed without its entries.
+      transaction.end(toCronosError(error));
+      throw error;
+    }
+  }
+
+  #findTaken(open: () => InteractiveTransaction): Steps<DoubtfulKeys> {
+    return findTakenKeys((start, end) => {
+      const transaction = open();
+      return transaction.checked(() => [...transaction.range(start, end)].length > 0);
+    }, this.#changes);
+  }
+
+  #offer<T>(attempt: () => T, applyTo: PreparedEntries["applyTo"]): T {
+    const { bucket, before, after } = this.#write;
+    const rules = compiledRulesOfBucket(bucket);
+    rules.preparedEntries = { before, after, applyTo };
+    try {
+      return attempt();
+    } finally {
+      rules.preparedEntries = undefined;
+    }
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * The index entries of one write of a document, if they are too many for one step. They are checked
+ * and written in steps, apart from the operation that writes the document.
+ */
+import { joinKey, keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { sortInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { Index } from "./bucket.ts";
+import { encodeIndexEntryValue, indexEntryPrefix } from "./rows.ts";
+
+export interface EntryChange {
+  readonly index: Index;
+  readonly idKey: Key;
+  readonly added: readonly Key[];
+  readonly removed: readonly Key[];
+}
+
+/** Has an item for each index whose entries are taken care of: the keys that may be duplicates. */
+export type DoubtfulKeys = ReadonlyMap<Index, readonly Key[]>;
+
+export interface PreparedEntries {
+  readonly before: Buffer | undefined;
+  readonly after: Buffer | undefined;
+  /** Returns undefined if the caller must write all entries itself. */
+  applyTo(tx: Transaction): DoubtfulKeys | undefined;
+}
+
+/** Rows in key order are faster to look up, to insert and to check for conflicts. */
+export function* sortEntries(changes: readonly EntryChange[]): Steps<EntryChange[]> {
+  const sorted: EntryChange[] = [];
+  for (const change of changes) {
+    const added = yield* sortInSteps([...change.added], byKey);
+    sorted.push({ ...change, added, removed: yield* sortInSteps([...change.removed], byKey) });
+  }
+  return sorted;
+}
+
+const byKey = (a: Key, b: Key): number => (a < b ? -1 : 1);
+
+export function* writeEntries(
+  rows: Pick<Transaction, "put" | "delete">,
+  changes: readonly EntryChange[],
+): Steps<void> {
+  const meter = new StepMeter();
+  for (const { index, idKey, added, removed } of changes) {
+    const head = indexEntryPrefix(index.id);
+    const value = encodeIndexEntryValue(idKey);
+    for (const key of added) {
+      rows.put(joinKey(head, key + idKey), value);
+      if (meter.add(key.length)) yield;
+    }
+    for (const key of removed) {
+      rows.delete(joinKey(head, key + idKey));
+      if (meter.add(key.length)) yield;
+    }
+  }
+}
+
+/** Finds the added keys that a unique index already has. */
+export function* findTakenKeys(
+  hasRows: (start: Key, end: Key | undefined) => boolean,
+  changes: readonly EntryChange[],
+): Steps<DoubtfulKeys> {
+  const meter = new StepMeter();
+  const all = new Map<Index, Key[]>();
+  for (const { index, added } of changes) {
+    const taken: Key[] = [];
+    all.set(index, taken);
+    if (!index.isUnique && !index.preparesUnique) continue;
+    const head = indexEntryPrefix(index.id);
+    for (const key of added) {
+      const start = joinKey(head, key);
+      if (hasRows(start, keyAfterPrefix(start))) taken.push(key);
+      if (meter.add(key.length)) yield;
+    }
+  }
+  return all;
+}
