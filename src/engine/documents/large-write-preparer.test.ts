@@ -8,6 +8,7 @@ import { documentOf, encodeObject } from "../../../test/support/documents-fixtur
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { PatchedDocument } from "../../mql/update/patched-document.ts";
+import { UpdateTreeBuilder } from "../../mql/update/update-tree.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { CallGate } from "../common/call-gate.ts";
@@ -250,4 +251,20 @@ test("a pipeline keeps a change that was made while it computed the keys", async
     bucket.updateOne({ _id: 1 }, [{ $set: { a: [{ $add: ["$n", 4] }] } }]),
   ]);
   assert.deepEqual(await state(), [{ n: 1, a: "5" }]);
+});
+
+test("an update with many paths or values is compiled once, with pauses", async (t) => {
+  const { bucket, write } = await fixture(t);
+  const $each = Array.from({ length: 5_000 }, (_, at) => (at * 7) % 5_000);
+  const $set = Object.fromEntries($each.map((n) => [`m.f${n}`, n]));
+  const added = t.mock.method(UpdateTreeBuilder.prototype, "add").mock;
+  const written = write({ $push: { p: { $each } }, $addToSet: { s: { $each } } });
+  assert.equal(added.callCount(), 0);
+  await written;
+  assert.equal(added.callCount(), 2);
+  added.restore();
+  await assert.rejects(paused(write({ $set, $inc: { m: 1 } })), hasMongoCode(40));
+  const [, found] = await Promise.all([bucket.updateOne({ _id: 1 }, { $set }), bucket.findOne()]);
+  assert.deepEqual([found?.["p"], found?.["s"]], [$each, $each]);
+  assert.deepEqual(Object.keys(found?.["m"] ?? {}), $each.map((n) => `f${n}`).toSorted());
 });

@@ -5,11 +5,14 @@ import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { tryWithoutYielding } from "../../mql/pauses.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
+import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compileUpdate, isReplacement } from "../../mql/update/compile-update.ts";
+import { compileOperatorUpdateInSteps, hasManyOperands } from "../../mql/update/operator-update.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { CompiledUpdate } from "../../mql/update/update.ts";
 import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -35,7 +38,11 @@ import type {
   UpdateResult,
 } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { LARGE_DOCUMENT_BYTES, LargeWritePreparer } from "./large-write-preparer.ts";
+import {
+  LARGE_DOCUMENT_BYTES,
+  LargeWritePreparer,
+  PreparationNeeded,
+} from "./large-write-preparer.ts";
 import { modifyDocuments } from "./modify-documents.ts";
 import type { PreselectedIds, PreparedUpdateOrDelete } from "./modify-documents.ts";
 import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
@@ -253,6 +260,7 @@ class UpdateOrDeleteExecution {
     const namespace = isUpsert ? buckets.namespaceToWrite(context) : buckets.namespaceOf(context);
     // Compile first, so that an invalid request fails even if there is nothing to change.
     const known = namespace && buckets.findIn(context.view(), namespace, bucket);
+    if (this.#prepared === undefined) this.#pauseIfSlowToCompile(known);
     const { selection: selected } = this.#compile(known);
     if (isUpsert) checkUpsertFilter(selected.filter.node);
     if (namespace === undefined) return 0;
@@ -374,6 +382,24 @@ class UpdateOrDeleteExecution {
     const apply = compileProjection(projection, { ...environment, filter: selection.filter });
     const compute = (): Buffer => apply?.apply(document) ?? document;
     return this.#deps.slowValues?.getOrCompute("projection", compute, document) ?? compute();
+  }
+
+  #pauseIfSlowToCompile(bucket: Bucket | undefined): void {
+    const { update } = this.#request;
+    if (!isDocument(update) || !hasManyOperands(update) || !this.#preparer.mayPause) return;
+    const query = compile(this.#deps, bucket, { ...this.#request, update: undefined });
+    throw new PreparationNeeded(this.#compileInSteps(bucket, query, update));
+  }
+
+  *#compileInSteps(
+    bucket: Bucket | undefined,
+    query: Compiled,
+    given: BsonDocument,
+  ): Pausable<void> {
+    const { arrayFilters } = this.#request;
+    const context = { ...query.environment, filter: query.selection.filter, arrayFilters };
+    const update = yield* compileOperatorUpdateInSteps(given, context);
+    this.#prepared = { bucket, compiled: { ...query, update, hasLargeValues: true } };
   }
 
   #compile(bucket: Bucket | undefined): Compiled {

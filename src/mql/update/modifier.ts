@@ -44,12 +44,15 @@ export interface FieldModifier {
   readonly isForInsert?: boolean;
 }
 
-/** Builds a modifier from an operator's argument for one field. */
+/** Builds a modifier from an operator's argument for one field, in steps if it has a list. */
 export type UpdateOperatorParser = (
   argument: BsonValue,
   field: string,
   context: UpdateContext,
-) => FieldModifier;
+) => FieldModifier | Pausable<FieldModifier>;
+
+/** The number of paths or values that one step of compiling an update handles. */
+export const COMPILE_STEP_ITEMS = 256;
 
 /** Returns the `cpuWorkMeter` units for testing or copying an array element. */
 export function elementWork({ at, end }: RawValue): number {

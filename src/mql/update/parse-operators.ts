@@ -3,15 +3,21 @@ import { isDocument, typeNameOfValue } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { formatFieldForError, formatValueForError } from "../format-value-for-error.ts";
+import type { Pausable } from "../steps.ts";
 import { parseArrayFilters } from "./array-filters.ts";
 import { parseFieldName } from "./field-name.ts";
+import { COMPILE_STEP_ITEMS } from "./modifier.ts";
 import { updateOperators } from "./operators/operators.ts";
 import type { UpdateContext } from "./update-context.ts";
 import { splitPath, UpdateTreeBuilder } from "./update-tree.ts";
 import type { ObjectUpdateNode } from "./update-tree.ts";
 
-export function parseOperators(update: BsonDocument, context: UpdateContext): ObjectUpdateNode {
+export function* parseOperators(
+  update: BsonDocument,
+  context: UpdateContext,
+): Pausable<ObjectUpdateNode> {
   const tree = new UpdateTreeBuilder(parseArrayFilters(context.arrayFilters ?? [], context));
+  let count = 0;
   for (const [operator, fields] of update) {
     const parse = updateOperators.get(operator);
     if (parse === undefined && operator !== "$rename") {
@@ -27,16 +33,20 @@ export function parseOperators(update: BsonDocument, context: UpdateContext): Ob
       throw mqlError("FailedToParse", message);
     }
     for (const [path, argument] of fields) {
+      if (++count % COMPILE_STEP_ITEMS === 0) yield;
       if (parse === undefined) {
         addRename(tree, path, argument);
         continue;
       }
       const parts = splitPath(path);
-      tree.add(path, parts, { kind: "modify", modifier: parse(argument, path, context) });
+      const parsed = parse(argument, path, context);
+      const modifier = "change" in parsed ? parsed : yield* parsed;
+      tree.add(path, parts, { kind: "modify", modifier });
     }
   }
   const [unused] = tree.unusedFilters;
-  if (unused === undefined) return tree.finish();
+  if (unused === undefined)
+    return count < COMPILE_STEP_ITEMS ? tree.finish() : yield* tree.finishInSteps();
   const message = `The array filter for identifier '${unused}' was not used in the update ${formatValueForError(update)}`;
   throw mqlError("FailedToParse", message);
 }

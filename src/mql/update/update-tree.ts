@@ -6,6 +6,8 @@
  *                                                    b → elements: i → fields: c → leaf
  */
 import { getOrCreate } from "../../base/maps.ts";
+import { sortInSteps, StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { compareUtf8 } from "../../bson/compare.ts";
 import { BSON_DEPTH_MAX } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
@@ -134,6 +136,25 @@ export class UpdateTreeBuilder {
   /** The tree of all paths that were added. */
   finish(): ObjectUpdateNode {
     return this.#finished(this.#root) as ObjectUpdateNode;
+  }
+
+  /** Works like finish(). Paths below an array filter are finished in one step. */
+  finishInSteps(): Steps<ObjectUpdateNode> {
+    return this.#finishedFields(this.#root, new StepMeter());
+  }
+
+  *#finishedFields(draft: MutableUpdateNode, meter: StepMeter): Steps<ObjectUpdateNode> {
+    const children: NamedUpdateNode[] = [];
+    let positional: UpdateNode | undefined;
+    for (const [name, child] of draft.children) {
+      const node =
+        child.kind === "fields" ? yield* this.#finishedFields(child, meter) : this.#finished(child);
+      if (name === "$") positional = node;
+      else children.push({ name: parseFieldName(name), node });
+      if (meter.add(name.length)) yield;
+    }
+    yield* sortInSteps(children, (a, b) => compareFieldNames(a.name.text, b.name.text));
+    return { kind: "fields", children, positional };
   }
 
   #finished(draft: MutableUpdateNode | LeafUpdateNode): UpdateNode {

@@ -20,15 +20,22 @@ import { mqlError } from "../../mql-error.ts";
 import { shouldYieldAfter } from "../../pauses.ts";
 import { encodeGroupKey } from "../../pipeline/group-key.ts";
 import type { QueryContext } from "../../query-context.ts";
+import type { Pausable } from "../../steps.ts";
 import { formatFieldForError, formatValueForError } from "../../format-value-for-error.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
-import { elementWork, finishRawArray, encodeRawArray } from "../modifier.ts";
+import { COMPILE_STEP_ITEMS, elementWork, finishRawArray, encodeRawArray } from "../modifier.ts";
 import type { PausableChange, FieldModifier, UpdateOperatorParser } from "../modifier.ts";
 
-export const parseAddToSet: UpdateOperatorParser = (argument, _field, { collation }) => {
+export const parseAddToSet: UpdateOperatorParser = function* (
+  argument,
+  _field,
+  { collation },
+): Pausable<FieldModifier> {
   const values = new Map<string, RawValue>();
   const wanted = parseEach(argument);
+  let count = 0;
   for (const value of wanted) {
+    if (++count % COMPILE_STEP_ITEMS === 0) yield;
     const key = encodeGroupKey(value, collation);
     if (!values.has(key)) values.set(key, encodeValue(value));
   }

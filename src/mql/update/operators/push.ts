@@ -21,8 +21,8 @@ import { mergeSortInSteps } from "../../sorted-runs.ts";
 import type { Pausable } from "../../steps.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import { encodeOperand } from "../encoded-operands.ts";
-import { elementWork, areIdentical, encodeRawArray } from "../modifier.ts";
-import type { PausableChange, UpdateOperatorParser } from "../modifier.ts";
+import { COMPILE_STEP_ITEMS, elementWork, areIdentical, encodeRawArray } from "../modifier.ts";
+import type { FieldModifier, PausableChange, UpdateOperatorParser } from "../modifier.ts";
 
 interface Push {
   readonly values: readonly RawValue[];
@@ -36,10 +36,12 @@ interface Push {
 }
 
 export const parsePush: UpdateOperatorParser = (argument, _field, { collation }) => {
-  const push: Push =
-    isDocument(argument) && argument.has("$each")
-      ? parseClauses(argument, collation?.compareText)
-      : { values: [encodeOperand(argument)] };
+  return isDocument(argument) && argument.has("$each")
+    ? parseClauses(argument, collation?.compareText)
+    : pushing({ values: [encodeOperand(argument)] });
+};
+
+function pushing(push: Push): FieldModifier {
   return {
     change: (value, { path, id }) => {
       if (value.type === bsonTypes.array) return pushInto(value, push);
@@ -50,7 +52,7 @@ export const parsePush: UpdateOperatorParser = (argument, _field, { collation })
     },
     create: () => finishSteps(encodeRawArray(finishSteps(pushed([], push)))),
   };
-};
+}
 
 function* pushInto(array: RawValue, push: Push): PausableChange {
   const { values, position, sort, slice } = push;
@@ -92,7 +94,10 @@ function* pushed(
 
 const clauses = new Set(["$each", "$slice", "$sort", "$position"]);
 
-function parseClauses(argument: BsonDocument, compareText: StringComparator | undefined): Push {
+function* parseClauses(
+  argument: BsonDocument,
+  compareText: StringComparator | undefined,
+): Pausable<FieldModifier> {
   for (const name of argument.keys()) {
     if (!clauses.has(name)) throw mqlError("BadValue", `Unrecognized clause in $push: ${name}`);
   }
@@ -111,12 +116,9 @@ function parseClauses(argument: BsonDocument, compareText: StringComparator | un
   const position = parseInteger(argument.get("$position"), (type) => {
     return `The value for $position must be an integer value, not of type: ${type}`;
   });
-  return {
-    values: each.map(encodeValue),
-    slice,
-    sort,
-    position,
-  };
+  const values: RawValue[] = [];
+  for (const value of each) if (values.push(encodeValue(value)) % COMPILE_STEP_ITEMS === 0) yield;
+  return pushing({ values, slice, sort, position });
 }
 
 function parseInteger(
