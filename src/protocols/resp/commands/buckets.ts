@@ -10,10 +10,12 @@ import {
 } from "../documents/buckets.ts";
 import { handleExplainQuery } from "../documents/explain.ts";
 import { indexSubcommands } from "../documents/indexes.ts";
+import { isKeyword } from "./arguments.ts";
 import { withLargeArguments } from "../documents/large-arguments.ts";
 import {
   handleAggregate,
   pipelineHasWriteStage,
+  pipelineMayWrite,
   handleCountDocuments,
   handleDistinct,
   handleFindAndModify,
@@ -137,14 +139,16 @@ export const bucketCommands = defineCommands(
       arity: -3,
       flags: slowReadFlags,
       summary: "Returns the distinct values of a field",
-      run: handleDistinct,
+      run: withLargeArguments(handleDistinct, { labels: [undefined, "Query"] }),
     },
     "BUCKET.AGGREGATE": {
       arity: -3,
       flags: slowReadFlags,
       summary: "Runs an aggregation pipeline",
       writes: pipelineHasWriteStage,
-      run: handleAggregate,
+      run: withLargeArguments(handleAggregate, {
+        labels: (args) => (pipelineMayWrite(args) ? [] : ["Pipeline"]),
+      }),
     },
     "BUCKET.FINDANDMODIFY": {
       arity: -4,
@@ -156,13 +160,15 @@ export const bucketCommands = defineCommands(
       arity: -3,
       flags: slowReadFlags,
       summary: "Returns the plan of a query",
-      run: handleExplainQuery,
+      run: withLargeArguments(handleExplainQuery, { labels: ["Query"] }),
     },
     "BUCKET.VECTOR": {
       arity: -4,
       flags: slowReadFlags,
       summary: "Finds the documents with the most similar vectors",
-      run: handleVectorSearch,
+      run: withLargeArguments(handleVectorSearch, {
+        labels: (args) => args.map((word) => (isKeyword(word, "FILTER") ? "Filter" : undefined)),
+      }),
     },
     "BUCKET.WATCH": {
       arity: -2,

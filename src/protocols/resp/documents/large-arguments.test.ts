@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
-import { mock } from "node:test";
+import { mock, test } from "node:test";
 import { bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { JsonParser } from "../../../bson/json-parser.ts";
 import { IndexKeyExtractor } from "../../../models/documents/index-keys.ts";
+import { pipelineHasWriteStage } from "./more-queries.ts";
 
 const a = Array.from({ length: 10_000 }, (_, n) => ({ n, s: "x".repeat(50) }));
 
@@ -79,3 +81,29 @@ bucketScenario(
     }
   },
 );
+
+bucketScenario("the other queries parse a large filter in steps", async (client) => {
+  await client.ask("BUCKET.INSERT", "b", "DOCS", { n: 1 });
+  const filter = { n: { $ne: "x".repeat(70_000) } };
+  const parsed = mock.method(JsonParser.prototype, "parseInSteps").mock;
+  try {
+    assert.equal(String(await client.ask("BUCKET.DISTINCT", "b", "n", filter)), "1");
+    const pipeline = JSON.stringify([{ $match: filter }, { $count: "total" }]);
+    assert.match(JSON.stringify(await client.ask("BUCKET.AGGREGATE", "b", pipeline)), /total/);
+    await client.ask("BUCKET.EXPLAIN", "b", filter);
+    await client.ask("BUCKET.VECTOR", "b", "v", "[1]", "FILTER", filter);
+    assert.equal(parsed.callCount(), 4);
+  } finally {
+    parsed.restore();
+  }
+});
+
+test("pipelineHasWriteStage() recognizes a stage however its name is escaped", () => {
+  for (const name of ["$out", "$merge"]) {
+    for (const letter of name) {
+      const stage = name.replace(letter, `\\u00${letter.charCodeAt(0).toString(16)}`);
+      const args = ["b", `[{"${stage}": "c"}]`].map((text) => Buffer.from(text));
+      assert.ok(pipelineHasWriteStage(args), stage);
+    }
+  }
+});

@@ -8,15 +8,23 @@ import type { CommandHandler } from "../command.ts";
 import { computeInSlices } from "../sliced-commands.ts";
 import { isLargeArgument, parseArgumentAhead } from "./document-forms.ts";
 
-/** `labels` name the arguments after the bucket, as the handler does in its errors. */
+/** Names the arguments after the bucket that are documents, as the handler does in its errors. */
+export type ArgumentLabels = readonly (string | undefined)[];
+
+interface Options {
+  readonly labels: ArgumentLabels | ((args: readonly Buffer[]) => ArgumentLabels);
+  readonly writes?: boolean;
+}
+
 export function withLargeArguments(
   handler: CommandHandler,
-  { labels, writes = false }: { readonly labels: readonly string[]; readonly writes?: boolean },
+  { labels, writes = false }: Options,
 ): CommandHandler {
   return (client, args, reply) => {
     if (!args.some(isLargeArgument)) return handler(client, args, reply);
     const { context } = client.session;
-    const parsed = computeInSlices(client, parseAhead(args, labels));
+    const named = typeof labels === "function" ? labels(args) : labels;
+    const parsed = computeInSlices(client, parseAhead(args, named));
     if (parsed === undefined) return handler(client, args, reply);
     return parsed.then(async () => {
       if (writes) await waitUntilWritesAllowed(client);
@@ -28,10 +36,10 @@ export function withLargeArguments(
   };
 }
 
-function* parseAhead(args: readonly Buffer[], labels: readonly string[]): Steps<undefined> {
+function* parseAhead(args: readonly Buffer[], labels: ArgumentLabels): Steps<undefined> {
   for (const [at, label] of labels.entries()) {
     const argument = args[at + 1];
-    if (argument === undefined || !isLargeArgument(argument)) continue;
+    if (label === undefined || argument === undefined || !isLargeArgument(argument)) continue;
     const value = yield* parseArgumentAhead(argument, label);
     if (label === "Update" && isDocument(value)) yield* encodeOperandsInSteps(value);
   }

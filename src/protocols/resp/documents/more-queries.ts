@@ -101,7 +101,11 @@ export function handleAggregate(
       const cursor = new DocumentsCursor({
         client,
         bucket: bucket.name,
-        query: { text: truncatedJson(pipeline) },
+        query: {
+          get text() {
+            return truncatedJson(pipeline);
+          },
+        },
         found,
         limit: options.limit || client.attributes.limit,
         tellsEnd: false,
@@ -218,7 +222,16 @@ function pipelineIn(args: readonly Buffer[]): BsonArray {
   throw new ReplyError("ERR Pipeline must be an array of stages");
 }
 
+/** Matches the names of the stages that write, and the JSON escapes that could spell them. */
+const writeStageHint = /\$(?:out|merge)\b|\\u00(?:24|6|7)/;
+
+/** Returns false only for a pipeline that reads, without the long step of parsing it. */
+export function pipelineMayWrite(args: readonly Buffer[]): boolean {
+  return writeStageHint.test(args[1]?.toString("latin1") ?? "");
+}
+
 export function pipelineHasWriteStage(args: readonly Buffer[]): boolean {
+  if (!pipelineMayWrite(args)) return false;
   try {
     return documentOperations.aggregate.writes([pipelineIn(args)]);
   } catch {
