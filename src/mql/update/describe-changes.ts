@@ -5,19 +5,27 @@ import { readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { LARGE_VALUE_BYTES } from "../large-values.ts";
+import { shouldYieldAfter } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 import { UpdateDescriptionPath } from "./described-path.ts";
 import type { PathSegments } from "./described-path.ts";
 import { encodePatchedValue, PatchedDocument } from "./patched-document.ts";
 import type { UpdateDescription } from "./update.ts";
 
-export function describeChanges(document: PatchedDocument): UpdateDescription {
+/** The `cpuWorkMeter` units for describing one field. */
+const PATH_WORK = 16;
+
+export function* describeChanges(document: PatchedDocument): Pausable<UpdateDescription> {
   const rawFields = new Map<string, RawValue>();
   let bytes = 0;
   const removedFields: string[] = [];
   const ambiguousPaths = new Map<string, PathSegments>();
-  const describe = (changed: PatchedDocument, parent?: UpdateDescriptionPath): void => {
+  const stack: (readonly [PatchedDocument, UpdateDescriptionPath?])[] = [[document]];
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
+    const [changed, parent] = next;
     const inner: (readonly [PatchedDocument, UpdateDescriptionPath])[] = [];
     for (const { name, part, start, isReportedWhole } of [...changed.patches, ...changed.added]) {
+      if (shouldYieldAfter(PATH_WORK)) yield;
       const path = new UpdateDescriptionPath(parent, name, changed.isArray);
       const isOpened = part instanceof PatchedDocument && start > 0 && !isReportedWhole;
       if (part === undefined) removedFields.push(path.report(ambiguousPaths));
@@ -28,9 +36,8 @@ export function describeChanges(document: PatchedDocument): UpdateDescription {
         bytes += value.end - value.at;
       }
     }
-    for (const [part, path] of inner) describe(part, path);
-  };
-  describe(document);
+    for (const each of inner.toReversed()) stack.push(each);
+  }
   const description =
     bytes <= LARGE_VALUE_BYTES
       ? { updatedFields: decodeFields(rawFields), removedFields, truncatedArrays: [] }

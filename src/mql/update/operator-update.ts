@@ -69,5 +69,5 @@ function* applyInSteps(
     position: () => filter.positionIn(document),
   });
   if (!patched.isChanged) return undefined;
-  return { document: patched.encode(), description: describeChanges(patched) };
+  return { document: patched.encode(), description: yield* describeChanges(patched) };
 }
