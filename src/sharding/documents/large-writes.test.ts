@@ -197,3 +197,18 @@ for (const shard of [0, 1]) {
     assert.deepEqual(await db.find("b", { projection: { n: 1, _id: 0 } }), [{ n: 21 }, { n: 82 }]);
   });
 }
+
+test("the library's writes of a large document pause on another shard", async (t) => {
+  const db = await BucketShards.start(t, { count: 2 });
+  await db.run({ createIndexes: "b", indexes: [{ key: { a: 1 }, name: "a", unique: true }] });
+  await db.move("b", 1);
+  const unpaused = t.mock.method(IndexKeyExtractor.prototype, "keysOf").mock;
+  const bucket = db.all.engine(0).bucket("b", new CallGate(db.all.time));
+  await db.all.until(bucket.insertMany([{ _id: 1, pad: "x".repeat(600_000) }]));
+  const a = Array.from({ length: COUNT }, (_, at) => at);
+  await db.all.until(bucket.updateOne({ _id: 1 }, { $set: { a } }));
+  assert.equal(unpaused.callCount(), 0);
+  db.all.kill(1);
+  await db.all.restart(1);
+  assert.deepEqual(await db.find("b", { filter: { a: 7 }, projection: { _id: 1 } }), [{ _id: 1 }]);
+});

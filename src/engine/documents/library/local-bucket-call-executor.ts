@@ -98,7 +98,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const room = context.room();
     if (room === undefined) return run(this.#pausesIfLarge());
     // Later calls pass the gate while this one waits for room, and would overtake it in a pause.
-    return room.then(() => defer() ?? run(false));
+    return room.then(() => defer() ?? run(this.#pausesIfLarge() === true));
   }
 
   /** Returns undefined unless the write must wait for earlier calls of its sequence. */
@@ -174,9 +174,9 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const { context, gate } = this.#deps;
     // The calls of a transaction run one at a time.
     if (context.transaction !== undefined) return true;
-    // Another shard cannot hold the gate, so later calls would overtake the write.
-    if (this.#parts.buckets.router !== undefined) return false;
     if (gate === undefined) return false;
+    // With several shards, calls that are not awaited have no order, so no gate is held.
+    if (this.#parts.buckets.router !== undefined) return true;
     return {
       after: (ready, call) => {
         this.#holdGate(ready);
