@@ -268,3 +268,16 @@ test("an update with many paths or values is compiled once, with pauses", async 
   assert.deepEqual([found?.["p"], found?.["s"]], [$each, $each]);
   assert.deepEqual(Object.keys(found?.["m"] ?? {}), $each.map((n) => `f${n}`).toSorted());
 });
+
+test("many values are appended to an array with pauses", async (t) => {
+  const { bucket, clock, write } = await fixture(t, 5);
+  const appended = t.mock.method(PatchedDocument.prototype, "append").mock;
+  const $each = Array.from({ length: 12_000 }, (_, at) => at);
+  const written = write({ $push: { a: { $each } } });
+  for (let slices = 0; appended.callCount() === 0 && slices < 10_000; slices++)
+    await nextSlice(clock);
+  assert.ok(appended.callCount() < $each.length);
+  await written;
+  const found = await bucket.findOneAndUpdate({ _id: 1 }, count);
+  assert.deepEqual(found?.["a"], [...zeros, ...$each]);
+});

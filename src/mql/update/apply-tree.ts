@@ -27,6 +27,10 @@ import type {
   UpdateNode,
 } from "./update-tree.ts";
 
+const STEP_APPENDS = 1_024;
+/** The `cpuWorkMeter` units for appending one element. */
+const APPEND_WORK = 16;
+
 export interface ApplyUpdateOptions {
   /** Whether the document is being inserted by an upsert. */
   readonly isInsert: boolean;
@@ -239,7 +243,24 @@ class TreeWalk implements FieldErrorContext {
   *#patchAfter(change: PausableChange, spot: PresentTarget, part: RawValue): Pausable<void> {
     const result = yield* change;
     if (shouldYieldAfter(0)) yield;
-    this.#patch(result, spot, part);
+    const isLong =
+      typeof result === "object" && "appended" in result && result.appended.length > STEP_APPENDS;
+    if (!isLong) return this.#patch(result, spot, part);
+    const { appended, isReportedWhole } = result;
+    if (this.#path[0] === "_id") throw this.#idChanges();
+    const array = spot.parent.open(spot.entry);
+    for (let at = 0; at < appended.length; at += STEP_APPENDS) {
+      this.#append(array, appended.slice(at, at + STEP_APPENDS));
+      if (shouldYieldAfter(STEP_APPENDS * APPEND_WORK)) yield;
+    }
+    if (isReportedWhole) spot.parent.markReportedWhole(spot.entry);
+  }
+
+  #append(array: PatchedDocument, values: readonly RawValue[]): void {
+    for (const value of values) {
+      checkNestingDepth(value, this.#path.length + 1);
+      array.append(value);
+    }
   }
 
   #patch(change: ValueChange | undefined, { parent, entry }: PresentTarget, part: RawValue): void {
@@ -249,11 +270,7 @@ class TreeWalk implements FieldErrorContext {
       if (!parent.isArray) parent.replace(entry, undefined);
       else if (part.type !== bsonTypes.null) parent.replace(entry, nullValue);
     } else if ("appended" in change) {
-      const array = parent.open(entry);
-      for (const value of change.appended) {
-        checkNestingDepth(value, this.#path.length + 1);
-        array.append(value);
-      }
+      this.#append(parent.open(entry), change.appended);
       if (change.isReportedWhole) parent.markReportedWhole(entry);
     } else {
       this.#checkNewValue(change);
