@@ -10,7 +10,7 @@ import type { Database } from "../../src/index.ts";
 export interface HeavyClient {
   readonly redis: Redis;
   readonly mongo: Db;
-  readonly db: Pick<Database, "jobs" | "events">;
+  readonly db: Pick<Database, "jobs" | "events" | "transact">;
   readonly http: string;
   /** Scales a size. */
   readonly sized: (size: number) => number;
@@ -140,6 +140,21 @@ export const heavyWork: readonly HeavyWork[] = [
       // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
       return db.jobs.batch(id, children, { then: defineJob<string>("join").call(id) });
     },
+  },
+  {
+    name: "long commit",
+    run: ({ db, sized }, id) =>
+      db.transact(async ({ events }) => {
+        const event = (topic: string, name: string) => ({
+          topic,
+          id: `${id}-${name}`,
+          payload: "1",
+        });
+        for (let n = 0; n < sized(3000); n++) {
+          const children = listOf(3, (k) => event("child", `${n}-${k}`));
+          await events.startBatch({ id: `${id}-${n}`, children, join: event("join", String(n)) });
+        }
+      }),
   },
   {
     name: "ingest",

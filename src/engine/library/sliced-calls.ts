@@ -64,7 +64,8 @@ export class SlicedCalls<T = void> {
       const began = clock.monotonic();
       const step = steps.next();
       const ms = clock.monotonic() - began;
-      const isLong = (ms >= WORKING_STEP_MS || tx.writtenBytes !== writtenBytes) && this.#count(ms);
+      const isLong =
+        (ms >= WORKING_STEP_MS || tx.writtenBytes !== writtenBytes) && this.#count(ms, at);
       // Starting again is not worth it after half of the work.
       if (isLong && (step.done !== true || this.calls.length - at > this.#spent.steps))
         throw new LongCommitError((commit) => this.#runInSlices(commit));
@@ -73,11 +74,13 @@ export class SlicedCalls<T = void> {
   }
 
   /** Counts a step, and returns whether the commit is long. Slices cannot shorten its longest step. */
-  #count(ms: number): boolean {
+  #count(ms: number, at: number): boolean {
     const spent = this.#spent;
     spent.ms += ms;
     spent.longestMs = Math.max(spent.longestMs, ms);
-    const isSlow = spent.ms - spent.longestMs >= slicedCallLimits.ms;
+    // Commits that have waited for a sliced one begin in the same turn, so they must give up sooner.
+    const isEarly = this.#options.model.sliced.ended !== undefined && at * 20 < this.calls.length;
+    const isSlow = spent.ms - spent.longestMs >= slicedCallLimits.ms / (isEarly ? 5 : 1);
     return ++spent.steps >= (isSlow ? slicedCallLimits.stepsMin : slicedCallLimits.stepsMax);
   }
 
