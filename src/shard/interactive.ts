@@ -161,6 +161,13 @@ export class InteractiveTransaction implements Transaction {
     return !this.#reads.isUnused && this.#reads.snapshot.conflict(allRows) === undefined;
   }
 
+  /** Resolves when a commit that has paused may run again. */
+  async resumeCommit(): Promise<void> {
+    const { turns } = this.#host;
+    if (this.#reads.isTooOld) await this.#reads.catchUp();
+    while (turns.exclusive !== undefined && !this.holdsWrites) await turns.exclusive.ended;
+  }
+
   /** Keeps the retry priority from expiring as idle. */
   keepPriority(): void {
     if (this.#priority !== undefined) this.#host.turns.markUsed(this.#priority);

@@ -28,6 +28,7 @@ import type { Memtable } from "../store/memtable.ts";
 import type { Store } from "../store/store.ts";
 import type { RequestTraceSpan } from "./batch-spans.ts";
 import type { PendingWrites, SealedBatchPosition } from "./batch.ts";
+import { DelayedWriters } from "./delayed-writers.ts";
 import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import { refusalOfDiskParts } from "./frees-space.ts";
 import { GroupCommit } from "./group-commit.ts";
@@ -101,6 +102,12 @@ export class Shard {
   readonly #store: Store;
   readonly #commits: GroupCommit;
   readonly #largeCommits = new LargeCommitGate(() => this.tipDurable());
+  readonly #delayedWriters = new DelayedWriters({
+    transaction: (writer) =>
+      this.retryPriorities.exclusive?.ended ??
+      (writer === "due" ? undefined : this.sliced.writersResume),
+    storage: (writer) => this.#storageBackpressure(writer),
+  });
   readonly #operation: OperationTransaction;
   readonly #transactions: TransactionRegistry;
   readonly #feed: DurableRecordFeed;
@@ -149,7 +156,7 @@ export class Shard {
     const { stager, longWrites, operationBytesMax: bytesMax } = this;
     const drafting = { clock, tip: store.tip, bytesMax, stager, longWrites };
     this.drafts = new DraftRegistry(drafting);
-    this.sliced = new SlicedOperationRunner({ ...drafting, now: () => this.now });
+    this.sliced = new SlicedOperationRunner({ ...drafting, shard: this });
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions(options);
   }
@@ -424,12 +431,9 @@ export class Shard {
    * Returns a promise to await before the next run() if a transaction delays all writers, or if the
    * log or the base tree cannot keep up.
    */
-  backpressure(writer?: WriterKind): Promise<void> | undefined {
+  backpressure(writer: WriterKind = "request"): Promise<void> | undefined {
     if (this.#operation.running) return this.#failNestedWait();
-    const sliced = writer === "due" ? undefined : this.sliced.writersResume;
-    const other = this.retryPriorities.exclusive?.ended ?? sliced;
-    if (other !== undefined) return other.then(() => this.backpressure(writer));
-    return this.#storageBackpressure(writer);
+    return this.#delayedWriters.wait(writer) ?? this.#storageBackpressure(writer);
   }
 
   /** Returns a promise to await before a further slice of a long write, in addition to room(). */

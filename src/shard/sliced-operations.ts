@@ -6,7 +6,8 @@
  * ensures progress. Background work on the footprint waits from the start, and after a discarded
  * attempt all writes of clients do.
  *
- * Invariant: it waits only for time slices and flushes, so nothing that waits for it can deadlock.
+ * Invariant: it waits only for time slices, flushes and an exclusive transaction, which expires. So
+ * nothing that waits for it can deadlock.
  */
 import { isCronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
@@ -51,6 +52,8 @@ export interface SlicedWork<T> {
   call(tx: Transaction, at: number): Steps<T>;
   /** Must call `run`. Each attempt has its own `tx`. */
   slice(tx: Transaction, run: () => boolean): boolean;
+  /** Repeats the waits that precede a commit. It is called after the last slice. */
+  beforeCommit(): Promise<void> | undefined;
   release(): void;
 }
 
@@ -61,7 +64,10 @@ export interface SlicedWork<T> {
 export type AdoptCalls<T> = (tx: Transaction) => readonly T[] | undefined;
 
 interface Dependencies extends DraftDependencies {
-  readonly now: () => ShardTimeMs;
+  readonly shard: {
+    readonly now: ShardTimeMs;
+    backpressure(writer: "due"): Promise<void> | undefined;
+  };
 }
 
 interface Running {
@@ -108,6 +114,7 @@ export class SlicedOperationRunner {
       this.#running = running;
       try {
         const adopt = await this.#attempts(work, running);
+        await work.beforeCommit();
         this.#isCommitting = true;
         return { committed: commit(adopt) };
       } finally {
@@ -149,7 +156,9 @@ export class SlicedOperationRunner {
   /** Makes the running operation start again when the sliced one has ended. */
   refuse(): never {
     const { ended = Promise.resolve() } = this;
-    throw new RowsLockedError((run) => ended.then(run));
+    throw new RowsLockedError((run) =>
+      ended.then(() => this.#deps.shard.backpressure("due")?.then(run) ?? run()),
+    );
   }
 
   async #attempts<T>(work: SlicedWork<T>, running: Running): Promise<AdoptCalls<T>> {
@@ -167,14 +176,14 @@ export class SlicedOperationRunner {
   }
 
   async #attempt<T>(work: SlicedWork<T>, running: Running): Promise<AdoptCalls<T> | undefined> {
-    const { clock, now, stager, longWrites } = this.#deps;
+    const { clock, shard, stager, longWrites } = this.#deps;
     // Each slice counts as a request's first, and so overtakes those of long queries.
     const nextSlice = () => schedulerOf(clock).join()();
     await nextSlice();
     running.isValid = true;
     running.footprint.beginAttempt();
     // One time for all slices keeps the order of events whose due time passes meanwhile.
-    const operation = new PausableOperation(this.#deps, running.footprint, now());
+    const operation = new PausableOperation(this.#deps, running.footprint, shard.now);
     const results: T[] = [];
     const steps = runCalls(work, operation, results);
     for (let hasMore = true; hasMore;) {

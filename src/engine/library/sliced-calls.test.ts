@@ -220,6 +220,70 @@ test("a topic that the commit reaches only after a write to it does not go back 
   assert.deepEqual([(await subscribe("other")).inbox.ids, commits.attempts], [["x", "join"], 2]);
 });
 
+test("a late rejection during the pause does not save its event from the cancel", async (t) => {
+  const { lives, db, done, commit, subscribe } = await start(t);
+  const { subscription, idOf } = await subscribe("t", "old");
+  await done(subscription.close("gone", []));
+  const outcome = { ok: false, error: "late", delayMs: 10 } as const;
+  await commit(async () => void codeOf(db.events.settleEncoded(idOf("old"), outcome)));
+  await lives.advance(100);
+  assert.deepEqual((await subscribe("t")).inbox.ids, []);
+});
+
+test("an acknowledgement that waits does not time out, and is stored when its consumer leaves", async (t) => {
+  const { db, done, pass, commit, subscribe } = await start(t);
+  await done(db.events.configureTopic("t", { ackTimeoutMs: 1000 }));
+  const { inbox, subscription, idOf } = await subscribe("t", "kept");
+  await commit(async () => {
+    const acknowledged = db.events.settleEncoded(idOf("kept"), { ok: true });
+    await pass(2000);
+    await subscription.close();
+    await acknowledged;
+  });
+  assert.deepEqual(inbox.notifications, []);
+});
+
+test("a paused commit waits for an exclusive transaction that has begun meanwhile", async (t) => {
+  const { db, done, pass, commit } = await start(t);
+  const session = db.converse();
+  let exclusive: Promise<string> | undefined;
+  const begin = async () => {
+    await session.begin(true);
+    const { keys } = session.namespace("global");
+    await keys.get("k");
+    await keys.set("other", "1");
+    exclusive = codeOf(pass(300).then(() => session.commit()));
+  };
+  const code = await commit(begin, (tx) => tx.keys().set("k", "v"));
+  assert.deepEqual([code, await done(must(exclusive))], ["ok", "ok"]);
+});
+
+test("a quota with many partitions counts a sliced commit once", async (t) => {
+  const { lives, db, done, commits, commit } = await start(t);
+  await done(db.events.configureTopic("wide", { partitions: 1024 }));
+  await done(db.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 2 }));
+  await lives.advance(2000);
+  assert.deepEqual([await commit(async () => {}), commits.adopted], ["ok", 1]);
+});
+
+test("the schedules of a held topic do not delay others", async (t) => {
+  const { db, done, pass, commit, subscribe } = await start(t);
+  const [own, other] = [await subscribe("t"), await subscribe("other")];
+  const schedule = (topic: string, name: string) =>
+    db.events.schedule({ topic, name, payload: "1", cron: "* * * * * *" });
+  await done(
+    Promise.all([
+      ...Array.from({ length: 40 }, (_, n) => schedule("t", `s${n}`)),
+      schedule("other", "s"),
+    ]),
+  );
+  await commit(async () => {
+    await pass(2500);
+    assert.ok(other.inbox.ids.length >= 2);
+  });
+  assert.ok(own.inbox.ids.length > 0);
+});
+
 test("close() waits for a paused commit", async (t) => {
   const { lives, db, done, pass, commit, pending } = await start(t);
   let closing: Promise<void> | undefined;

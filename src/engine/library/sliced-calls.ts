@@ -39,7 +39,7 @@ export interface SlicedCallsOptions {
 export class SlicedCalls<T = void> {
   readonly calls: SlicedCall<T>[] = [];
   readonly #options: SlicedCallsOptions;
-  #wasSliced = false;
+  #wasLong = false;
   #adopt: AdoptCalls<T> | undefined;
   #adopted: readonly T[] = [];
   #spent = { steps: 0, ms: 0, longestMs: 0 };
@@ -58,7 +58,7 @@ export class SlicedCalls<T = void> {
     const steps = must(this.calls[at])(tx);
     const { model, clock } = this.#options;
     const isShort = this.calls.length < 2 * slicedCallLimits.stepsMin;
-    if (isShort || this.#wasSliced || !model.sliced.isAvailable) return finishSteps(steps);
+    if (isShort || this.#wasLong || !model.sliced.isAvailable) return finishSteps(steps);
     for (;;) {
       const { writtenBytes } = tx;
       const began = clock.monotonic();
@@ -68,7 +68,7 @@ export class SlicedCalls<T = void> {
         (ms >= WORKING_STEP_MS || tx.writtenBytes !== writtenBytes) && this.#count(ms, at);
       // Starting again is not worth it after half of the work.
       if (isLong && (step.done !== true || this.calls.length - at > this.#spent.steps))
-        throw new LongCommitError((commit) => this.#runInSlices(commit));
+        this.#startAgain();
       if (step.done === true) return step.value;
     }
   }
@@ -84,10 +84,18 @@ export class SlicedCalls<T = void> {
     return ++spent.steps >= (isSlow ? slicedCallLimits.stepsMin : slicedCallLimits.stepsMax);
   }
 
+  #startAgain(): void {
+    const { model, transaction } = this.#options;
+    if (this.#wasLong) return;
+    this.#wasLong = true;
+    // It would queue behind the other commit, which may write what it has read.
+    if (model.sliced.ended !== undefined && transaction?.mustNotConflict === true) return;
+    throw new LongCommitError((commit) => this.#runInSlices(commit));
+  }
+
   #runInSlices<R>(commit: () => Promise<R>): Promise<R> {
     const { model, topics, transaction, onLong } = this.#options;
     const holds = new TopicHolds(model, topics());
-    this.#wasSliced = true;
     onLong?.();
     const work = {
       units: holds,
@@ -99,6 +107,7 @@ export class SlicedCalls<T = void> {
         transaction?.keepPriority();
         return holds.during(tx, run);
       },
+      beforeCommit: () => transaction?.resumeCommit(),
       release: () => {
         this.#adopt = undefined;
         holds.release();

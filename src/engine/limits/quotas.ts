@@ -361,20 +361,10 @@ export class QuotaEnforcer {
   }
 
   #checkEvents(usage: PublishQuotaUsage): void {
-    const {
-      view,
-      namespaceId,
-      pending,
-      bytes,
-      isMoved = false,
-      runBytes = 0,
-      outputBytes = 0,
-    } = usage;
+    const { view, namespaceId, pending, isMoved = false, runBytes = 0, outputBytes = 0 } = usage;
     const uses = this.#usesOf(view, namespaceId);
     const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
-    for (const { topics } of uses) topics.add(pending, bytes);
-    const invalidate = (): void => uses.forEach(({ topics }) => topics.invalidate());
-    if (uses.length > 0) view.onUndone(invalidate, invalidate);
+    if (uses.length > 0 && usage.isCounted !== true) countEvents(uses, usage);
     const overdrawn: NamespaceUse[] = [];
     for (const use of uses) {
       const { subject, topics } = use;
@@ -491,4 +481,19 @@ function usagePartOf(owner: Owner, growth: Growth): UsagePart {
   if (topics.isStale || isOverQuota(owner, growth.bytes)) topics.count();
   measureRows(owner);
   return { ...growth, owner: subject.name, storedBytes: (rows?.bytes ?? 0) + topics.bytes };
+}
+
+function countEvents(
+  uses: readonly NamespaceUse[],
+  { view, pending, bytes }: PublishQuotaUsage,
+): void {
+  for (const { topics } of uses) topics.add(pending, bytes);
+  // A meter with many topics is not counted again at once, so invalidating it is not enough.
+  const correct = (sign: number) => (): void => {
+    for (const { topics } of uses) {
+      topics.add(sign * pending, sign * bytes);
+      topics.invalidate();
+    }
+  };
+  view.onUndone(correct(-1), correct(1));
 }

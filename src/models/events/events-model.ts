@@ -118,6 +118,8 @@ export interface PublishQuotaUsage {
   readonly bytes: number;
   /** Whether the events were rescheduled after they fired, and so take no additional space. */
   readonly isMoved?: boolean;
+  /** Whether the operation has reported these events before, so that they are only checked. */
+  readonly isCounted?: boolean;
   /** The payloads that the running operation has added to workflow runs as new work. */
   readonly runBytes?: number;
   /** The part of `runBytes` that the running command adds as the output of a job or step. */
@@ -358,6 +360,7 @@ export class EventsModel implements DerivedState {
       execute: (operation) => shard.execute(operation, "due"),
       publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
+      whenFree: (topicId) => (this.catalog.byId(topicId)?.isHeld ? shard.sliced.ended : undefined),
       isClosed: (topicId) => this.catalog.byId(topicId)?.away !== undefined,
       onPublished: (runs) => listener.scheduleRuns(runs),
       onRefused: (topicId, { name, error }) => {

@@ -71,7 +71,7 @@ export class TopicHolds implements RowUnits {
   during<T>(tx: Transaction, run: () => T): T {
     const model = this.#model;
     const { catalog, onStored } = model;
-    if (tx !== this.#attempt) this.#usage.clear();
+    if (tx !== this.#attempt) this.#forgetAttempt();
     this.#attempt = tx;
     for (const [namespaceId, name] of this.#named) {
       const topic = typeof name === "string" && catalog.find({ namespaceId, name });
@@ -99,7 +99,7 @@ export class TopicHolds implements RowUnits {
     const model = this.#model;
     for (const topic of this.#topics) model.onPublishing?.(topic);
     for (const [namespaceId, usage] of this.#usage)
-      model.onStored?.({ view: tx, namespaceId, ...usage });
+      model.onStored?.({ view: tx, namespaceId, ...usage, isCounted: true });
     // Earlier slices did not know of the counts and waits that began during a pause.
     tx.onApplied(() => {
       for (const { partitions } of this.#topics)
@@ -111,6 +111,14 @@ export class TopicHolds implements RowUnits {
   release(): void {
     for (const topic of this.#topics) topic.isHeld = false;
     for (const topic of this.#topics) this.#model.resume(topic);
+  }
+
+  /** The id of a topic that the last attempt has created may belong to another topic by now. */
+  #forgetAttempt(): void {
+    this.#usage.clear();
+    this.#ids.clear();
+    for (const topic of this.#topics)
+      if (this.#model.catalog.byId(topic.id) === topic) this.#ids.add(topic.id);
   }
 
   #holdTopic(topic: Topic): void {

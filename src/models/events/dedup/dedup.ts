@@ -207,7 +207,11 @@ export class DedupIndex {
     location: { readonly partition: number; readonly offset: number },
   ): void {
     let count = 0;
-    if (this.repeats(hashes, view, () => ++count >= INDEXED_REPEATS_PER_ID_MAX)) return;
+    // An operation that was undone may have added the same entry.
+    const isNeedless: DedupCandidateVisitor = (partition, offset) =>
+      (partition === location.partition && offset === location.offset) ||
+      ++count >= INDEXED_REPEATS_PER_ID_MAX;
+    if (this.repeats(hashes, view, isNeedless)) return;
     this.add(primaryHashOfRepeatedId(hashes[0]), hashes[1], location.partition, location.offset);
   }
 

@@ -173,7 +173,7 @@ export class ConsumerManager {
   async leave(member: GroupMember, ending: SubscriptionEndReason): Promise<void> {
     const { group } = member;
     if (group.members.get(member.id) !== member) return;
-    this.#outcomeWriter.flush();
+    this.#outcomeWriter.flush(member.group);
     this.#remove(member, ending);
     await this.#removeIfUnused(group);
   }

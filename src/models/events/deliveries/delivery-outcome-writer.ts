@@ -17,7 +17,7 @@ import type { EventResultStore } from "../results/event-results.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import type { Delivery } from "../groups/group.ts";
+import type { Delivery, Group } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { encodeGroupPosition } from "../topics/position.ts";
 import { readRetryRow } from "../groups/retry-queue.ts";
@@ -112,6 +112,8 @@ export class DeliveryOutcomeWriter {
   readonly #results: EventResultStore;
   readonly #random: Random;
   #pending: Pending[] = [];
+  /** The outcomes that wait for a sliced commit. */
+  readonly #deferred: Pending[] = [];
   #scheduled = false;
 
   constructor(options: {
@@ -168,11 +170,18 @@ export class DeliveryOutcomeWriter {
     this.#pending.push(pending);
     if (this.#scheduled) return;
     this.#scheduled = true;
-    this.#clock.soon(() => this.flush());
+    this.#clock.soon(() => this.#storePending(true));
   }
 
   #queueAfterCommit(pending: Pending): void {
-    void must(this.#shard.sliced.ended).then(() => this.#queue(pending));
+    const { delivery } = pending;
+    // The commit, a seek and a rollback must find a delivery that a late response has created.
+    if (delivery.member === undefined) this.#dispatcher.lease(delivery);
+    this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
+    if (this.#deferred.push(pending) > 1) return;
+    void must(this.#shard.sliced.ended).then(() => {
+      for (const each of this.#deferred.splice(0)) if (checkStillOpen(each)) this.#queue(each);
+    });
   }
 
   /**
@@ -202,33 +211,53 @@ export class DeliveryOutcomeWriter {
     });
   }
 
-  /** Stores all pending outcomes immediately. */
-  flush(): void {
+  /**
+   * Stores the pending outcomes immediately. Those of `group`, or else all, do not wait for a sliced
+   * commit, which may then have to start again.
+   */
+  flush(group?: Group): void {
+    this.#storePending(true);
+    if (group !== undefined && this.#deferred.every((it) => it.delivery.group !== group)) return;
+    for (const each of this.#deferred.splice(0)) {
+      each.delivery.isAcknowledged = each.outcome.ok;
+      this.#pending.push(each);
+    }
+    this.#storePending(false);
+  }
+
+  #storePending(mayWait: boolean): void {
     this.#scheduled = false;
     const pending = this.#pending;
     this.#pending = [];
     for (let from = 0; from < pending.length;) {
       const to = batchEnd(pending, from);
-      this.#storeBatch(pending.slice(from, to).filter((each) => checkStillOpen(each)));
+      this.#storeBatch(
+        pending.slice(from, to).filter((each) => checkStillOpen(each)),
+        mayWait,
+      );
       from = to;
     }
   }
 
-  #storeBatch(batch: readonly Pending[]): void {
+  #storeBatch(batch: readonly Pending[], mayWait: boolean): void {
     if (batch.length === 0) return;
     const touched = new Set<GroupPartition>();
     try {
-      this.#shard.run(this.#shard.sliced.yielding((tx) => this.#store(tx, batch, touched)));
+      const store = (tx: Transaction): void => this.#store(tx, batch, touched);
+      this.#shard.run(mayWait ? this.#shard.sliced.yielding(store) : store);
     } catch (error) {
       if (error instanceof RowsLockedError && this.#shard.sliced.ended !== undefined) {
         if (batch.length === 1) return this.#queueAfterCommit(must(batch[0]));
-        for (const each of batch) if (checkStillOpen(each)) this.#storeBatch([each]);
+        for (const each of batch) if (checkStillOpen(each)) this.#storeBatch([each], mayWait);
         return;
       }
       const done = batch.filter(freesSpace);
       if (isCronosError(error, "DISK_FULL") && done.length > 0 && done.length < batch.length) {
-        this.#storeBatch(done);
-        this.#storeBatch(batch.filter((each) => !freesSpace(each)));
+        this.#storeBatch(done, mayWait);
+        this.#storeBatch(
+          batch.filter((each) => !freesSpace(each)),
+          mayWait,
+        );
         return;
       }
       for (const { delivery, reject } of batch) {

@@ -44,7 +44,7 @@ export class EventHistory implements HistoryRecorder {
   }
 
   note(tx: Transaction, { topic, event, note }: EventWithHistoryEntry): boolean {
-    const isKept = this.#shard.cause === undefined && this.#consumeEntryBudget();
+    const isKept = this.#shard.cause === undefined && this.#consumeEntryBudget(tx);
     const isWatched = this.watchers.has(topic);
     if (!isKept && !isWatched) return false;
     const id = eventIdOf(event);
@@ -55,7 +55,7 @@ export class EventHistory implements HistoryRecorder {
       this.#onStored(topic);
     }
     const time = tx.now;
-    if (isWatched) tx.onDurable(() => this.watchers.notify(topic, { time, id, ...brief }));
+    tx.onDurable(() => this.watchers.notify(topic, { time, id, ...brief }));
     return true;
   }
 
@@ -92,10 +92,17 @@ export class EventHistory implements HistoryRecorder {
     return startedAt === undefined ? undefined : monotonicToWallTime(startedAt, clock);
   }
 
-  #consumeEntryBudget(): boolean {
+  #consumeEntryBudget(tx: Transaction): boolean {
     const now = this.#clock.monotonic();
     if (now >= this.#window.from + WINDOW_MS) this.#window = { from: now, notes: 0 };
-    return this.#window.notes++ < WINDOW_ENTRIES_MAX;
+    const window = this.#window;
+    if (window.notes >= WINDOW_ENTRIES_MAX) return false;
+    window.notes++;
+    tx.onUndone(
+      () => window.notes--,
+      () => window.notes++,
+    );
+    return true;
   }
 }
 

@@ -83,6 +83,8 @@ export interface ScheduleRunnerOptions {
    * must not run here.
    */
   readonly isClosed?: (topicId: number) => boolean;
+  /** Returns a promise while a sliced commit holds the topic. */
+  readonly whenFree?: (topicId: number) => Promise<void> | undefined;
   /** Called with the number of published occurrences once they are durable. */
   readonly onPublished: (runs: number) => void;
   /**
@@ -289,6 +291,12 @@ export class ScheduleRunner {
     for (const entry of this.#waiting) {
       if (this.#running >= RUNNING_MAX) return;
       this.#waiting.delete(entry);
+      // It would occupy the place of a schedule that can run.
+      const held = this.#options.whenFree?.(topicIdFromScheduleKey(entry.key));
+      if (held !== undefined) {
+        void held.then(() => this.#entries.get(entry.key) === entry && this.#onWake(entry));
+        continue;
+      }
       this.#running++;
       void this.#run(entry);
     }
