@@ -284,6 +284,18 @@ test("the schedules of a held topic do not delay others", async (t) => {
   assert.ok(own.inbox.ids.length > 0);
 });
 
+test("a cancel keeps its place among the publishes that wait for a commit", async (t) => {
+  const { db, done, commit, pending } = await start(t);
+  let cancelled: Promise<number> | undefined;
+  const write = async () => {
+    void db.events.publish(eventOf("other", "x1", 1e6));
+    cancelled = db.events.cancel({ topic: "other", ids: ["x1", "x2"] });
+    void db.events.publish(eventOf("other", "x2", 1e6));
+  };
+  await commit(write, (tx) => tx.keys().get("k"));
+  assert.deepEqual([await done(must(cancelled)), await done(pending("other"))], [1, "x2"]);
+});
+
 test("close() waits for a paused commit", async (t) => {
   const { lives, db, done, pass, commit, pending } = await start(t);
   let closing: Promise<void> | undefined;

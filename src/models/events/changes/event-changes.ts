@@ -184,6 +184,9 @@ export class CancelRescheduleService {
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
   ): Promise<EventCountsByState> {
+    // The search must find the events of the client's earlier publishes, which may be waiting.
+    const backpressure = this.#shard.backpressure();
+    if (backpressure !== undefined) await backpressure;
     const publishing = this.#backlog.whenPublished(selector.topic);
     if (publishing !== undefined) await publishing;
     const wanted = this.#resolveSelector(selector);
