@@ -46,7 +46,7 @@ export class CallGate {
   }
 
   /** The sequence of a call made now (call-sequence.ts). It is unknown for a remote client. */
-  get sequence(): number | undefined {
+  get sequence(): string | undefined {
     return undefined;
   }
 

@@ -6,7 +6,10 @@ import { CallGate } from "../common/call-gate.ts";
 import { currentSequence } from "../common/call-sequence.ts";
 import { isInReservingTransaction } from "./transaction-limiter.ts";
 
+let lastClient = 0;
+
 export class LibraryCallGate extends CallGate {
+  readonly #client = ++lastClient;
   readonly #pacer: CallPacer;
 
   constructor(clock: SchedulerClock) {
@@ -22,9 +25,9 @@ export class LibraryCallGate extends CallGate {
     return super.isOpen || (isInReservingTransaction() && this.priorityLane.isOpen);
   }
 
-  /** The two lanes never share a sequence, because a write may be waiting for the reservation. */
-  override get sequence(): number {
-    return isInReservingTransaction() ? -currentSequence() : currentSequence();
+  /** Clients and lanes never share a sequence, because a write may be waiting for a reservation. */
+  override get sequence(): string {
+    return `${this.#client}${isInReservingTransaction() ? "!" : ":"}${currentSequence()}`;
   }
 
   override enter(start: () => void): void {

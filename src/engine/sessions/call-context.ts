@@ -51,13 +51,13 @@ export class SessionCallContext {
   /** The call's transaction, which may have ended. If undefined, each write commits by itself. */
   readonly transaction: InteractiveTransaction | undefined;
   /** The sequence whose calls on a bucket keep their order (documents/bucket-call-order.ts). */
-  readonly sequence: number | undefined;
+  readonly sequence: string | undefined;
   readonly #state: SessionState;
   readonly #binding: SessionCallContextOptions;
   /** The last result of inNamespace(), so that a loop resolves its namespace only once. */
   #sibling: SessionCallContext | undefined;
 
-  constructor(state: SessionState, binding: SessionCallContextOptions, sequence?: number) {
+  constructor(state: SessionState, binding: SessionCallContextOptions, sequence?: string) {
     this.sequence = sequence;
     this.transaction = binding.transaction;
     this.#state = state;
@@ -89,7 +89,7 @@ export class SessionCallContext {
   }
 
   /** A new context for one call of a sequence. Contexts derived from it have no sequence. */
-  inSequence(sequence: number): SessionCallContext {
+  inSequence(sequence: string): SessionCallContext {
     return new SessionCallContext(this.#state, this.#binding, sequence);
   }
 

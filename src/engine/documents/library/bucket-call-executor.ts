@@ -39,7 +39,7 @@ export interface BucketCall<Name extends string = string> {
   readonly operation: Name;
   readonly args: Buffer;
   /** The sequence in which an embedded client made the call (common/call-sequence.ts). */
-  readonly sequence?: number | undefined;
+  readonly sequence?: string | undefined;
 }
 
 export type BucketCursorCall = BucketCall<"find" | "aggregate">;
