@@ -9,7 +9,11 @@ import { bsonDocumentFromFields, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { checkShardOwnsDocument } from "../../models/documents/placement-rules.ts";
-import { isDividedByNonIdKey, shardOfDocument } from "../../models/documents/placement.ts";
+import {
+  bucketMovedError,
+  isDividedByNonIdKey,
+  shardOfDocument,
+} from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
@@ -158,6 +162,15 @@ export class BucketManager {
     const bucket = this.find(view, context, name);
     if (bucket === undefined) throw bucketNotFoundError(`${context.namespaceName}.${name}`);
     return bucket;
+  }
+
+  /**
+   * Must be called before findOrCreate() by a request that has written nothing yet. Its bucket may
+   * have been dropped during a pause, and only the meta shard can create it, so it is routed again.
+   */
+  checkCanCreate(tx: Transaction, namespace: SessionNamespace, name: string): void {
+    if (this.shard !== 0 && this.findIn(tx, namespace, name) === undefined)
+      throw bucketMovedError(name);
   }
 
   findOrCreate(tx: Transaction, namespace: SessionNamespace, name: string): Bucket {

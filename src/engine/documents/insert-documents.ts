@@ -422,6 +422,7 @@ class InsertExecution {
     const namespace = this.#namespace;
     let movedBytes = 0;
     const ids = buckets.locks.write(this.#context, (tx) => {
+      if (this.#inserted === 0) buckets.checkCanCreate(tx, namespace, name);
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const inserted = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         const written: BsonValue[] = [];

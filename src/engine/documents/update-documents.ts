@@ -347,6 +347,7 @@ class UpdateOrDeleteExecution {
     const { bucket: name, bypassValidation: skipsValidator, once } = this.#request;
     const namespace = buckets.namespaceToWrite(this.#context);
     this.upserted = buckets.locks.write(this.#context, (tx) => {
+      buckets.checkCanCreate(tx, namespace, name);
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const compiled = this.#compile(bucket);
       const { document, isGenerated } = (compiled.inserted ??= this.#newDocument(bucket));

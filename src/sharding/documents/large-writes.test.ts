@@ -212,3 +212,32 @@ test("the library's writes of a large document pause on another shard", async (t
   await db.all.restart(1);
   assert.deepEqual(await db.find("b", { filter: { a: 7 }, projection: { _id: 1 } }), [{ _id: 1 }]);
 });
+
+for (const kind of ["insert", "upsert"]) {
+  test(`a large ${kind} creates its bucket again if that is dropped during its pause`, async (t) => {
+    const db = await BucketShards.start(t, { count: 2 });
+    await db.run({ createIndexes: "b", indexes: [{ key: { a: 1 }, name: "a", unique: true }] });
+    const document = {
+      _id: 1,
+      a: Array.from({ length: COUNT }, (_, at) => at),
+      pad: "x".repeat(200_000),
+    };
+    if (kind === "upsert") await db.run({ insert: "b", documents: [{ ...document, a: -1 }] });
+    await db.move("b", 1);
+    const { drafts } = db.all.engine(1).shardParts.shard;
+    const build = drafts.build.bind(drafts);
+    const { mock } = t.mock.method(drafts, "build", (...args: Parameters<typeof build>) =>
+      build(...args).finally(() => db.send({ drop: "b" })),
+    );
+    const bucket = db.all.engine(0).bucket("b", new CallGate(db.all.time));
+    await db.all.until<unknown>(
+      kind === "insert"
+        ? bucket.insert(document)
+        : bucket.replaceOne({ _id: 1 }, document, { upsert: true }),
+    );
+    assert.deepEqual(
+      [await db.find("b", { projection: { _id: 1 } }), mock.callCount()],
+      [[{ _id: 1 }], 1],
+    );
+  });
+}
