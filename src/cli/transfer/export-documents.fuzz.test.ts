@@ -60,6 +60,14 @@ for (const seed of seeds(1, 20)) {
   });
 }
 
+test("words below text that begins with a digit are imported without a warning", async () => {
+  await isSameAfterImport([
+    ["12b", "3rd"],
+    ["x", "e"],
+    ["y", "f"],
+  ]);
+});
+
 test("needsSpreadsheetEscape() protects what a spreadsheet would change, and no ordinary text", () => {
   const changed = ["50%", "(5)", "3 May", "SEPT2", "$5", "5 €", "1 1/2", "5 PM", " 5", "#REF!"];
   assert.deepEqual(

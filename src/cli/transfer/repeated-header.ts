@@ -75,6 +75,8 @@ export class RepeatedHeaderFilter {
     // A row of points has a time, so one that consists of names is a header. A document may have
     // words such as "absent" in place of all its values.
     const namesTime = belowValues.some((cell) => timeNames.test(cell));
-    return this.#isSeries || namesTime ? "header" : "ambiguous";
+    if (this.#isSeries || namesTime) return "header";
+    // Text such as "12b" cannot be a name, but words below it are no sign of another table.
+    return this.#previous.some((cell) => parseCellValue(cell) !== undefined) ? "ambiguous" : "data";
   }
 }
