@@ -4,10 +4,24 @@ export interface EventSortKey {
   readonly due: number;
   readonly partition: number;
   readonly offset: number;
+  /**
+   * Orders the events of a partition that have the same due time. Offsets cannot, because a
+   * rescheduled event keeps its offset. Events that an earlier release has parked have no rank.
+   */
+  readonly rank: number | undefined;
+}
+
+/** A retry or a dead letter has had its turn, so it precedes the events that have not started. */
+export const STARTED_RANK = 0;
+
+/** Returns the rank of an event that has not started, from its sequence in the fired log. */
+export function firingRank(sequence: number): number {
+  return sequence + 1;
 }
 
 export function eventSortsBefore(a: EventSortKey, b: EventSortKey): boolean {
-  return (a.due - b.due || a.partition - b.partition || a.offset - b.offset) < 0;
+  const byRank = a.rank === undefined || b.rank === undefined ? 0 : a.rank - b.rank;
+  return (a.due - b.due || a.partition - b.partition || byRank || a.offset - b.offset) < 0;
 }
 
 export class EventOrderHeap<Item extends EventSortKey> {

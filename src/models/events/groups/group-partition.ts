@@ -31,6 +31,8 @@ import type { CachedBlockOwner, GroupBlockCache } from "./group-block-cache.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { EventRangeList } from "./event-range-list.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
+import type { EventSortKey } from "./event-order-heap.ts";
+import { LateEventTracker } from "./late-event-tracker.ts";
 import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
 /** The maximum number of due events that are read ahead into the in-memory queue. */
@@ -58,6 +60,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   readonly parked: ParkedEventQueue;
   readonly #leftOut: EventOffsetsToSkip;
   readonly #spans = new EventRangeList();
+  readonly #late: LateEventTracker;
   #offsetMin = 0;
   #dueMin = 0;
   /**
@@ -94,6 +97,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.retries = new RetryQueue(topicId, group.id, partition.number);
     this.parked = new ParkedEventQueue(topicId, group.id, partition.number);
     this.retries.group = this.parked.group = group;
+    this.#late = new LateEventTracker(partition.number, this.#spans);
     this.#leftOut = new EventOffsetsToSkip(topicId, group.id, partition.number);
   }
 
@@ -107,6 +111,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     const { gaps } = position;
     const spans = this.#spans;
     spans.reset(gaps[0]?.sequence ?? position.sequence, position.offset);
+    this.#late.reset();
     this.#offsetMin = position.offsetMin;
     this.#dueMin = position.dueMin;
     this.#dueMinEnd = position.dueMinEnd ?? Number.POSITIVE_INFINITY;
@@ -223,12 +228,22 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     return this.#spans.firstQueued()?.offset ?? Number.POSITIVE_INFINITY;
   }
 
+  /** The sequence number of the first queued event, or Infinity if the queue is empty. */
+  get nextSequence(): number {
+    return this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns the earliest event that is queued behind an event with a later due time. */
+  earliestLate(): EventSortKey | undefined {
+    return this.#late.earliest();
+  }
+
   /**
    * Whether a requeued event precedes an event that is already finished, waits for a retry, or was
    * set aside (parked) for its key's limit.
    */
   get hasQueuedGap(): boolean {
-    return (this.#spans.firstQueued()?.sequence ?? Number.POSITIVE_INFINITY) < this.#finishedEnd;
+    return this.nextSequence < this.#finishedEnd;
   }
 
   /**
@@ -466,8 +481,9 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     const { count } = dueSpan;
     const leftOut = Math.min(count, Math.max(0, this.#startOf(dueSpan.due) - dueSpan.offset));
     if (leftOut > 0) this.#spans.append(dueSpan, { from: 0, to: leftOut, isLeftOut: true });
-    if (leftOut < count)
-      this.#spans.append(dueSpan, { from: leftOut, to: count, isLeftOut: false });
+    if (leftOut === count) return;
+    this.#spans.append(dueSpan, { from: leftOut, to: count, isLeftOut: false });
+    this.#late.appended(dueSpan);
   }
 
   #appendFinished(view: ReadView, to: number): void {

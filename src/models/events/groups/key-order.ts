@@ -22,7 +22,7 @@ import {
 } from "../topics/rows.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
-import { eventSortsBefore, EventOrderHeap } from "./event-order-heap.ts";
+import { eventSortsBefore, EventOrderHeap, STARTED_RANK } from "./event-order-heap.ts";
 import type { EventSortKey } from "./event-order-heap.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { EventRowKind, EventRowWatcher } from "./row-watcher.ts";
@@ -194,11 +194,22 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
 
   #add(row: Key, kind: EventRowKind, value: Uint8Array | undefined): void {
     if (value === undefined || this.#entries.has(row)) return;
-    const { due, event } = decodeFailedEvent(value);
+    const { due, event, rank: parkedRank } = decodeFailedEvent(value);
+    const rank = kind === "parked" ? parkedRank : STARTED_RANK;
     const key = this.limiter.keyOf(event);
     const partition = readKeyU16(row, GROUP_KEY_PREFIX_BYTES);
     const offset = eventOffsetFromKeySuffix(row);
-    const entry = { due, partition, offset, row, kind, key, isRemoved: false, isCandidate: false };
+    const entry = {
+      due,
+      partition,
+      offset,
+      rank,
+      row,
+      kind,
+      key,
+      isRemoved: false,
+      isCandidate: false,
+    };
     this.#entries.set(row, entry);
     if (key === undefined) return;
     const queue = this.#queues.get(key) ?? { entries: new EventOrderHeap<Entry>(), size: 0 };

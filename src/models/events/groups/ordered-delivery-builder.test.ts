@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
+import type { EngineFixture, Inbox } from "../../../../test/support/engine-fixture.ts";
 import { openLibrary } from "../../../../test/support/library-database.ts";
 import {
   drainInbox,
+  failTwice,
   orderedLimits,
   publishKeyed,
   startOrdered,
 } from "../../../../test/support/ordered-group.ts";
+import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
 
 const ids = Array.from({ length: 12 }, (_, n) => `a${n}`);
 
@@ -74,4 +78,78 @@ test("an acknowledgement in a transaction releases the key only if it commits", 
   });
   await db.clock.advance(60_000);
   assert.deepEqual(started, ["a1", "a1", "a2", "a2"]);
+});
+
+/** Fires a1 to a5 in one millisecond, in another order than that of their offsets. */
+async function startWithRescheduled(t: TestContext) {
+  const db = await startOrdered(t);
+  await publishKeyed(db, "a4 a3", db.now + 60_000);
+  await publishKeyed(db, "a1 a2");
+  for (const id of ["a3", "a4"]) await db.events.reschedule({ topic: "t", ids: [id] }, db.now);
+  await publishKeyed(db, "a5");
+  return db;
+}
+
+const interruptions: Record<string, (db: EngineFixture, inbox: Inbox) => Promise<unknown>> = {
+  "in progress": async () => {},
+  "a retry": (_, inbox) => inbox.nackAll("Failed"),
+  "a dead letter": failTwice,
+};
+
+for (const credits of [1, 4]) {
+  for (const [state, interrupt] of Object.entries(interruptions)) {
+    test(`rescheduled events keep their place through a kill while the first is ${state}, with ${credits} credits`, async (t) => {
+      const db = await startWithRescheduled(t);
+      await interrupt(db, await db.subscribe({ credits }));
+      await db.kill();
+      await db.advance(30_000);
+      const inbox = await db.subscribe({ credits });
+      await db.events.redriveDeadLetters({ topic: "t" });
+      await db.advance(1);
+      assert.equal(await drainInbox(db, inbox), "a1 a2 a3 a4 a5");
+    });
+  }
+
+  test(`an event that has fired late precedes later due times, with ${credits} credits`, async (t) => {
+    const db = await startOrdered(t);
+    await publishKeyed(db, "a1 a2", db.now + 10);
+    db.clock.step(20);
+    await publishKeyed(db, "a3 a4");
+    await db.advance(1000);
+    assert.equal(await drainInbox(db, await db.subscribe({ credits })), "a1 a2 a3 a4");
+  });
+}
+
+test("an event that a transaction reschedules to now follows the events that it has published", async (t) => {
+  for (const concurrency of [1, 4]) {
+    const db = await openLibrary(t);
+    await db.events.limitGroup("workers", "t", orderedLimits);
+    const event = { topic: "t", payload: "x", meta: { k: "a" } };
+    await db.events.publish({ ...event, id: "a3", at: db.clock.now() + 60_000 });
+    await db.transact(async (tx) => {
+      for (const id of ["a1", "a2"]) await tx.events.publish({ ...event, id });
+      await tx.events.reschedule({ topic: "t", ids: ["a3"] }, db.clock.now());
+      await tx.events.publish({ ...event, id: "a4" });
+    });
+    const started: string[] = [];
+    db.events.work({ topic: "t", concurrency }, ({ id }) => void started.push(id));
+    await db.clock.advance(1000);
+    assert.deepEqual(started, ["a1", "a2", "a3", "a4"]);
+  }
+});
+
+test("events that an earlier release has parked keep their order", async (t) => {
+  const db = await startOrdered(t);
+  await publishKeyed(db, "a1 a2 a3");
+  await db.subscribe();
+  await db.engine.shardParts.shard.execute((tx) => {
+    const parked = [...tx.range("E\x12", "E\x13")];
+    assert.equal(parked.length, 2);
+    for (const [key, row] of parked)
+      tx.put(key, encodeFailedEvent({ ...decodeFailedEvent(row), rank: undefined }));
+  });
+  await db.kill();
+  await publishKeyed(db, "a4");
+  await db.advance(30_000);
+  assert.equal(await drainInbox(db, await db.subscribe()), "a1 a2 a3 a4");
 });

@@ -13,7 +13,7 @@ import type { EventsToDeliverOrPark } from "./delivery-batch-builder.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import type { PerKeyEventOrderIndex } from "./key-order.ts";
-import { eventSortsBefore } from "./event-order-heap.ts";
+import { eventSortsBefore, firingRank, STARTED_RANK } from "./event-order-heap.ts";
 import type { EventSortKey } from "./event-order-heap.ts";
 import { readRetryRow } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
@@ -107,7 +107,8 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
     for (const at of this.#sources.all) {
       const due = at.nextDue;
       if (due === Number.POSITIVE_INFINITY) continue;
-      const queued = { at, due, partition: at.partition.number, offset: at.nextOffset };
+      const rank = firingRank(at.nextSequence);
+      const queued = { at, due, partition: at.partition.number, offset: at.nextOffset, rank };
       if (next === undefined || eventSortsBefore(queued, next)) next = queued;
     }
     return next;
@@ -119,7 +120,15 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
   #mayFollowQueued(event: EventSortKey): boolean {
     if (this.#sources.all.some((at) => at.hasQueuedGap || at.isBehind)) return true;
     const queued = this.#nextQueued();
-    return queued !== undefined && eventSortsBefore(queued, event);
+    return queued !== undefined && (eventSortsBefore(queued, event) || this.#followsLate(event));
+  }
+
+  /** Returns whether an earlier event has fired late, and is hidden behind the front of a queue. */
+  #followsLate(event: EventSortKey): boolean {
+    return this.#sources.all.some((at) => {
+      const late = at.earliestLate();
+      return late !== undefined && eventSortsBefore(late, event);
+    });
   }
 
   #addRetries(at: GroupPartition): void {
@@ -131,9 +140,10 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
         retry.owner.settled(retry);
         continue;
       }
-      const rank = { due: failed.due, partition: at.partition.number, offset: retry.offset };
+      const partition = at.partition.number;
+      const event = { due: failed.due, partition, offset: retry.offset, rank: STARTED_RANK };
       const key = this.#sources.order.limiter.keyOf(failed.event);
-      if (this.#admits(key, rank) && !this.#mayFollowQueued(rank)) {
+      if (this.#admits(key, event) && !this.#mayFollowQueued(event)) {
         this.#addRow({ at, retry }, failed);
       } else {
         this.parked.retries.push({ at, retry });
@@ -160,8 +170,9 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
     if (!this.isEmpty) return false;
     const bytes = block.event(offset - block.firstOffset);
     const key = order.limiter.keyOf(bytes);
+    const mayOvertake = key !== undefined && this.#followsLate(queued);
     const taken = { at, span: must(at.take(1)) };
-    if (own.includes(at) && this.#admits(key, queued)) {
+    if (own.includes(at) && !mayOvertake && this.#admits(key, queued)) {
       this.spans.push(taken);
       this.#begin({ bytes, partition, offset, createdAt: block.createdAt }, key);
     } else {

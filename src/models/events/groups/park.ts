@@ -5,6 +5,7 @@
 import type { Key } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { firingRank, STARTED_RANK } from "./event-order-heap.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { Group, DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import { encodeGroupPosition } from "../topics/position.ts";
@@ -38,7 +39,9 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
           if (block === undefined || at.isPassedOver(block, offset)) continue;
           const event = block.event(offset - block.firstOffset);
           const { createdAt } = block;
-          const waiting = { due: span.due, createdAt, failures: 0, error: "", deadAt: 0, event };
+          const { due } = span;
+          const rank = firingRank(span.sequence + offset - span.offset);
+          const waiting = { due, rank, createdAt, failures: 0, error: "", deadAt: 0, event };
           parkOne(tx, group, { at, offset, waiting, key });
         }
         at.markSettled(tx, span);
@@ -48,7 +51,8 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
         if (waiting === undefined) continue;
         tx.delete(retry.key);
         tx.onApplied(() => retry.owner.settled(retry));
-        parkOne(tx, group, { at, offset: retry.offset, waiting, key });
+        const rank = retry.owner === at.parked ? waiting.rank : STARTED_RANK;
+        parkOne(tx, group, { at, offset: retry.offset, waiting: { ...waiting, rank }, key });
       }
       for (const at of touched) {
         if (!at.ephemeral) tx.put(at.key, encodeGroupPosition(at.position()));

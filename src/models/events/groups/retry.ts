@@ -2,10 +2,10 @@
  * Encodes the rows of a group's retries, parked events and dead letters. Each row contains a copy
  * of the event, so that it does not keep retention from removing the event's block.
  *
- *   0   1   version: 1, or 2 for a dead letter with a stack
+ *   0   1   version: 1, 2 for a dead letter with a stack, or 3 for an event with a rank
  *   1   6   due time
  *   7   6   creation time
- *   13  6   retry: unused, 0; dead letter: time of death, in shard time
+ *   13  6   dead letter: time of death, in shard time; version 3: the rank; otherwise 0
  *   19  4   number of failed attempts
  *   23  4   length e of the text
  *   27  e   text, UTF-8: the last error; in version 2 then a zero byte and the stack, which
@@ -24,6 +24,8 @@ export interface FailedEvent {
   readonly failures: number;
   readonly error: string;
   readonly stack?: string | undefined;
+  /** See `EventSortKey`. It is used only while the event is parked. */
+  readonly rank?: number | undefined;
   readonly event: Uint8Array;
 }
 
@@ -37,10 +39,12 @@ export function encodeFailedEvent(failed: FailedEvent): Buffer {
   const error = cutText(Buffer.from(failed.error, "utf8"), ERROR_MESSAGE_BYTES_MAX);
   const text = failed.stack ? withStack(error, failed.stack) : error;
   const bytes = Buffer.allocUnsafe(ERROR_AT + text.length + failed.event.length);
-  bytes[0] = failed.stack ? 2 : 1;
+  const rank = failed.deadAt === 0 && !failed.stack ? failed.rank : undefined;
+  if (rank === undefined) bytes[0] = failed.stack ? 2 : 1;
+  else bytes[0] = 3;
   bytes.writeUIntLE(failed.due, 1, 6);
   bytes.writeUIntLE(failed.createdAt, 7, 6);
-  bytes.writeUIntLE(failed.deadAt, 13, 6);
+  bytes.writeUIntLE(rank ?? failed.deadAt, 13, 6);
   bytes.writeUInt32LE(failed.failures, 19);
   bytes.writeUInt32LE(text.length, 23);
   bytes.set(text, ERROR_AT);
@@ -57,13 +61,15 @@ export function decodeFailedEvent(value: Uint8Array): FailedEvent {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const eventAt = ERROR_AT + bytes.readUInt32LE(23);
   const errorEnd = bytes[0] === 2 ? bytes.lastIndexOf(0, eventAt - 1) : eventAt;
+  const hasRank = bytes[0] === 3;
   return {
     due: bytes.readUIntLE(1, 6),
     createdAt: bytes.readUIntLE(7, 6),
-    deadAt: bytes.readUIntLE(13, 6),
+    deadAt: hasRank ? 0 : bytes.readUIntLE(13, 6),
     failures: bytes.readUInt32LE(19),
     error: bytes.toString("utf8", ERROR_AT, errorEnd),
     ...(errorEnd < eventAt ? { stack: bytes.toString("utf8", errorEnd + 1, eventAt) } : {}),
+    ...(hasRank ? { rank: bytes.readUIntLE(13, 6) } : {}),
     event: bytes.subarray(eventAt),
   };
 }
