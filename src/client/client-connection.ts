@@ -41,6 +41,8 @@ const reconnectMsMax = 500;
 /** The timeout of the probe call that finds out why connecting failed. */
 const faultMsMax = 1_000;
 
+const clientIdBytes = 12;
+
 /** The default time for which calls are retried while no server responds. */
 const retryMsDefault = 30_000;
 
@@ -54,6 +56,8 @@ export interface ClientConnectionOptions extends Credentials {
 
 /** The state that all calls of one client share, in every namespace. */
 export interface ClientConnection {
+  /** A random id, which keeps the call sequences of different clients apart on a server. */
+  readonly clientId: string;
   readonly channel: FailoverChannel;
   /** The direct routes to shards, or undefined if direct routing is disabled. */
   readonly routes: DirectShardRouter | undefined;
@@ -83,6 +87,7 @@ export function openClientConnection(
   const exchanges = new Set<ClientCallMultiplexer>();
   const secured = new Map(addresses.map((address) => [address, createChannelTls(address, tls)]));
   const clock = new RealClock();
+  const clientId = Buffer.from(new RealRandom().bytes(clientIdBytes)).toString("base64url");
   const grpcOnly = new Set<string>();
   const everyMs = isOne ? keepaliveMs : clusterKeepaliveMs;
   const keepalive = { everyMs, timeoutMs: keepaliveTimeoutMs };
@@ -119,7 +124,7 @@ export function openClientConnection(
   const locate = locatorOver(channel, metadata);
   const routes =
     options.direct === false ? undefined : new DirectShardRouter({ ...routing, locate });
-  return { connection: { ...parts, routes }, metadata };
+  return { connection: { clientId, ...parts, routes }, metadata };
 }
 
 /** Resolves once connected. Rejects with UNAVAILABLE if there is no connection by `deadline`. */

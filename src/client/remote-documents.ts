@@ -12,6 +12,7 @@ import type {
   BucketCallExecutor,
   BucketCursorCall,
 } from "../engine/documents/library/bucket-call-executor.ts";
+import { sequenceOfClient } from "../engine/library/library-call-gate.ts";
 import { isDocumentWriteCall } from "../engine/operations/document-operations.ts";
 import { encodeDataValue } from "../protocols/grpc/messages/data-values.ts";
 import type {
@@ -40,17 +41,21 @@ export class RemoteDocumentSource implements BucketCallExecutor {
     this.#watches = watches;
   }
 
-  call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
+  call({ bucket, operation, args }: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
+    const call = { bucket, operation, args, sequence: sequenceOfClient(this.#calls.clientId) };
     return callBucketOperation(this.#calls, this.#namespace, call);
   }
 
-  async *read({
-    bucket,
-    operation,
-    args,
-  }: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
+  read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
+    return this.#read(call, sequenceOfClient(this.#calls.clientId));
+  }
+
+  async *#read(
+    { bucket, operation, args }: BucketCursorCall,
+    sequence: string,
+  ): AsyncGenerator<DocumentBatch, undefined> {
     const name = operation === "find" ? "QueryDocuments" : "AggregateDocuments";
-    const request = requestOf(this.#namespace, bucket, args);
+    const request = requestOf(this.#namespace, bucket, args, sequence);
     const rpc = { service: "DataService", name } as const;
     const isRepeatable = !isDocumentWriteCall({ operation, args });
     for await (const part of this.#calls.responses(rpc, request, { isRepeatable })) {
@@ -106,9 +111,10 @@ type Calls = Pick<RpcClient, "call">;
 export async function callBucketOperation(
   calls: Calls,
   namespace: string,
-  { bucket, operation, args }: BucketCall<BucketCallName>,
+  { bucket, operation, args, sequence }: BucketCall<BucketCallName>,
 ): Promise<Buffer | undefined> {
   const request = { operation: `bucket.${operation}`, ...requestOf(namespace, bucket, args) };
+  if (sequence !== undefined) request.arguments.push(encodeDataValue(sequence));
   const { bytes } = await calls.call<DataValueMessage>("DataService", "Call", request);
   return bytes === undefined ? undefined : bufferOf(bytes);
 }

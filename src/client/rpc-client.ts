@@ -88,6 +88,10 @@ export class RpcClient {
     return new RpcClient(this.#connection, metadata);
   }
 
+  get clientId(): string {
+    return this.#connection.clientId;
+  }
+
   /** Whether the client was given more than one server address. */
   get hasSeveralAddresses(): boolean {
     return this.#connection.channel.addresses.length > 1;

@@ -45,7 +45,7 @@ export class CallGate {
     return this.#waiting.size > 0;
   }
 
-  /** The sequence of a call made now (call-sequence.ts). It is unknown for a remote client. */
+  /** The sequence of a call made now (call-sequence.ts). A remote client sends its own. */
   get sequence(): string | undefined {
     return undefined;
   }

@@ -8,6 +8,11 @@ import { isInReservingTransaction } from "./transaction-limiter.ts";
 
 let lastClient = 0;
 
+/** Clients and lanes never share a sequence, because a write may be waiting for a reservation. */
+export function sequenceOfClient(client: number | string): string {
+  return `${client}${isInReservingTransaction() ? "!" : ":"}${currentSequence()}`;
+}
+
 export class LibraryCallGate extends CallGate {
   readonly #client = ++lastClient;
   readonly #pacer: CallPacer;
@@ -25,9 +30,8 @@ export class LibraryCallGate extends CallGate {
     return super.isOpen || (isInReservingTransaction() && this.priorityLane.isOpen);
   }
 
-  /** Clients and lanes never share a sequence, because a write may be waiting for a reservation. */
   override get sequence(): string {
-    return `${this.#client}${isInReservingTransaction() ? "!" : ":"}${currentSequence()}`;
+    return sequenceOfClient(this.#client);
   }
 
   override enter(start: () => void): void {

@@ -38,7 +38,7 @@ export interface BucketCall<Name extends string = string> {
   readonly bucket: string;
   readonly operation: Name;
   readonly args: Buffer;
-  /** The sequence in which an embedded client made the call (common/call-sequence.ts). */
+  /** The sequence in which the client made the call (common/call-sequence.ts). */
   readonly sequence?: string | undefined;
 }
 

@@ -11,6 +11,7 @@ import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import type { OperationCaller } from "../../../engine/operations/authorize.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
+import type { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 
 /** Smaller arguments are validated in about one time slice. */
 const LARGE_ARGUMENTS_BYTES = 512 * 1024;
@@ -31,6 +32,15 @@ export function validateBsonArgumentsInSlices(
   if (given.length < LARGE_ARGUMENTS_BYTES) return validateBsonArguments(given);
   const document = asBuffer(bytesOf(given));
   return runInSlices(validateBsonDocumentInSteps(document), clock).then(() => document);
+}
+
+/**
+ * Returns the sequence that a bucket call names, if any (engine/documents/bucket-call-order.ts). The
+ * prefix keeps it apart from the sequences of embedded clients.
+ */
+export function sequenceOfCall(args: DataCallArgumentReader): string | undefined {
+  const sequence = args.optionalText(2);
+  return sequence === undefined ? undefined : `remote ${sequence}`;
 }
 
 /**

@@ -41,7 +41,7 @@ import { scanRangeForSelector } from "../../../models/zmap/scan.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { validateBsonArgumentsInSlices } from "./bucket-operations.ts";
+import { sequenceOfCall, validateBsonArgumentsInSlices } from "./bucket-operations.ts";
 
 /** The maximum number of keys in one keys.scan response. */
 const SCAN_KEYS_MAX = 1000;
@@ -166,7 +166,7 @@ function dataOperationsFrom(
 }
 
 /**
- * The bucket operations. Each takes a bucket name and a BSON document (see
+ * The bucket operations. Each takes a bucket name, a BSON document and an optional sequence (see
  * bucket-call-executor.ts).
  */
 const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => {
@@ -177,8 +177,9 @@ const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => 
     const given = new DataCallArgumentReader(name, values);
     const bucket = given.text(0);
     const { database, namespace, gate, clock } = caller;
+    const sequence = gate && sequenceOfCall(given);
     const start = (args: Buffer) =>
-      database.documentsIn(namespace, gate).call({ bucket, operation: call, args });
+      database.documentsIn(namespace, gate).call({ bucket, operation: call, args, sequence });
     const checked = validateBsonArgumentsInSlices(given.bytes(1), clock);
     if (Buffer.isBuffer(checked)) return start(checked);
     return gate === undefined ? checked.then(start) : gate.after(checked, start);

@@ -11,7 +11,11 @@ import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { DataCallArgumentReader } from "../messages/data-call-argument-reader.ts";
 import { decodeDataValue } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
-import { validateBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
+import {
+  validateBsonArguments,
+  authorizeBucketQuery,
+  sequenceOfCall,
+} from "./bucket-operations.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
 import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -57,6 +61,7 @@ async function* documentResponses(
     operation,
     bucket: args.text(0),
     args: validateBsonArguments(args.bytes(1)),
+    sequence: sequenceOfCall(args),
   };
   const check = (): void => authorizeBucketQuery({ account, namespace }, cursorCall);
   check();
