@@ -27,6 +27,7 @@ import { finishSteps } from "../base/steps.ts";
 import type { Steps } from "../base/steps.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import type { PendingWrites } from "./batch.ts";
+import type { KeyRange } from "./commit-history.ts";
 import type { CommitPreparation } from "./commit-preparation.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
 import { IdleTimer } from "./idle-timer.ts";
@@ -256,6 +257,15 @@ export class InteractiveTransaction implements Transaction {
   }
 
   readonly forQuery = (query: TrackedQuery): ReadView => this.#rows.forQuery(query);
+
+  forRanges(ranges: readonly KeyRange[]): ReadView {
+    return this.#rows.forRanges(ranges);
+  }
+
+  /** A long write calls this after each step, so that the next read need not index all its rows. */
+  indexWrites(): void {
+    this.#rows.indexWrites();
+  }
 
   /** Returns whether another transaction has written the row since this transaction's snapshot. */
   isOutdated(key: Key): boolean {

@@ -144,6 +144,16 @@ export class TransactionRowView {
     };
   }
 
+  forRanges(ranges: readonly ScannedKeyRange[]): ReadView {
+    this.#use();
+    for (const range of ranges) this.#recordRange(range, undefined);
+    return this.#overlay.over(this.#reads.snapshot.view);
+  }
+
+  indexWrites(): void {
+    this.#overlay.image();
+  }
+
   /**
    * Reads a row without applying its pending modify() calls. If `isChecked`, the key is checked for
    * conflicts at commit.

@@ -80,6 +80,11 @@ export interface ConflictCheckedView extends ReadView {
    */
   readonly forQuery?: ((query: TrackedQuery) => ReadView) | undefined;
   /**
+   * Counts the ranges as read, and returns a view whose reads do not count. The view must be used at
+   * once, and does not include the changes of modify().
+   */
+  forRanges?(ranges: readonly KeyRange[]): ReadView;
+  /**
    * Checks the row for conflicts at commit, even if `snapshotReads` has turned such checks off. Use
    * it when a write depends on the row.
    */

@@ -5,12 +5,13 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { finishSteps, wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { documentIdKey } from "../../models/documents/bucket-writer.ts";
-import type { Bucket } from "../../models/documents/bucket.ts";
+import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import {
-  findTakenKeys,
   sortEntries,
   writeEntries,
 } from "../../models/documents/prepared-entries.ts";
@@ -19,15 +20,17 @@ import type {
   EntryChange,
   PreparedEntries,
 } from "../../models/documents/prepared-entries.ts";
+import { findTakenKeys } from "../../models/documents/taken-keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { ConflictCheckedView } from "../../shard/transaction.ts";
 import type { WriteDraft } from "../../shard/write-draft.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
 import type { MaybePromise } from "./documents-api.ts";
 
-/** Slices take three times as long in total, so they are used where one step would exceed 60 ms. */
+/** A draft causes a flush, so slices are used only where one step would exceed 60 ms. */
 const SLICED_ENTRIES_MIN = 24_000;
 const UNIQUE_ENTRY_WEIGHT = 3;
 
@@ -82,21 +85,23 @@ export class SlicedEntryWriter {
   /** Runs an attempt of the write, which applies the draft if it gets that far without a pause. */
   withDraft<T>(attempt: () => T): T {
     try {
-      return this.#offer(attempt, (tx) =>
-        this.#draft?.applyTo(tx) === true ? this.#doubtfulKeys() : undefined,
-      );
+      return this.#offer(attempt, (tx) => {
+        if (this.#draft?.isValidAfter(tx) !== true) return undefined;
+        const taken = this.#takenIn(tx);
+        return this.#draft.applyTo(tx) ? taken : undefined;
+      });
     } finally {
       this.release();
     }
   }
 
-  #doubtfulKeys(): DoubtfulKeys {
+  #takenIn(tx: ConflictCheckedView): DoubtfulKeys {
     try {
       this.#reader?.checkReads();
       return must(this.#taken);
     } catch (error) {
       if (!isCronosError(error)) throw error;
-      return new Map(this.#changes.map(({ index, added }) => [index, added]));
+      return finishSteps(this.#findTaken(() => tx));
     }
   }
 
@@ -107,7 +112,7 @@ export class SlicedEntryWriter {
 
   *checkIn(transaction: InteractiveTransaction): Steps<void> {
     this.#writtenBytes = transaction.writtenBytes;
-    this.#taken = yield* this.#findTaken(() => transaction);
+    this.#taken = yield* wrapEachStep(this.#findTaken(() => transaction), (step) => transaction.checked(step));
   }
 
   /** Runs an attempt that writes no other document, and then writes the entries that it left out. */
@@ -134,7 +139,10 @@ export class SlicedEntryWriter {
 
   *#writeOrEnd(transaction: InteractiveTransaction): Steps<void> {
     try {
-      yield* writeEntries(transaction, this.#changes);
+      for (const _ of writeEntries(transaction, this.#changes)) {
+        transaction.indexWrites();
+        yield;
+      }
     } catch (error) {
       // The document must not be committed without its entries.
       transaction.end(toCronosError(error));
@@ -142,11 +150,13 @@ export class SlicedEntryWriter {
     }
   }
 
-  #findTaken(open: () => InteractiveTransaction): Steps<DoubtfulKeys> {
-    return findTakenKeys((start, end) => {
-      const transaction = open();
-      return transaction.checked(() => [...transaction.range(start, end)].length > 0);
-    }, this.#changes);
+  *#findTaken(open: () => ConflictCheckedView): Steps<DoubtfulKeys> {
+    const taken = new Map<Index, readonly Key[]>();
+    for (const { index, added } of this.#changes) {
+      const isChecked = (index.isUnique || index.preparesUnique) && added.length > 0;
+      taken.set(index, isChecked ? yield* findTakenKeys(open(), index.id, added) : []);
+    }
+    return taken;
   }
 
   #offer<T>(attempt: () => T, applyTo: PreparedEntries["applyTo"]): T {

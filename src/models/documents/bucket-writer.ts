@@ -8,6 +8,7 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { joinKey, keyAfterPrefix } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
@@ -27,6 +28,7 @@ import { addToBucketTotals } from "./bucket-totals.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
 import type { DoubtfulKeys } from "./prepared-entries.ts";
 import { isIncompleteUniqueIndex, readIndexBuildPosition } from "./rebuilt-index.ts";
+import { findTakenKeys } from "./taken-keys.ts";
 import type { VectorChange, VectorRowWriter } from "./vector/vector-row-writer.ts";
 import {
   indexBuildPositionKey,
@@ -47,6 +49,9 @@ export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The number of entries that checkEntries() compares between two calls of `isOver`. */
 const CHECKED_ENTRIES = 64;
+
+/** Fewer unique keys of a document are looked up one by one. */
+const SCANNED_KEYS_MIN = 64;
 
 /** The maximum number of documents and bytes that are indexed in a single operation. */
 export const INLINE_INDEX_BUILD_DOCUMENTS_MAX = 500;
@@ -332,7 +337,7 @@ export class BucketWriter {
     if (added.length > 0) {
       const { isUnique, preparesUnique } = rules.index;
       if ((isUnique || preparesUnique) && change.isOld !== true && rules.search === undefined) {
-        this.#checkUnique(rules, { idKey, document, keys: doubtful ?? added });
+        this.#checkUnique(rules, { idKey, document, keys: added, doubtful });
       }
       const value = encodeIndexEntryValue(idKey);
       if (!doubtful) for (const key of added) tx.put(joinKey(head, key + idKey), value);
@@ -354,10 +359,10 @@ export class BucketWriter {
 
   #checkUnique(
     { index, finder }: CompiledIndexRules,
-    entry: { readonly idKey: Key; readonly document: Buffer; readonly keys: readonly Key[] },
+    entry: { readonly idKey: Key; readonly document: Buffer; readonly keys: readonly Key[]; readonly doubtful: readonly Key[] | undefined },
   ): void {
     if (isIncompleteUniqueIndex(this.#options.tx, index)) this.#addRemainingEntries(index);
-    for (const key of entry.keys) {
+    for (const key of entry.doubtful ?? this.#doubtfulKeys(index, entry.keys)) {
       const start = indexEntryPrefix(index.id) + key;
       for (const [row, value] of this.#options.tx.range(start, keyAfterPrefix(start))) {
         if (row.slice(idKeyOffsetInIndexEntry(row, value)) === entry.idKey) continue;
@@ -368,6 +373,13 @@ export class BucketWriter {
         });
       }
     }
+  }
+
+  /** Keeps the order of the keys, so that an error names the document's first duplicate. */
+  #doubtfulKeys({ id }: Index, keys: readonly Key[]): readonly Key[] {
+    if (keys.length < SCANNED_KEYS_MIN) return keys;
+    const taken = new Set(finishSteps(findTakenKeys(this.#options.tx, id, keys.toSorted())));
+    return taken.size === 0 ? [] : keys.filter((key) => taken.has(key));
   }
 
   /**

@@ -2,7 +2,7 @@
  * The index entries of one write of a document, if they are too many for one step. They are checked
  * and written in steps, apart from the operation that writes the document.
  */
-import { joinKey, keyAfterPrefix } from "../../base/key.ts";
+import { joinKey } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { sortInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -56,25 +56,4 @@ export function* writeEntries(
       if (meter.add(key.length)) yield;
     }
   }
-}
-
-/** Finds the added keys that a unique index already has. */
-export function* findTakenKeys(
-  hasRows: (start: Key, end: Key | undefined) => boolean,
-  changes: readonly EntryChange[],
-): Steps<DoubtfulKeys> {
-  const meter = new StepMeter();
-  const all = new Map<Index, Key[]>();
-  for (const { index, added } of changes) {
-    const taken: Key[] = [];
-    all.set(index, taken);
-    if (!index.isUnique && !index.preparesUnique) continue;
-    const head = indexEntryPrefix(index.id);
-    for (const key of added) {
-      const start = joinKey(head, key);
-      if (hasRows(start, keyAfterPrefix(start))) taken.push(key);
-      if (meter.add(key.length)) yield;
-    }
-  }
-  return all;
 }
