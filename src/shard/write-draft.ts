@@ -217,7 +217,8 @@ export class WriteDraft implements ReadView {
   }
 
   #dependOn(key: Key): void {
-    const isShared = this.#part !== undefined && this.#keys.has(key) && this.#keys.get(key) !== this.#part;
+    const isShared =
+      this.#part !== undefined && this.#keys.has(key) && this.#keys.get(key) !== this.#part;
     this.#keys.set(key, isShared ? undefined : this.#part);
   }
 

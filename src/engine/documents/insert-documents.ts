@@ -2,6 +2,7 @@
  * Inserts documents in batches, so that a hundred documents cost one commit. If a batch fails, its
  * documents are inserted one by one. A large atomic insert writes its batches in a transaction.
  */
+import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
@@ -11,6 +12,8 @@ import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { idFieldName, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
+import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
 import type { DocumentValidator } from "../../models/documents/validator.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
@@ -23,7 +26,7 @@ import type { SessionCallContext } from "../sessions/call-context.ts";
 import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
 import { documentIdOf } from "./bucket-manager.ts";
 import type { BucketManager } from "./bucket-manager.ts";
-import { LARGE_DOCUMENT_BYTES, LargeWritePreparer } from "./large-write-preparer.ts";
+import { LARGE_DOCUMENT_BYTES, LargeWritePreparer, prepareWrite } from "./large-write-preparer.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type {
@@ -32,6 +35,7 @@ import type {
   InsertResult,
   MaybePromise,
 } from "./documents-api.ts";
+import { hasManyEntries } from "./sliced-entry-writer.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import { andThen } from "./maybe-promise.ts";
 import { tryInOwnTransaction } from "./own-transaction.ts";
@@ -59,6 +63,11 @@ export interface DocumentWriteDependencies {
   readonly memory?: SharedMemoryBudget | undefined;
 }
 
+/** Returns whether an operation ends before the document at the position `at`. */
+type BatchEndTest = (writer: BucketWriter, at: number) => boolean;
+
+const isFull: BatchEndTest = (writer) => writer.isFull;
+
 /** Thrown, with nothing stored, if an atomic insert is not done at `givesUpAt`. */
 class SlowInsertError extends Error {}
 
@@ -73,7 +82,8 @@ export function insertDocuments(
   if (!mayPrepare || !documents.some(isLarge)) return runInsert(deps, context, request);
   const { buckets, shard } = deps;
   const preparer = new LargeWritePreparer(deps, context, request);
-  preparer.writesSeveral = documents.length > 1;
+  if (documents.length > 1 && isAtomic !== true)
+    return runInsert(deps, context, { ...request, preparer });
   let withIds: PreparedInsertRequest["withIds"];
   return preparer.run(() => {
     const { id } = buckets.namespaceToWrite(context);
@@ -84,11 +94,12 @@ export function insertDocuments(
     withIds ??= documents.map((it) =>
       isLarge(it) ? tryOrUndefined(() => withIdFirst(it, newId)) : undefined,
     );
-    preparer.prepareInsert(
-      bucket,
-      withIds.filter((it) => it !== undefined),
+    const writes = withIds.flatMap((after) =>
+      after ? [{ bucket, before: undefined, after }] : [],
     );
-    return runInsert(deps, context, { ...request, withIds });
+    if (documents.length > 1) preparer.prepareKeys(writes);
+    else if (withIds[0] !== undefined) preparer.prepareInsert(bucket, withIds[0]);
+    return runInsert(deps, context, { ...request, withIds, isSlow: hasManyEntries(writes) });
   });
 }
 
@@ -99,6 +110,10 @@ function isLarge(document: Buffer): boolean {
 interface PreparedInsertRequest extends InsertRequest {
   /** The documents whose index keys are prepared, with _id as their first field. */
   readonly withIds?: readonly (Buffer | undefined)[];
+  /** Whether those keys are too many for one step. */
+  readonly isSlow?: boolean;
+  /** Prepares each large document of an insert that is not atomic. */
+  readonly preparer?: LargeWritePreparer;
 }
 
 function runInsert(
@@ -127,7 +142,8 @@ function runInsert(
     };
     return request.gate?.after(stored, finish) ?? stored.then(finish);
   };
-  if (request.documents.length > FEW_DOCUMENTS_MAX) return inTransaction();
+  if (request.documents.length > FEW_DOCUMENTS_MAX || request.isSlow === true)
+    return inTransaction();
   const ifSlow = (error: unknown): Promise<InsertResult> => {
     if (!(error instanceof SlowInsertError)) throw error;
     return inTransaction();
@@ -181,7 +197,7 @@ class InsertExecution {
   readonly deadline: number | undefined;
   readonly #deps: DocumentWriteDependencies;
   readonly #context: SessionCallContext;
-  readonly #request: InsertRequest;
+  readonly #request: PreparedInsertRequest;
   readonly #namespace: SessionNamespace;
   readonly #ids: BsonValue[] = [];
   readonly #failed: FailedStatement[] = [];
@@ -229,13 +245,28 @@ class InsertExecution {
   validate(): MaybePromise<void> {
     const context = this.#context;
     if (context.isAtomic) return undefined;
-    const { bucket: name, bypassValidation } = this.#request;
-    const { buckets, shard } = this.#deps;
-    const bucket = buckets.catalog.find(context.transaction ?? shard.tip, this.#namespace.id, name);
-    const validator = validatorOf(bucket, bypassValidation);
+    const { buckets } = this.#deps;
+    const bucket = this.#findBucket();
+    const validator = validatorOf(bucket, this.#request.bypassValidation);
     const { deadline } = this;
     const validating = validator && this.#validating(validator, buckets.localIdGenerator(bucket));
     return validating && runSyncOrInTimeSlices(validating, this.#deps, { context, deadline });
+  }
+
+  #findBucket(): Bucket | undefined {
+    const { buckets, shard } = this.#deps;
+    const view = this.#context.transaction ?? shard.tip;
+    return buckets.catalog.find(view, this.#namespace.id, this.#request.bucket);
+  }
+
+  /** Returns the write of the next document, if that is large and can be prepared. */
+  #nextLargeWrite(): { bucket: Bucket; before: undefined; after: Buffer } | undefined {
+    const given = this.#request.documents[this.#at] as Buffer;
+    const bucket = isLarge(given) && !this.#done.has(this.#at) ? this.#findBucket() : undefined;
+    if (bucket === undefined) return undefined;
+    const newId = this.#deps.buckets.localIdGenerator(bucket);
+    const after = (this.#validated[this.#at] ??= tryOrUndefined(() => withIdFirst(given, newId)));
+    return after && { bucket, before: undefined, after };
   }
 
   *#validating(validator: DocumentValidator, newId: () => BsonValue): Pausable<void> {
@@ -254,7 +285,17 @@ class InsertExecution {
 
   /** Inserts all documents in one atomic operation. */
   all(givesUpAt?: number): InsertResult {
-    if (!this.#skipDone()) this.#write(0, this.#request.documents.length, givesUpAt);
+    const { clock } = this.#deps;
+    const checkTime: BatchEndTest = (writer, at) => {
+      if (
+        givesUpAt !== undefined &&
+        (at % 32 === 31 || writer.isFull) &&
+        clock.monotonic() > givesUpAt
+      )
+        throw new SlowInsertError();
+      return false;
+    };
+    if (!this.#skipDone()) this.#write(0, this.#request.documents.length, checkTime);
     return this.result;
   }
 
@@ -266,21 +307,27 @@ class InsertExecution {
     for (let count = STEP_DOCUMENTS_MIN; ;) {
       const end = Math.min(this.#endFrom(this.#at), this.#at + count);
       const lateAt = clock.monotonic() + TIME_SLICE_MS;
-      this.#write(this.#at, end);
+      const large = this.#nextLargeWrite();
+      const entries = large && (yield* prepareWrite(large));
+      const write = (): number => this.#write(this.#at, end);
+      this.#at = entries
+        ? yield* entries.writeInSteps(must(this.#context.transaction), write)
+        : write();
       count =
         clock.monotonic() < lateAt
           ? Math.min(2 * count, OPERATION_DOCUMENTS)
           : Math.max(count >> 1, STEP_DOCUMENTS_MIN);
-      this.#at = end;
-      if (end === this.#request.documents.length) return this.result;
+      if (this.#at === this.#request.documents.length) return this.result;
       yield;
     }
   }
 
   inSlices(): MaybePromise<InsertResult> {
     const { isAutocommit } = this.#context;
+    let isDone: MaybePromise<boolean>;
     try {
-      if (this.#run()) {
+      isDone = this.#run();
+      if (isDone === true) {
         const mayLosePart = isAutocommit && this.#progress.spansRecords;
         return mayLosePart ? this.#finish(Promise.resolve(this.result)) : this.result;
       }
@@ -288,7 +335,7 @@ class InsertExecution {
       if (this.#inserted === 0 || !isAutocommit) throw error;
       return this.#finish(Promise.reject(error));
     }
-    return this.#finish(this.#deps.shard.longWrites.run(() => this.#runRemaining()));
+    return this.#finish(this.#deps.shard.longWrites.run(() => this.#runRemaining(isDone)));
   }
 
   async #finish(steps: Promise<InsertResult>): Promise<InsertResult> {
@@ -318,31 +365,44 @@ class InsertExecution {
   }
 
   /** Inserts for one time slice. Returns true when all documents have been processed. */
-  #run(): boolean {
+  #run(): MaybePromise<boolean> {
     const { clock } = this.#deps;
+    const { documents, preparer } = this.#request;
     const deadline = clock.monotonic() + TIME_SLICE_MS;
     const isLate = (): boolean => !this.#context.isAtomic && clock.monotonic() > deadline;
-    while (this.#at < this.#request.documents.length) {
+    const attempt = (): boolean => {
+      const large = preparer && this.#nextLargeWrite();
+      // While the database closes, no preparation can begin, but the insert may still finish.
+      if (large && !this.#deps.shard.longWrites.isClosed)
+        preparer.prepareInsert(large.bucket, large.after);
       try {
         this.#writeNext(isLate);
       } catch (error) {
         if (!(error instanceof DocumentLockedError)) throw error;
         this.#locked = error;
-        return false;
       }
-      if (this.#at < this.#request.documents.length && isLate()) return false;
+      return this.#at >= documents.length;
+    };
+    while (this.#at < documents.length) {
+      preparer?.reset();
+      const isDone = preparer ? preparer.run(attempt) : attempt();
+      if (isDone !== false || this.#locked || isLate()) return isDone;
     }
     return true;
   }
 
-  async #runRemaining(): Promise<InsertResult> {
+  async #runRemaining(first: MaybePromise<boolean>): Promise<InsertResult> {
     const pace = new WriteThrottle(this.#deps);
-    do {
+    for (
+      let isDone = first;
+      !(isDone instanceof Promise ? await isDone : isDone);
+      isDone = this.#run()
+    ) {
       await pace.next();
       if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.deadline);
       this.#locked = undefined;
       await this.#context.room();
-    } while (!this.#run());
+    }
     return this.result;
   }
 
@@ -368,8 +428,7 @@ class InsertExecution {
     const start = this.#at;
     const end = this.#endFrom(start);
     try {
-      this.#write(start, end);
-      this.#at = end;
+      this.#at = this.#write(start, end);
       return;
     } catch (error) {
       this.#checkRecoverable(error);
@@ -402,34 +461,36 @@ class InsertExecution {
     this.#context.throwIfEnded();
   }
 
-  /** Returns the end position of the batch that begins at `start`. */
+  /** Returns the end position of the batch that begins at `start`. A large document is alone. */
   #endFrom(start: number): number {
     const { documents } = this.#request;
     const last = Math.min(start + OPERATION_DOCUMENTS, documents.length);
     let bytes = 0;
     for (let at = start; at < last; at++) {
       if (this.#done.has(at)) return at;
-      bytes += (documents[at] as Buffer).length;
-      if (bytes > OPERATION_BYTES) return Math.max(at, start + 1);
+      const document = documents[at] as Buffer;
+      bytes += document.length;
+      if (bytes > OPERATION_BYTES || isLarge(document)) return Math.max(at, start + 1);
     }
     return last;
   }
 
-  #write(start: number, end: number, givesUpAt?: number): void {
+  /** Returns the position after the last inserted document. */
+  #write(start: number, endMax: number, endsBefore = isFull): number {
     const { bucket: name, documents, bypassValidation: skipsValidator, once } = this.#request;
     const { newIds, isAtomic } = this.#request;
-    const { buckets, receipts, clock } = this.#deps;
+    const { buckets, receipts } = this.#deps;
     const namespace = this.#namespace;
     let movedBytes = 0;
+    let end = start;
     const ids = buckets.locks.write(this.#context, (tx) => {
       if (this.#inserted === 0) buckets.checkCanCreate(tx, namespace, name);
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const inserted = buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
         const written: BsonValue[] = [];
         writer.movedBytes = this.#movedBytes;
-        for (let at = start; at < end; at++) {
-          if (givesUpAt !== undefined && at % 32 === 31 && clock.monotonic() > givesUpAt)
-            throw new SlowInsertError();
+        for (let at = start; at < endMax && !endsBefore(writer, at); at++) {
+          end = at + 1;
           const given = this.#validated[at] ?? (documents[at] as Buffer);
           if (findElement(given, 0, idFieldName) === undefined) {
             const id = buckets.localIdGenerator(bucket)();
@@ -461,5 +522,6 @@ class InsertExecution {
     if (isAtomic === true) this.#movedBytes = movedBytes;
     for (const id of ids) this.#ids.push(id);
     this.#countInserted(start, end);
+    return end;
   }
 }

@@ -22,6 +22,7 @@ import type { Pausable } from "../../mql/steps.ts";
 import type { ChangedDocument, CompiledUpdate } from "../../mql/update/update.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runSlice } from "../../ports/run-slice.ts";
+import type { MultiStepSavepoint } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { continueStepsInTransaction } from "../sessions/transaction-pauses.ts";
@@ -29,7 +30,8 @@ import type { BucketManager } from "./bucket-manager.ts";
 import type { BaseBucketRequest, MaybePromise } from "./documents-api.ts";
 import { andThen } from "./maybe-promise.ts";
 import type { CompiledUpdateOrDelete, MatchedDocument } from "./pausable-evaluator.ts";
-import { SlicedEntryWriter } from "./sliced-entry-writer.ts";
+import { hasManyEntries, SlicedEntryWriter } from "./sliced-entry-writer.ts";
+import type { DocumentWrite } from "./sliced-entry-writer.ts";
 import { runInTimeSlices } from "./slow-values.ts";
 
 export const LARGE_DOCUMENT_BYTES = 128 * 1024;
@@ -73,12 +75,13 @@ export class LargeWritePreparer {
   readonly #request: Request;
   #deadline: number | undefined;
   #prepared: PreparedWrite | undefined;
-  #inserted: WeakSet<Buffer> | undefined;
+  #inserted: DocumentWrite | undefined;
   /** Set by a preparation with many index entries, until the pause takes it. */
   #entries: SlicedEntryWriter | undefined;
+  #offered: SlicedEntryWriter | undefined;
   #pauses = 0;
-  /** Whether an attempt may write further documents after a large one. */
-  writesSeveral = false;
+  /** The savepoint of a statement with several documents, which must include their entries. */
+  statement: MultiStepSavepoint | undefined;
 
   constructor(deps: Dependencies, context: SessionCallContext, request: Request) {
     this.#deps = deps;
@@ -99,10 +102,30 @@ export class LargeWritePreparer {
     );
   }
 
+  /** If so, the attempt must end after one document, because its index entries follow later. */
+  get offersEntries(): boolean {
+    return this.#offered?.isOffered === true;
+  }
+
   /** Whether prepare() is for this write. A pipeline pauses through pausable-evaluator.ts. */
   accepts({ update, hasLargeValues }: CompiledUpdateOrDelete, document: Buffer): boolean {
     if (document.length < LARGE_DOCUMENT_BYTES && hasLargeValues !== true) return false;
     return update?.hasExpressions !== true;
+  }
+
+  /** Whether a write that may pause could change too many index entries of these documents. */
+  mayBeSlow(
+    bucket: Bucket,
+    { hasLargeValues }: CompiledUpdateOrDelete,
+    documents: readonly Buffer[],
+  ): boolean {
+    if (!this.mayPause) return false;
+    if (hasLargeValues === true) return true;
+    const bytes = documents.reduce((sum, { length }) => sum + length, 0);
+    if (bytes < LARGE_DOCUMENT_BYTES) return false;
+    return compiledRulesOfBucket(bucket).withEntries.some(({ search, index }) => {
+      return search !== undefined || index.fields.some(({ isMultikey }) => isMultikey);
+    });
   }
 
   /** Returns undefined if the operation must do the work itself. It can throw PreparationNeeded. */
@@ -145,9 +168,15 @@ export class LargeWritePreparer {
     return this.#prepared?.bucket === bucket && this.#prepared.document.equals(document);
   }
 
-  /** Prepares the index keys of new documents. It can throw PreparationNeeded. */
-  prepareInsert(bucket: Bucket, documents: readonly Buffer[]): void {
-    if (this.mayPause) this.#finishOrAbort(this.#prepareInsert(bucket, documents));
+  /** Prepares the index keys and entries of a new document. It can throw PreparationNeeded. */
+  prepareInsert(bucket: Bucket, document: Buffer): void {
+    if (this.#inserted?.bucket === bucket && this.#inserted.after === document) return;
+    if (this.mayPause) this.#finishOrAbort(this.#prepareInsert(bucket, document));
+  }
+
+  /** Prepares only the keys, for writes that share an attempt. It can throw PreparationNeeded. */
+  prepareKeys(writes: readonly DocumentWrite[]): void {
+    if (this.mayPause && this.#pauses === 0) this.#finishOrAbort(prepareAllKeys(writes));
   }
 
   /** Must be called when a write of several documents has made progress. */
@@ -196,9 +225,11 @@ export class LargeWritePreparer {
     const context = this.#context;
     await this.#pauseInTransaction(steps, row);
     const entries = this.#takeEntries();
-    if (entries === undefined || this.writesSeveral) return this.run(attempt);
+    if (entries === undefined) return this.run(attempt);
     await this.#pauseInTransaction(entries.checkIn(must(context.transaction)));
-    return this.run(() => entries.writeAfter(attempt, context, this.#deps.clock));
+    this.#offered = entries;
+    const options = { clock: this.#deps.clock, statement: this.statement };
+    return this.run(() => entries.writeAfter(attempt, context, options));
   }
 
   #retryInTurn<T>({ steps, row }: PreparationNeeded, attempt: () => MaybePromise<T>): Promise<T> {
@@ -281,24 +312,15 @@ export class LargeWritePreparer {
       };
     }
     if (update === undefined || changed !== undefined) {
-      yield* prepareKeys(bucket, document, changed?.document);
-      this.#entries = yield* SlicedEntryWriter.of({
-        bucket,
-        before: document,
-        after: changed?.document,
-      });
+      this.#entries = yield* prepareWrite({ bucket, before: document, after: changed?.document });
     }
     this.#prepared = { bucket, document, update: update && { ...update, apply } };
   }
 
-  *#prepareInsert(bucket: Bucket, documents: readonly Buffer[]): Pausable<void> {
-    for (const document of documents) {
-      if (this.#inserted?.has(document) === true) continue;
-      yield* prepareKeys(bucket, undefined, document);
-      if (!this.writesSeveral)
-        this.#entries = yield* SlicedEntryWriter.of({ bucket, before: undefined, after: document });
-      (this.#inserted ??= new WeakSet()).add(document);
-    }
+  *#prepareInsert(bucket: Bucket, document: Buffer): Pausable<void> {
+    const write = { bucket, before: undefined, after: document };
+    this.#entries = yield* prepareWrite(write);
+    this.#inserted = write;
   }
 }
 
@@ -325,11 +347,7 @@ function* thenYield(steps: Pausable<void>): Pausable<void> {
 }
 
 /** The keys belong to these Buffer objects, and to this version of the bucket's definition. */
-function* prepareKeys(
-  bucket: Bucket,
-  before: Buffer | undefined,
-  after: Buffer | undefined,
-): Pausable<void> {
+function* prepareKeys({ bucket, before, after }: DocumentWrite): Pausable<void> {
   try {
     for (const rules of compiledRulesOfBucket(bucket).withEntries)
       yield* rules.prepare(before, after);
@@ -339,12 +357,22 @@ function* prepareKeys(
   }
 }
 
-/** Prepares the keys if that takes little work. Otherwise it returns the remaining steps. */
-export function beginPreparingKeys(
-  bucket: Bucket,
-  before: Buffer | undefined,
-  after: Buffer | undefined,
-): Pausable<void> | undefined {
+function* prepareAllKeys(writes: readonly DocumentWrite[]): Pausable<void> {
+  for (const write of writes) yield* prepareKeys(write);
+}
+
+/** Steps that compute the index keys of a write, and return a writer if the entries are many. */
+export type WritePreparation = Pausable<SlicedEntryWriter | undefined>;
+
+export function* prepareWrite(write: DocumentWrite, keys = prepareKeys(write)): WritePreparation {
+  yield* keys;
+  return yield* SlicedEntryWriter.of(write);
+}
+
+/** Prepares the write if it takes little work. Otherwise it returns the remaining steps. */
+export function beginPreparingWrite(write: DocumentWrite): WritePreparation | undefined {
+  const { before, after } = write;
   if (Math.max(before?.length ?? 0, after?.length ?? 0) < LARGE_DOCUMENT_BYTES) return undefined;
-  return remainingSteps(prepareKeys(bucket, before, after));
+  const keys = remainingSteps(prepareKeys(write));
+  return keys || hasManyEntries([write]) ? prepareWrite(write, keys) : undefined;
 }

@@ -159,6 +159,9 @@ function modifyUnlocked(
       }
       let found = withYieldingEnabled(deps.memory, find);
       const { preparer } = modification;
+      // In autocommit, dividing the operation would give up its atomicity.
+      if (isInTransaction && found.length > 1 && preparer.mayBeSlow(bucket, prepared, found))
+        throw new TimeSliceExceeded();
       const only = found.length === 1 ? found[0] : undefined;
       if (only !== undefined && preparer.accepts(prepared, only)) {
         const large = preparer.prepare(bucket, prepared.update, only);
@@ -261,6 +264,8 @@ interface MatchedBatch {
   readonly bucket: Bucket;
   readonly prepared: PreparedUpdateOrDelete;
   readonly matches: readonly MatchedDocument[];
+  /** Whether the remaining matches are left out once many index entries are written. */
+  readonly mayStop?: boolean;
 }
 
 function change(
@@ -272,14 +277,17 @@ function change(
   if (matches.length === 0) return 0;
   const { namespace, skipsValidator, keyChange } = modification;
   const notes = buckets.write(tx, { namespace, bucket, skipsValidator, keyChange }, (writer) => {
-    return matches.map(({ document, applied }) => {
+    const written: (() => void)[] = [];
+    for (const { document, applied } of matches) {
+      if (part.mayStop === true && writer.isFull) break;
       const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
-      return prepared.change(writer, document, changed);
-    });
+      written.push(prepared.change(writer, document, changed));
+    }
+    return written;
   });
   for (const note of notes) note();
   modification.onChanged?.(tx);
-  return matches.length;
+  return notes.length;
 }
 
 function idKeyOf(id: BsonValue): Key {
@@ -349,7 +357,7 @@ class TimeSlicedUpdateOrDelete {
 
   async #writeInTransaction(keys: readonly Key[]): Promise<number> {
     const savepoint = this.#context.longSavepoint();
-    this.#modification.preparer.writesSeveral = keys.length > 1;
+    this.#modification.preparer.statement = savepoint;
     let at = 0;
     try {
       while (at < keys.length) {
@@ -364,6 +372,8 @@ class TimeSlicedUpdateOrDelete {
     } catch (error) {
       if (this.#found > 0) savepoint.undo(error);
       throw error;
+    } finally {
+      this.#modification.preparer.statement = undefined;
     }
     return this.#found;
   }
@@ -418,7 +428,6 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async #writeAll(keys: readonly Key[], pace: WriteThrottle): Promise<void> {
-    this.#modification.preparer.writesSeveral = keys.length > 1;
     for (let at = 0; at < keys.length;) {
       await pace.next();
       if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.#deadline);
@@ -492,8 +501,8 @@ class TimeSlicedUpdateOrDelete {
         // documents again.
         continue;
       }
-      if (at >= keys.length || this.#evaluator.isWaiting || clock.monotonic() >= deadline)
-        return at;
+      if (at >= keys.length || this.#modification.preparer.offersEntries) return at;
+      if (this.#evaluator.isWaiting || clock.monotonic() >= deadline) return at;
     }
   }
 
@@ -515,6 +524,7 @@ class TimeSlicedUpdateOrDelete {
         return precomputeUpdate(prepared, document);
       };
       const matches: MatchedDocument[] = [];
+      const positions: number[] = [];
       const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
@@ -547,12 +557,21 @@ class TimeSlicedUpdateOrDelete {
         if (match !== undefined) {
           bytes += document.length;
           matches.push(match);
+          positions.push(at);
         }
         if (!isLarge) continue;
         done = 1;
         break;
       }
-      return change(this.#deps, tx, { modification, bucket, prepared, matches });
+      const count = change(this.#deps, tx, {
+        modification,
+        bucket,
+        prepared,
+        matches,
+        mayStop: true,
+      });
+      done = positions[count] ?? done;
+      return count;
     });
     if (done > 0) preparer.reset();
     const totals = { matched: this.#found, modified: modification.changedCount() };

@@ -11,10 +11,7 @@ import type { Steps } from "../../base/steps.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
-import {
-  sortEntries,
-  writeEntries,
-} from "../../models/documents/prepared-entries.ts";
+import { sortEntries, writeEntries } from "../../models/documents/prepared-entries.ts";
 import type {
   DoubtfulKeys,
   EntryChange,
@@ -22,7 +19,7 @@ import type {
 } from "../../models/documents/prepared-entries.ts";
 import { findTakenKeys } from "../../models/documents/taken-keys.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { InteractiveTransaction, MultiStepSavepoint } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ConflictCheckedView } from "../../shard/transaction.ts";
 import type { WriteDraft } from "../../shard/write-draft.ts";
@@ -38,6 +35,25 @@ export interface DocumentWrite extends Pick<PreparedEntries, "before" | "after">
   readonly bucket: Bucket;
 }
 
+/** Counts only the entries whose keys are prepared. */
+export function hasManyEntries(writes: readonly DocumentWrite[]): boolean {
+  let count = 0;
+  for (const { index, added, removed } of writes.flatMap(preparedChangesOf))
+    count += (added.length + removed.length) * (index.isUnique ? UNIQUE_ENTRY_WEIGHT : 1);
+  return count >= SLICED_ENTRIES_MIN;
+}
+
+function preparedChangesOf({ bucket, before, after }: DocumentWrite): EntryChange[] {
+  const idKey = documentIdKey(must(before ?? after));
+  return compiledRulesOfBucket(bucket).withEntries.flatMap((rules) => {
+    const { index } = rules;
+    // The operation may have to complete such an index before it can look for duplicates.
+    if (index.isRebuilding === true && (index.isUnique || index.preparesUnique)) return [];
+    const change = rules.preparedChangeOf(before, after);
+    return change ? [{ index, idKey, added: change.added, removed: change.removed }] : [];
+  });
+}
+
 export class SlicedEntryWriter {
   readonly #write: DocumentWrite;
   readonly #changes: readonly EntryChange[];
@@ -47,28 +63,23 @@ export class SlicedEntryWriter {
   #taken: DoubtfulKeys | undefined;
   /** The size of the client's transaction when the search for taken keys began. */
   #writtenBytes = 0;
+  /** Whether the transaction has the document without its entries. */
+  #isOwed = false;
+  #reserveBytes = 0;
 
   /** Returns undefined unless the write's keys are prepared, and many. */
   static *of(write: DocumentWrite): Steps<SlicedEntryWriter | undefined> {
-    const { bucket, before, after } = write;
-    const idKey = documentIdKey(must(before ?? after));
-    const changes = compiledRulesOfBucket(bucket).withEntries.flatMap((rules) => {
-      const { index } = rules;
-      // A write must also inform the build of an index.
-      if (index.state !== "ready" || index.isRebuilding === true) return [];
-      const change = rules.preparedChangeOf(before, after);
-      return change ? [{ index, idKey, added: change.added, removed: change.removed }] : [];
-    });
-    let count = 0;
-    for (const { index, added, removed } of changes)
-      count += (added.length + removed.length) * (index.isUnique ? UNIQUE_ENTRY_WEIGHT : 1);
-    if (count < SLICED_ENTRIES_MIN) return undefined;
-    return new SlicedEntryWriter(write, yield* sortEntries(changes));
+    if (!hasManyEntries([write])) return undefined;
+    return new SlicedEntryWriter(write, yield* sortEntries(preparedChangesOf(write)));
   }
 
   private constructor(write: DocumentWrite, changes: readonly EntryChange[]) {
     this.#write = write;
     this.#changes = changes;
+  }
+
+  get isOffered(): boolean {
+    return compiledRulesOfBucket(this.#write.bucket).preparedEntries !== undefined;
   }
 
   /** The caller must call release() afterwards. */
@@ -77,7 +88,7 @@ export class SlicedEntryWriter {
   }
 
   *#fill(draft: WriteDraft, shard: Shard): Steps<true> {
-    yield* writeEntries(draft, this.#changes);
+    this.#reserveBytes = yield* writeEntries(draft, this.#changes);
     this.#taken ??= yield* this.#findTaken(() => (this.#reader ??= shard.begin()));
     return true;
   }
@@ -85,14 +96,20 @@ export class SlicedEntryWriter {
   /** Runs an attempt of the write, which applies the draft if it gets that far without a pause. */
   withDraft<T>(attempt: () => T): T {
     try {
-      return this.#offer(attempt, (tx) => {
-        if (this.#draft?.isValidAfter(tx) !== true) return undefined;
-        const taken = this.#takenIn(tx);
-        return this.#draft.applyTo(tx) ? taken : undefined;
-      });
+      return this.offerDraft(attempt);
     } finally {
       this.release();
     }
+  }
+
+  /** Works like withDraft() inside an operation, which may run again. */
+  offerDraft<T>(attempt: () => T): T {
+    return this.#offer(attempt, (tx) => {
+      if (this.#draft?.isValidAfter(tx) !== true) return undefined;
+      const taken = this.#takenIn(tx);
+      tx.useReserve(this.#reserveBytes);
+      return this.#draft.applyTo(tx) ? taken : undefined;
+    });
   }
 
   #takenIn(tx: ConflictCheckedView): DoubtfulKeys {
@@ -112,37 +129,58 @@ export class SlicedEntryWriter {
 
   *checkIn(transaction: InteractiveTransaction): Steps<void> {
     this.#writtenBytes = transaction.writtenBytes;
-    this.#taken = yield* wrapEachStep(this.#findTaken(() => transaction), (step) => transaction.checked(step));
+    this.#taken = yield* wrapEachStep(
+      this.#findTaken(() => transaction),
+      (step) => transaction.checked(step),
+    );
   }
 
   /** Runs an attempt that writes no other document, and then writes the entries that it left out. */
   async writeAfter<T>(
     attempt: () => MaybePromise<T>,
     context: SessionCallContext,
-    clock: Clock,
+    {
+      clock,
+      statement,
+    }: { readonly clock: Clock; readonly statement: MultiStepSavepoint | undefined },
   ): Promise<T> {
     const transaction = must(context.transaction);
-    let isOwed = false;
-    const applyTo: PreparedEntries["applyTo"] = (tx) => {
-      if (tx !== transaction || transaction.writtenBytes !== this.#writtenBytes) return undefined;
-      isOwed = true;
-      tx.onUndone(() => (isOwed = false));
-      return must(this.#taken);
-    };
-    const writeDocument = async (): Promise<T> => this.#offer(attempt, applyTo);
+    const writeDocument = async (): Promise<T> => this.#offerIn(transaction, attempt);
     const writeOwed = async (): Promise<void> => {
-      if (isOwed) await writeInOpenTransaction(context, clock, (tx) => this.#writeOrEnd(tx));
+      if (!this.#isOwed) return;
+      const steps = this.#writeOrEnd(transaction);
+      await writeInOpenTransaction(context, clock, () =>
+        statement ? wrapEachStep(steps, statement.write) : steps,
+      );
     };
     const [result] = await Promise.all([writeDocument(), writeOwed()]);
     return result;
   }
 
+  /** Does the work of checkIn() and writeAfter() for a caller that has the transaction to itself. */
+  *writeInSteps<T>(transaction: InteractiveTransaction, attempt: () => T): Steps<T> {
+    yield* this.checkIn(transaction);
+    const result = this.#offerIn(transaction, attempt);
+    if (this.#isOwed) yield* this.#writeOrEnd(transaction);
+    return result;
+  }
+
+  #offerIn<T>(transaction: InteractiveTransaction, attempt: () => T): T {
+    return this.#offer(attempt, (tx) => {
+      if (tx !== transaction || transaction.writtenBytes !== this.#writtenBytes) return undefined;
+      this.#isOwed = true;
+      tx.onUndone(() => (this.#isOwed = false));
+      return must(this.#taken);
+    });
+  }
+
   *#writeOrEnd(transaction: InteractiveTransaction): Steps<void> {
     try {
-      for (const _ of writeEntries(transaction, this.#changes)) {
+      const reserveBytes = yield* wrapEachStep(writeEntries(transaction, this.#changes), (step) => {
         transaction.indexWrites();
-        yield;
-      }
+        return step();
+      });
+      if (reserveBytes > 0) transaction.useReserve(reserveBytes);
     } catch (error) {
       // The document must not be committed without its entries.
       transaction.end(toCronosError(error));

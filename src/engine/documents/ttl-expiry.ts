@@ -8,15 +8,16 @@ import { readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
 import { isBlockedByMove } from "../../models/documents/placement.ts";
 import { invertRangeKeyEncoding, keyRangesOf } from "../../models/documents/plan/key-ranges.ts";
 import { indexEntryPrefix, idKeyOffsetInIndexEntry } from "../../models/documents/rows.ts";
-import type { Pausable } from "../../mql/steps.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import type { IndexBuilderDependencies } from "./index-builder.ts";
-import { beginPreparingKeys } from "./large-write-preparer.ts";
+import { beginPreparingWrite } from "./large-write-preparer.ts";
+import type { WritePreparation } from "./large-write-preparer.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
+import type { SlicedEntryWriter } from "./sliced-entry-writer.ts";
 
 /** The limits on the number and size of the documents that one operation deletes. */
 const BATCH_DOCUMENTS = 200;
@@ -66,11 +67,20 @@ export async function* deleteExpiredDocuments(
   const result = await deleteBatch(deps, batch, backlog);
   if (result?.large === undefined) return result?.count;
   const { document, steps } = result.large;
-  do yield 0;
-  while (runSlice(steps, deps.clock).done !== true);
-  // The index is read again, because the document's date may have changed.
-  const rest = await deleteBatch(deps, { ...batch, prepared: document }, backlog);
-  return result.count + (rest?.count ?? 0);
+  let step: ReturnType<WritePreparation["next"]>;
+  do {
+    yield 0;
+    step = runSlice(steps, deps.clock);
+  } while (step.done !== true);
+  const entries = step.value;
+  try {
+    await entries?.buildDraft(deps.shard);
+    // The index is read again, because the document's date may have changed.
+    const rest = await deleteBatch(deps, { ...batch, prepared: document, entries }, backlog);
+    return result.count + (rest?.count ?? 0);
+  } finally {
+    entries?.release();
+  }
 }
 
 interface ExpiryBatch {
@@ -79,17 +89,18 @@ interface ExpiryBatch {
   readonly first: Key;
   /** A document whose index keys are prepared. */
   readonly prepared?: Buffer;
+  readonly entries?: SlicedEntryWriter | undefined;
 }
 
 interface BatchResult {
   readonly count: number;
   /** The document at which the batch has stopped, and the steps that compute its keys. */
-  readonly large: { readonly document: Buffer; readonly steps: Pausable<void> } | undefined;
+  readonly large: { readonly document: Buffer; readonly steps: WritePreparation } | undefined;
 }
 
 function deleteBatch(
   { shard, clock, buckets, namespaceName, use }: TtlExpiryDependencies,
-  { bucket, index, first, prepared }: ExpiryBatch,
+  { bucket, index, first, prepared, entries }: ExpiryBatch,
   backlog: UpkeepBacklog,
 ): Promise<BatchResult | undefined> {
   const { start, end } = entriesUntil(index, clock.now() - lifetimeMs(index));
@@ -119,13 +130,16 @@ function deleteBatch(
         if (stored === undefined) continue;
         const document = prepared?.equals(stored) === true ? prepared : stored;
         // A second attempt does not pause, so that frequent updates cannot keep a document alive.
-        const steps = prepared ? undefined : beginPreparingKeys(now, document, undefined);
+        const steps = prepared
+          ? undefined
+          : beginPreparingWrite({ bucket: now, before: document, after: undefined });
         large = steps && { document, steps };
         if (large !== undefined) break;
-        writer.delete(document);
+        if (entries) entries.offerDraft(() => writer.delete(document));
+        else writer.delete(document);
         count++;
         bytes += document.length;
-        if (bytes > BATCH_BYTES || prepared !== undefined) break;
+        if (bytes > BATCH_BYTES || writer.isFull || prepared !== undefined) break;
       }
     });
     tx.useReserve();

@@ -354,7 +354,7 @@ class UpdateOrDeleteExecution {
       const validator = validatorOf(bucket, skipsValidator);
       if (validator)
         this.#deps.slowValues?.getOrCompute("validator", () => validator.prepare(document));
-      if (document.length >= LARGE_DOCUMENT_BYTES) this.#preparer.prepareInsert(bucket, [document]);
+      if (document.length >= LARGE_DOCUMENT_BYTES) this.#preparer.prepareInsert(bucket, document);
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
       this.#request.newIds?.check(document, isGenerated);
       this.written = { kind: "upsert", of: document, answer: this.answerOf?.(document) };

@@ -30,10 +30,12 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
-import { beginPreparingKeys, PAUSES_MAX } from "./large-write-preparer.ts";
+import { beginPreparingWrite, LARGE_DOCUMENT_BYTES, PAUSES_MAX } from "./large-write-preparer.ts";
+import type { WritePreparation } from "./large-write-preparer.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
 import { collationOf, DocumentQueryExecutor } from "./document-query-executor.ts";
+import type { SlicedEntryWriter } from "./sliced-entry-writer.ts";
 import { runSyncOrInTimeSlices, runInTimeSlices } from "./slow-values.ts";
 import type { TimeSlicedReader } from "./time-sliced-reader.ts";
 import type { UpdateDependencies } from "./update-documents.ts";
@@ -201,28 +203,45 @@ class OutWriter implements ResultWriter {
   }
 
   async write(given: readonly Buffer[]): Promise<void> {
-    const { parts, context, namespace, skipsValidator } = this.#target;
-    const { buckets } = parts;
-    const documents = given.map((document) => withIdFirst(document, buckets.newId));
-    await runSyncOrInTimeSlices(this.#prepare(documents), parts, this.#target);
-    await context.room();
-    context.write((tx) => {
-      const bucket = this.#find(tx);
-      buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
-        for (const document of documents) writer.insert(document);
-      });
+    const { parts, context } = this.#target;
+    const left = given.map((document) => withIdFirst(document, parts.buckets.newId));
+    await runSyncOrInTimeSlices(this.#validate(left), parts, this.#target);
+    const insertSome = (): number => context.write((tx) => this.#insertSome(tx, left));
+    for (;;) {
+      const bucket = this.#find(parts.shard.tip);
+      const steps = beginPreparingWrite({ bucket, before: undefined, after: left[0] });
+      const entries = steps && (await runSyncOrInTimeSlices(steps, parts, this.#target));
+      try {
+        await entries?.buildDraft(parts.shard);
+        await context.room();
+        left.splice(0, entries ? entries.withDraft(insertSome) : insertSome());
+      } finally {
+        entries?.release();
+      }
+      if (left.length === 0) return;
+      await nextSlice(parts.clock);
+    }
+  }
+
+  /** Returns how many documents it has inserted. Only the first may be large, as it is prepared. */
+  #insertSome(tx: Transaction, documents: readonly Buffer[]): number {
+    const { parts, namespace, skipsValidator } = this.#target;
+    const bucket = this.#find(tx);
+    return parts.buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
+      for (const [at, document] of documents.entries()) {
+        if (at > 0 && (writer.isFull || document.length >= LARGE_DOCUMENT_BYTES)) return at;
+        writer.insert(document);
+      }
+      return documents.length;
     });
   }
 
-  *#prepare(documents: readonly Buffer[]): Pausable<void> {
+  *#validate(documents: readonly Buffer[]): Pausable<void> {
     const { parts, skipsValidator } = this.#target;
-    const bucket = this.#find(parts.shard.tip);
-    const validator = validatorOf(bucket, skipsValidator);
-    for (const document of documents) {
-      if (validator) yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
-      const steps = beginPreparingKeys(bucket, undefined, document);
-      if (steps !== undefined) yield* steps;
-    }
+    const validator = validatorOf(this.#find(parts.shard.tip), skipsValidator);
+    if (validator === undefined) return;
+    for (const document of documents)
+      yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
   }
 
   end(): void {
@@ -311,22 +330,31 @@ class MergeWriter implements ResultWriter {
     });
     const { locks } = parts.buckets;
     const mergeSome = (): number => locks.write(context, (tx) => this.#mergeSome(tx, left));
+    let entries: SlicedEntryWriter | undefined;
+    const attempt = (): number => (entries ? entries.withDraft(mergeSome) : mergeSome());
     await this.#target.newIds?.expect(documents);
     await context.interruptions.during(async (checkInterrupt) => {
       const check = (): void => {
         parts.shard.longWrites.checkTime();
         checkInterrupt();
       };
-      for (;;) {
-        const merged = await locks.retrying(mergeSome, deadline);
-        this.hasCommitted ||= merged > 0;
-        left.splice(0, merged);
-        const [next] = left;
-        if (next === undefined) return;
-        await next.verdicts.finish(check);
-        if (next.prepared) await runInTimeSlices(next.prepared.steps, parts, { check, deadline });
-        await nextSlice(parts.clock);
-        await context.room();
+      try {
+        for (;;) {
+          const merged = await locks.retrying(attempt, deadline);
+          this.hasCommitted ||= merged > 0;
+          left.splice(0, merged);
+          const [next] = left;
+          if (next === undefined) return;
+          await next.verdicts.finish(check);
+          entries =
+            next.prepared &&
+            (await runInTimeSlices(next.prepared.steps, parts, { check, deadline }));
+          await entries?.buildDraft(parts.shard);
+          await nextSlice(parts.clock);
+          await context.room();
+        }
+      } finally {
+        entries?.release();
       }
     });
   }
@@ -345,7 +373,7 @@ class MergeWriter implements ResultWriter {
       for (const source of sources) {
         if (!this.#merge(tx, source, { bucket, writer })) break;
         count++;
-        if (cpuWorkMeter.done > workMax) break;
+        if (cpuWorkMeter.done > workMax || writer.isFull) break;
       }
       return count;
     });
@@ -376,7 +404,7 @@ class MergeWriter implements ResultWriter {
     const steps =
       known || source.pauses === PAUSES_MAX
         ? undefined
-        : beginPreparingKeys(bucket, replaced, merged.document);
+        : beginPreparingWrite({ bucket, before: replaced, after: merged.document });
     if (steps !== undefined) {
       source.pauses++;
       source.prepared = { bucket, old, merged, steps };
@@ -487,6 +515,6 @@ interface Source {
     readonly bucket: Bucket;
     readonly old: Buffer | undefined;
     readonly merged: Merged;
-    readonly steps: Pausable<void>;
+    readonly steps: WritePreparation;
   };
 }

@@ -105,7 +105,7 @@ export class CompiledIndexRules {
   *prepare(before: Buffer | undefined, after: Buffer | undefined): Pausable<void> {
     if (before && after && this.hasSameKeys(before, after)) return;
     for (const document of [after, before]) {
-      if (document === undefined) continue;
+      if (document === undefined || this.#preparedKeys?.has(document) === true) continue;
       const keys = yield* this.keysInSteps(document);
       (this.#preparedKeys ??= new WeakMap()).set(document, keys);
     }

@@ -26,6 +26,7 @@ import { parseCappedLimits, CappedInsertionOrder } from "./capped.ts";
 import { duplicateKeyError } from "./duplicate-key.ts";
 import { addToBucketTotals } from "./bucket-totals.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
+import { recordRemoval } from "./prepared-entries.ts";
 import type { DoubtfulKeys } from "./prepared-entries.ts";
 import { isIncompleteUniqueIndex, readIndexBuildPosition } from "./rebuilt-index.ts";
 import { findTakenKeys } from "./taken-keys.ts";
@@ -40,7 +41,6 @@ import {
   ID_KEY_BYTES_MAX,
   idKeyOffsetInIndexEntry,
   rowRangeOfPrefix,
-  removedIndexEntryPrefix,
   truncateKeyWithHash,
 } from "./rows.ts";
 
@@ -49,6 +49,9 @@ export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The number of entries that checkEntries() compares between two calls of `isOver`. */
 const CHECKED_ENTRIES = 64;
+
+/** Computing and writing this many index entries takes about 30 ms. */
+const STEP_ENTRIES_MAX = 5_000;
 
 /** Fewer unique keys of a document are looked up one by one. */
 const SCANNED_KEYS_MIN = 64;
@@ -103,6 +106,7 @@ export class BucketWriter {
   movedBytes = 0;
   #bucket: Bucket;
   #bytes = 0;
+  #entries = 0;
 
   constructor(options: BucketWriterOptions) {
     this.#options = options;
@@ -111,6 +115,11 @@ export class BucketWriter {
     this.#head = documentRowPrefix(options.bucket.id);
     const limits = parseCappedLimits(options.bucket.settings);
     this.#order = limits && new CappedInsertionOrder(options.tx, options.bucket.id, limits);
+  }
+
+  /** Whether so many index entries are written that further documents should wait for a new step. */
+  get isFull(): boolean {
+    return this.#entries >= STEP_ENTRIES_MAX;
   }
 
   /**
@@ -310,8 +319,8 @@ export class BucketWriter {
     const entries = this.#rules.preparedEntries;
     if (entries === undefined || entries.before !== before || entries.after !== after)
       return undefined;
-    // The entries were prepared without regard to other documents, which a capped bucket also evicts.
-    const isAlone = this.#order === undefined && Object.values(this.counts).every((n) => n === 0);
+    // The entries were prepared without regard to other documents.
+    const isAlone = Object.values(this.counts).every((n) => n === 0);
     return isAlone ? entries.applyTo(this.#options.tx) : undefined;
   }
 
@@ -334,6 +343,7 @@ export class BucketWriter {
     const { found, added, removed } = keyChange;
     const head = indexEntryPrefix(rules.index.id);
     const doubtful = change.prepared?.get(rules.index);
+    this.#entries += added.length;
     if (added.length > 0) {
       const { isUnique, preparesUnique } = rules.index;
       if ((isUnique || preparesUnique) && change.isOld !== true && rules.search === undefined) {
@@ -346,20 +356,21 @@ export class BucketWriter {
     this.#recordIndexFlags(rules, found);
   }
 
-  #removeEntry({ id, state }: Index, entry: Key): void {
+  #removeEntry(index: Index, entry: Key): void {
     const { tx } = this.#options;
-    tx.delete(indexEntryPrefix(id) + entry);
-    if (state !== "building") return;
-    // Record the removal, because the index build may have read the document already and would
-    // otherwise add the entry back (see index-backfill.ts).
-    const row = removedIndexEntryPrefix(id) + entry;
-    tx.put(row, noValue);
-    tx.useReserve(2 * row.length);
+    this.#entries++;
+    tx.delete(indexEntryPrefix(index.id) + entry);
+    if (index.state === "building") tx.useReserve(recordRemoval(tx, index, entry));
   }
 
   #checkUnique(
     { index, finder }: CompiledIndexRules,
-    entry: { readonly idKey: Key; readonly document: Buffer; readonly keys: readonly Key[]; readonly doubtful: readonly Key[] | undefined },
+    entry: {
+      readonly idKey: Key;
+      readonly document: Buffer;
+      readonly keys: readonly Key[];
+      readonly doubtful: readonly Key[] | undefined;
+    },
   ): void {
     if (isIncompleteUniqueIndex(this.#options.tx, index)) this.#addRemainingEntries(index);
     for (const key of entry.doubtful ?? this.#doubtfulKeys(index, entry.keys)) {
@@ -428,7 +439,6 @@ export class BucketWriter {
   }
 }
 
-const noValue = Buffer.alloc(0);
 const idPattern: BsonDocument = new Map([["_id", 1]]);
 
 /** Returns the order-preserving key of the document's _id, which must exist. */

@@ -8,7 +8,7 @@ import { sortInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Index } from "./bucket.ts";
-import { encodeIndexEntryValue, indexEntryPrefix } from "./rows.ts";
+import { encodeIndexEntryValue, indexEntryPrefix, removedIndexEntryPrefix } from "./rows.ts";
 
 export interface EntryChange {
   readonly index: Index;
@@ -39,10 +39,14 @@ export function* sortEntries(changes: readonly EntryChange[]): Steps<EntryChange
 
 const byKey = (a: Key, b: Key): number => (a < b ? -1 : 1);
 
+const noValue = Buffer.alloc(0);
+
+/** Returns the bytes that the write must pass to Transaction.useReserve(). */
 export function* writeEntries(
   rows: Pick<Transaction, "put" | "delete">,
   changes: readonly EntryChange[],
-): Steps<void> {
+): Steps<number> {
+  let reserveBytes = 0;
   const meter = new StepMeter();
   for (const { index, idKey, added, removed } of changes) {
     const head = indexEntryPrefix(index.id);
@@ -53,7 +57,19 @@ export function* writeEntries(
     }
     for (const key of removed) {
       rows.delete(joinKey(head, key + idKey));
+      if (index.state === "building") reserveBytes += recordRemoval(rows, index, key + idKey);
       if (meter.add(key.length)) yield;
     }
   }
+  return reserveBytes;
+}
+
+/**
+ * The build of an index may have read the document already, and would otherwise add the entry back
+ * (see index-backfill.ts). Returns the bytes for Transaction.useReserve().
+ */
+export function recordRemoval(rows: Pick<Transaction, "put">, { id }: Index, entry: Key): number {
+  const row = joinKey(removedIndexEntryPrefix(id), entry);
+  rows.put(row, noValue);
+  return 2 * row.length;
 }
