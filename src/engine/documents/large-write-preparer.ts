@@ -79,6 +79,8 @@ export class LargeWritePreparer {
   /** Set by a preparation with many index entries, until the pause takes it. */
   #entries: SlicedEntryWriter | undefined;
   #offered: SlicedEntryWriter | undefined;
+  /** The draft of the previous attempt. It still serves if others have changed only other fields. */
+  #drafted: SlicedEntryWriter | undefined;
   #pauses = 0;
   /** The savepoint of a statement with several documents, which must include their entries. */
   statement: MultiStepSavepoint | undefined;
@@ -257,7 +259,7 @@ export class LargeWritePreparer {
     const start = async (): Promise<T> => {
       turn?.end();
       if (shard.retryPriorities.exclusive === undefined)
-        return this.run(() => (entries ? entries.withDraft(attempt) : attempt()));
+        return this.run(() => (entries ? this.#withDraft(entries, attempt) : attempt()));
       this.#pauses = PAUSES_MAX;
       return andThen(context.room(), attempt);
     };
@@ -267,6 +269,24 @@ export class LargeWritePreparer {
       turn?.end();
       entries?.release();
     });
+  }
+
+  #withDraft<T>(entries: SlicedEntryWriter, attempt: () => T): T {
+    let isKept = false;
+    this.#drafted = entries;
+    try {
+      return entries.offerDraft(attempt);
+    } catch (error) {
+      isKept = error instanceof PreparationNeeded;
+      throw error;
+    } finally {
+      if (!isKept) this.#releaseDraft();
+    }
+  }
+
+  #releaseDraft(): void {
+    this.#drafted?.release();
+    this.#drafted = undefined;
   }
 
   #checkDeadline(): void {
@@ -312,9 +332,21 @@ export class LargeWritePreparer {
       };
     }
     if (update === undefined || changed !== undefined) {
-      this.#entries = yield* prepareWrite({ bucket, before: document, after: changed?.document });
+      this.#entries = yield* this.#prepareEntries({
+        bucket,
+        before: document,
+        after: changed?.document,
+      });
     }
     this.#prepared = { bucket, document, update: update && { ...update, apply } };
+  }
+
+  *#prepareEntries(write: DocumentWrite): WritePreparation {
+    const drafted = this.#drafted;
+    yield* prepareKeys(write, drafted?.write);
+    if (drafted?.adopt(write) === true) return drafted;
+    this.#releaseDraft();
+    return yield* SlicedEntryWriter.of(write);
   }
 
   *#prepareInsert(bucket: Bucket, document: Buffer): Pausable<void> {
@@ -347,10 +379,15 @@ function* thenYield(steps: Pausable<void>): Pausable<void> {
 }
 
 /** The keys belong to these Buffer objects, and to this version of the bucket's definition. */
-function* prepareKeys({ bucket, before, after }: DocumentWrite): Pausable<void> {
+function* prepareKeys(
+  { bucket, before, after }: DocumentWrite,
+  earlier?: DocumentWrite,
+): Pausable<void> {
   try {
-    for (const rules of compiledRulesOfBucket(bucket).withEntries)
+    for (const rules of compiledRulesOfBucket(bucket).withEntries) {
+      if (earlier !== undefined) rules.reuse(earlier, { before, after });
       yield* rules.prepare(before, after);
+    }
   } catch (error) {
     // The operation reports that an index rejects the document.
     if (!isCronosError(error)) throw error;

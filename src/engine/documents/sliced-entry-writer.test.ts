@@ -247,3 +247,19 @@ test("expiry applies a draft", async (t) => {
   for await (const count of steps) assert.equal(count, 0);
   assert.deepEqual([drafts(), entries()], [1, 1]);
 });
+
+test("a draft is kept if only other fields of its document have changed", async (t) => {
+  const { shard, session, bucket, entries, set, update, insert } = await fixture(t);
+  const { mock } = t.mock.method(shard.drafts, "build");
+  const drafts = countDrafts(t);
+  const count = () => update({ _id: 1 }, { $inc: { n: 1 } });
+  afterFirstDraft(t, count);
+  await set(numbers(0), session);
+  await session.settled();
+  assert.deepEqual(
+    [mock.callCount(), drafts(), entries(), await bucket.count({ a: 7, n: 1 })],
+    [1, 1, COUNT, 1],
+  );
+  afterFirstDraft(t, () => Promise.all([count(), insert({ a: COUNT })]));
+  await assert.rejects(set(numbers(COUNT)), hasMongoCode(11_000));
+});

@@ -54,8 +54,17 @@ function preparedChangesOf({ bucket, before, after }: DocumentWrite): EntryChang
   });
 }
 
+function isSameChange(a: EntryChange, b: EntryChange): boolean {
+  if (a.index !== b.index || a.idKey !== b.idKey) return false;
+  return areSameKeys(a.added, b.added) && areSameKeys(a.removed, b.removed);
+}
+
+function areSameKeys(a: readonly Key[], b: readonly Key[]): boolean {
+  return a === b || (a.length === b.length && a.every((key, at) => key === b[at]));
+}
+
 export class SlicedEntryWriter {
-  readonly #write: DocumentWrite;
+  #write: DocumentWrite;
   readonly #changes: readonly EntryChange[];
   #draft: WriteDraft | undefined;
   /** In autocommit, this transaction only reads, to notice unique keys that are taken meanwhile. */
@@ -78,12 +87,28 @@ export class SlicedEntryWriter {
     this.#changes = changes;
   }
 
+  get write(): DocumentWrite {
+    return this.#write;
+  }
+
+  /** Takes over a prepared write that changes the same entries. Otherwise it returns false. */
+  adopt(write: DocumentWrite): boolean {
+    if (write.bucket !== this.#write.bucket || this.#draft?.isValid !== true) return false;
+    const own = preparedChangesOf(this.#write);
+    const others = preparedChangesOf(write);
+    const isSame =
+      own.length === others.length && own.every((it, at) => isSameChange(it, must(others[at])));
+    if (isSame) this.#write = write;
+    return isSame;
+  }
+
   get isOffered(): boolean {
     return compiledRulesOfBucket(this.#write.bucket).preparedEntries !== undefined;
   }
 
   /** The caller must call release() afterwards. */
   async buildDraft(shard: Shard): Promise<void> {
+    if (this.#draft?.isValid === true) return;
     this.#draft = (await shard.drafts.build((draft) => this.#fill(draft, shard)))?.draft;
   }
 
@@ -102,7 +127,7 @@ export class SlicedEntryWriter {
     }
   }
 
-  /** Works like withDraft() inside an operation, which may run again. */
+  /** Works like withDraft() but keeps the draft for another attempt. */
   offerDraft<T>(attempt: () => T): T {
     return this.#offer(attempt, (tx) => {
       if (this.#draft?.isValidAfter(tx) !== true) return undefined;

@@ -38,6 +38,8 @@ export interface IndexKeyChange {
   readonly removed: readonly Key[];
 }
 
+type DocumentVersions = Pick<PreparedEntries, "before" | "after">;
+
 export class CompiledIndexRules {
   readonly index: Index;
   readonly finder: IndexKeyExtractor;
@@ -110,11 +112,29 @@ export class CompiledIndexRules {
       (this.#preparedKeys ??= new WeakMap()).set(document, keys);
     }
     if (before === undefined || after === undefined) return;
+    if (this.#preparedChanges?.get(after)?.before === before) return;
     const found = this.keysOf(after);
     const old = this.keysOf(before).keys;
     const added = yield* keysNotInSteps(found.keys, old);
     const removed = yield* keysNotInSteps(old, found.keys);
     (this.#preparedChanges ??= new WeakMap()).set(after, { before, found, added, removed });
+  }
+
+  /** Saves prepare() the work that it has done for other versions with the same keys. */
+  reuse(earlier: DocumentVersions, { before, after }: DocumentVersions): void {
+    const keepsBefore = this.#reuseKeys(earlier.before, before);
+    const keepsAfter = this.#reuseKeys(earlier.after, after);
+    const change = earlier.after && this.#preparedChanges?.get(earlier.after);
+    if (change === undefined || change.before !== earlier.before) return;
+    if (before && after && keepsBefore && keepsAfter)
+      this.#preparedChanges?.set(after, { ...change, before });
+  }
+
+  #reuseKeys(earlier: Buffer | undefined, document: Buffer | undefined): boolean {
+    const keys = earlier && this.#preparedKeys?.get(earlier);
+    if (!earlier || !keys || !document || !this.hasSameKeys(earlier, document)) return false;
+    this.#preparedKeys?.set(document, keys);
+    return true;
   }
 
   /** Returns what prepare() has computed for these Buffer objects, if anything. */
