@@ -281,3 +281,13 @@ test("many values are appended to an array with pauses", async (t) => {
   const found = await bucket.findOneAndUpdate({ _id: 1 }, count);
   assert.deepEqual(found?.["a"], [...zeros, ...$each]);
 });
+
+test("an upsert that creates its bucket compiles many values once", async (t) => {
+  const { write, find, session } = await fixture(t);
+  const $each = Array.from({ length: 5_000 }, (_, at) => at);
+  const added = t.mock.method(UpdateTreeBuilder.prototype, "add").mock;
+  await write({ $push: { p: { $each } } }, { bucket: "new", isUpsert: true }, session);
+  await session.settled();
+  assert.equal(added.calls.filter((it) => it.arguments[0] === "p").length, 1);
+  assert.equal((await find({ p: { $size: 5_000 } }, "new")).length, 1);
+});

@@ -408,9 +408,29 @@ class UpdateOrDeleteExecution {
       // The statement keeps its time when the bucket's definition changes between two steps.
       const now = this.#prepared?.compiled.environment.now;
       const request = now === undefined ? this.#request : { ...this.#request, now };
-      this.#prepared = { bucket, compiled: compile(this.#deps, bucket, request) };
+      const kept = this.#largeUpdateFor(bucket);
+      const compiled = kept
+        ? {
+            ...compile(this.#deps, bucket, { ...request, update: undefined }),
+            update: kept,
+            hasLargeValues: true,
+          }
+        : compile(this.#deps, bucket, request);
+      this.#prepared = { bucket, compiled };
     }
     return this.#prepared.compiled;
+  }
+
+  /** Returns the compiled update if it is large, and means the same under the new definition. */
+  #largeUpdateFor(bucket: Bucket | undefined): CompiledUpdate | undefined {
+    if (this.#prepared?.compiled.hasLargeValues !== true) return undefined;
+    const { bucket: earlier, compiled } = this.#prepared;
+    if (compiled.update?.hasExpressions === true) return undefined;
+    const isSame = areEqual(
+      earlier?.settings.collation ?? null,
+      bucket?.settings.collation ?? null,
+    );
+    return isSame ? compiled.update : undefined;
   }
 }
 
