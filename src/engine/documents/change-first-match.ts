@@ -2,10 +2,16 @@
  * Reads a document and writes what a protocol derives from it, atomically. That is one operation,
  * or for a large document a statement of a transaction, which can pause.
  */
+import { mongoCodeOf, mongoErrorCodes } from "../../mql/mql-error.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { firstDocument } from "./document-cursor.ts";
 import type { DocumentService } from "./document-service.ts";
-import type { FindRequest, MaybePromise } from "./documents-api.ts";
+import type {
+  FindAndModifyRequest,
+  FindAndModifyResult,
+  FindRequest,
+  MaybePromise,
+} from "./documents-api.ts";
 import { andThen } from "./maybe-promise.ts";
 
 /** A transaction costs more than one operation and can conflict, so it is used from this size on. */
@@ -42,6 +48,37 @@ export function changeFirstMatch<T extends object>(
     if (result !== undefined) return result;
     return documents.atomicallyInSlices(context, request.bucket, (own, pauses) => {
       return andThen(find(own), (found) => change(own, found, pauses));
+    });
+  });
+}
+
+/** Works like changeFirstMatch() for a delete, which need not read the document beforehand. */
+export function removeFirstMatch(
+  documents: DocumentService,
+  context: SessionCallContext,
+  { request, mayPause }: { readonly request: FindAndModifyRequest; readonly mayPause: boolean },
+): MaybePromise<FindAndModifyResult> {
+  const canSlice = mayPause && !context.isAtomic;
+  const slowDocumentBytes = canSlice ? OWN_TRANSACTION_BYTES_MIN : undefined;
+  const small = documents.atomically<FindAndModifyResult | undefined>(
+    context,
+    request.bucket,
+    (own) => {
+      // A bucket on other shards is already in a transaction.
+      if (!own.isAtomic)
+        return documents.findAndModify(own, { ...request, pausesIfLarge: canSlice });
+      try {
+        return documents.findAndModify(own, { ...request, slowDocumentBytes });
+      } catch (error) {
+        if (canSlice && mongoCodeOf(error) === mongoErrorCodes.MaxTimeMSExpired) return undefined;
+        throw error;
+      }
+    },
+  );
+  return andThen(small, (result) => {
+    if (result !== undefined) return result;
+    return documents.atomicallyInSlices(context, request.bucket, (own, pausesIfLarge) => {
+      return documents.findAndModify(own, { ...request, pausesIfLarge });
     });
   });
 }

@@ -114,6 +114,11 @@ export interface BaseBucketRequest {
    * meanwhile, and cannot be sent to another shard. See large-write-preparer.ts.
    */
   readonly pausesIfLarge?: boolean | Pick<CallGate, "after"> | undefined;
+  /**
+   * In an atomic operation, an update or delete throws MaxTimeMSExpired if it matches a document of
+   * this size or more. The caller then repeats it where it can pause.
+   */
+  readonly slowDocumentBytes?: number | undefined;
 }
 
 export interface FindRequest extends BaseBucketRequest {

@@ -67,6 +67,7 @@ export interface UpdateOrDeleteTask {
   readonly isMulti: boolean;
   readonly skipsValidator?: boolean | undefined;
   readonly maxTimeMs?: number | undefined;
+  readonly slowDocumentBytes?: number | undefined;
   readonly isDeletion?: boolean | undefined;
   /** Compiles the modification for the bucket's definition in the current operation. */
   readonly prepare: (bucket: Bucket) => PreparedUpdateOrDelete;
@@ -155,6 +156,9 @@ function modifyUnlocked(
       };
       if (context.isAtomic) {
         const matches = find().map((document) => ({ document }));
+        const { slowDocumentBytes = Number.POSITIVE_INFINITY } = modification;
+        if (matches.some(({ document }) => document.length >= slowDocumentBytes))
+          throw new TimeSliceExceeded();
         return change(deps, tx, { modification, bucket, prepared, matches });
       }
       let found = withYieldingEnabled(deps.memory, find);

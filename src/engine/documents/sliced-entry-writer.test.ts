@@ -15,6 +15,7 @@ import {
 import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { WriteDraft } from "../../shard/write-draft.ts";
 import { CallGate } from "../common/call-gate.ts";
+import { removeFirstMatch } from "./change-first-match.ts";
 import { SlicedEntryWriter } from "./sliced-entry-writer.ts";
 import { deleteExpiredDocuments, findNextExpiry, isTtlIndex } from "./ttl-expiry.ts";
 
@@ -262,4 +263,15 @@ test("a draft is kept if only other fields of its document have changed", async 
   );
   afterFirstDraft(t, () => Promise.all([count(), insert({ a: COUNT })]));
   await assert.rejects(set(numbers(COUNT)), hasMongoCode(11_000));
+});
+
+test("removeFirstMatch() deletes many entries in slices, and gives a document to one caller", async (t) => {
+  const { engine, bucket, documents, entries } = await fixture(t);
+  await bucket.insertOne({ a: numbers(0), pad: pad.repeat(4) });
+  const { mock } = t.mock.method(SlicedEntryWriter.prototype, "writeAfter");
+  const request = { bucket: "b", filter: documentOf({ a: 7 }) };
+  const remove = async () =>
+    removeFirstMatch(documents, engine.openSession().context, { request, mayPause: true });
+  const [first, second] = await Promise.all([remove(), remove()]);
+  assert.deepEqual([first.matched + second.matched, mock.callCount() > 0, entries()], [1, true, 1]);
 });

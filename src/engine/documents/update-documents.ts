@@ -270,6 +270,7 @@ class UpdateOrDeleteExecution {
       isMulti,
       maxTimeMs,
       keyChange: this.#request.keyChange,
+      slowDocumentBytes: this.#request.slowDocumentBytes,
       preparer: this.#preparer,
       mark: () => this.#mark(),
       changedCount: () => this.changedIds.length,

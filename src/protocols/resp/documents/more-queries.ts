@@ -3,7 +3,10 @@ import { must } from "../../../base/assert.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
-import { changeFirstMatch } from "../../../engine/documents/change-first-match.ts";
+import {
+  changeFirstMatch,
+  removeFirstMatch,
+} from "../../../engine/documents/change-first-match.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
@@ -140,15 +143,13 @@ export function handleFindAndModify(
       ...buildFindRequest(client, { bucket, asked: parsedFilter, options }),
       filter,
     };
-    if (given === undefined) {
-      return bucket.documents.atomically(bucket.context, bucket.name, (context) =>
-        bucket.documents.findAndModify(context, request),
-      );
-    }
+    const mayPause = client.isInForwardedExec !== true;
+    if (given === undefined)
+      return removeFirstMatch(bucket.documents, bucket.context, { request, mayPause });
     return changeFirstMatch(bucket.documents, bucket.context, {
       request,
       updateBytes: argumentAt(args, 2).length,
-      mayPause: client.isInForwardedExec !== true,
+      mayPause,
       change: (context, found, pausesIfLarge) => {
         return modifyOne(context, found, {
           client,
