@@ -8,6 +8,9 @@ import {
 } from "../../../../test/support/documents-fixture.ts";
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { until, untilEqual } from "../../../../test/support/until.ts";
+import { CronosError } from "../../../base/errors.ts";
+import { InteractiveTransaction } from "../../../shard/interactive.ts";
+import { SlicedEntryWriter } from "../sliced-entry-writer.ts";
 import type { TopicToBucketBindingSpec } from "./binding-manager.ts";
 
 type Event = Readonly<Record<string, unknown>>;
@@ -90,6 +93,28 @@ test("due events update documents with their values", async () => {
     { _id: "bob", total: 1, last: "other", note: "x", color: "red" },
   ]);
   await engine.close();
+});
+
+test("large events and documents are written in slices, or at once if transactions fail", async (t) => {
+  const { engine, bind, publish } = await fixture();
+  t.after(() => engine.close());
+  const bucket = engine.bucket("b");
+  await bucket.createIndex({ a: 1 }, { unique: true });
+  await bind({ topic: "t" });
+  const update = documentOf({ $set: { a: -1 }, $inc: { n: 1 } });
+  await bind({ topic: "u", filter: documentOf({ _id: 1 }), update }, "clears");
+  const { mock } = t.mock.method(SlicedEntryWriter.prototype, "writeAfter");
+  const a = Array.from({ length: 9_000 }, (_, at) => at);
+  await publish("large", { _id: 1, a, pad: "x".repeat(530_000) });
+  await untilEqual(() => bucket.count({ a: 7 }), 1);
+  await publish("first", {}, "u");
+  await untilEqual(() => bucket.count({ a: -1, n: 1 }), 1);
+  assert.equal(mock.callCount(), 2);
+  t.mock.method(InteractiveTransaction.prototype, "commit", () =>
+    Promise.reject(new CronosError("CONFLICT", "Lost")),
+  );
+  await publish("second", {}, "u");
+  await untilEqual(() => bucket.count({ n: 2 }), 1);
 });
 
 test("updates that scan many documents do not block other requests", async () => {

@@ -2,7 +2,7 @@
  * Writes the events of a topic to a bucket, in order. See events/binding-runner.ts.
  *
  *   delivered ──> queued ──┬──> written and acknowledged in one operation
- *                          ├──> written in a transaction, if the update needs a long scan
+ *                          ├──> written in a transaction, if it is large or needs a long scan
  *                          ├──> batched in a transaction, if the bucket is on other shards
  *                          └──> failed, with nothing written
  */
@@ -22,6 +22,7 @@ import type { BindingGroupConsumerOptions } from "../../events/binding-runner.ts
 import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { DocumentService } from "../document-service.ts";
+import { OWN_TRANSACTION_ATTEMPTS_MAX } from "../own-transaction.ts";
 import { redactedFailureText } from "./failure-text.ts";
 import type { EventToBucketWriter } from "./write-event.ts";
 import { nextUpkeepSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
@@ -73,6 +74,11 @@ export interface TopicToBucketWriterOptions extends Omit<
   readonly targetNamespace: () => string | undefined;
   /** Called when the topic or the group has been deleted. */
   readonly onEnded: () => void;
+}
+
+function isCausedByTransaction(error: unknown): boolean {
+  if (mongoCodeOf(error) === mongoErrorCodes.MaxTimeMSExpired) return true;
+  return (["CONFLICT", "TOO_LARGE", "OVERLOADED"] as const).some((it) => isCronosError(error, it));
 }
 
 /** Runs one binding on one topic. */
@@ -172,8 +178,11 @@ export class TopicToBucketWriter {
     }
   }
 
-  /** Writes one event. Returns a promise only if the caller has to wait before the next event. */
-  #write(delivery: Delivery): Promise<void> | undefined {
+  /**
+   * Writes one event. Returns a promise only if the caller has to wait before the next event. If a
+   * transaction has ended with `failure`, one operation may still succeed, however large it is.
+   */
+  #write(delivery: Delivery, failure?: CronosError): Promise<void> | undefined {
     const { session, write } = this.#options;
     const [source] = delivery.events;
     // Skip a delivery that was cancelled or timed out while it was queued.
@@ -183,18 +192,29 @@ export class TopicToBucketWriter {
     const event = decodeEvent(source);
     try {
       session.atomically(() => {
-        write(session.context, event);
+        write(session.context, event, failure === undefined);
         session.write((tx) => this.#acknowledge(tx, delivery));
       });
     } catch (error) {
-      const isRemote = isBucketMovedError(error);
-      if (isRemote || mongoCodeOf(error) === mongoErrorCodes.MaxTimeMSExpired) {
-        const slow = isRemote ? this.#writeRemote(delivery) : this.#writeInTransaction(delivery, 1);
-        return slow.catch((late) => this.#fail(delivery, late));
-      }
-      return this.#fail(delivery, error);
+      if (isBucketMovedError(error))
+        return this.#writeRemote(delivery).catch((late) => this.#fail(delivery, late));
+      if (mongoCodeOf(error) !== mongoErrorCodes.MaxTimeMSExpired)
+        return this.#fail(delivery, error);
+      return failure === undefined ? this.#writeSlow(delivery) : this.#fail(delivery, failure);
     }
     return undefined;
+  }
+
+  async #writeSlow(delivery: Delivery): Promise<void> {
+    try {
+      await this.#writeInTransaction(delivery, 1);
+    } catch (error) {
+      await this.#options.shard.room()?.catch(() => {});
+      const mayRepeat =
+        !this.#isStopped && !delivery.isSettling && this.#options.placement()?.mayWrite !== false;
+      if (!mayRepeat || !isCausedByTransaction(error)) return this.#fail(delivery, error);
+      await this.#write(delivery, toCronosError(error));
+    }
   }
 
   #acknowledge(tx: Transaction, { deliveryId }: Delivery): void {
@@ -233,7 +253,8 @@ export class TopicToBucketWriter {
         await control.begin();
         ({ transaction } = session);
         if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
-        const written = await this.#writeBatch(session.context, control, count);
+        const pausesIfLarge = tries <= OWN_TRANSACTION_ATTEMPTS_MAX;
+        const written = await this.#writeBatch(session.context, control, { count, pausesIfLarge });
         await control.commit(transaction);
         for (const each of written) if (each !== first) this.#written.add(each);
         return;
@@ -268,7 +289,7 @@ export class TopicToBucketWriter {
   async #writeBatch(
     context: SessionCallContext,
     control: BindingTransaction,
-    count: number,
+    { count, pausesIfLarge }: { readonly count: number; readonly pausesIfLarge: boolean },
   ): Promise<Delivery[]> {
     const { write, clock } = this.#options;
     const written: Delivery[] = [];
@@ -276,7 +297,7 @@ export class TopicToBucketWriter {
     for (const delivery of this.#waiting) {
       const [source] = delivery.events;
       if (source === undefined || !delivery.isOpen) break;
-      await write(context, decodeEvent(source));
+      await write(context, decodeEvent(source), pausesIfLarge);
       control.acknowledge(delivery, context);
       written.push(delivery);
       if (written.length === count || clock.monotonic() - began > BATCH_MS_MAX) break;

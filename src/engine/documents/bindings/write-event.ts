@@ -3,7 +3,9 @@ import { CronosError } from "../../../base/errors.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { TopicBucketBinding } from "../../../models/documents/bindings.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
+import { mqlError } from "../../../mql/mql-error.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
+import { OWN_TRANSACTION_BYTES_MIN } from "../change-first-match.ts";
 import type { MaybePromise } from "../documents-api.ts";
 import type { DocumentService } from "../document-service.ts";
 import {
@@ -16,11 +18,13 @@ import {
 
 /**
  * Writes an event in the session's current operation or transaction, and throws if the write fails.
- * In an operation, an update that scans for too long throws MaxTimeMSExpired.
+ * In an operation, an update that scans for too long throws MaxTimeMSExpired. With `pausesIfLarge`,
+ * so does the write of a large event or document, which can pause in a transaction.
  */
 export type EventToBucketWriter = (
   context: SessionCallContext,
   event: DecodedEvent,
+  pausesIfLarge: boolean,
 ) => MaybePromise<unknown>;
 
 /** The time limit in an atomic operation, which blocks all other requests. */
@@ -39,15 +43,22 @@ export function createEventToBucketWriter(
   { target, update: bound }: TopicBucketBinding,
 ): EventToBucketWriter {
   const { bucket } = target;
-  return (outer, event) => {
+  return (outer, event, pausesIfLarge) => {
     const namespace = namespaceName(target.namespaceId);
     if (namespace === undefined) {
       throw new CronosError("NOT_FOUND", `Namespace of bucket ${bucket} does not exist any more`);
     }
     const context = outer.inNamespace(namespace);
+    if (pausesIfLarge && context.isAtomic && event.payload.length >= OWN_TRANSACTION_BYTES_MIN)
+      throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
     if (bound === undefined) {
       const document = encodeDocument(parsePayloadDocument(event));
-      return documents.insert(context, { bucket, documents: [document], isAtomic: true });
+      return documents.insert(context, {
+        bucket,
+        documents: [document],
+        isAtomic: true,
+        pausesIfLarge,
+      });
     }
     const variable = buildEventVariable(event);
     const values = createEventValueLookup(variable);
@@ -58,6 +69,8 @@ export function createEventToBucketWriter(
       isMulti: bound.isMulti,
       isUpsert: bound.isUpsert,
       let: new Map([["event", variable]]),
+      pausesIfLarge,
+      slowDocumentBytes: pausesIfLarge ? OWN_TRANSACTION_BYTES_MIN : undefined,
       maxTimeMs: context.isAtomic ? OPERATION_MS_MAX : TRANSACTION_MS_MAX,
     });
   };
