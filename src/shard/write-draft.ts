@@ -109,11 +109,16 @@ export class WriteDraft implements ReadView {
   }
 
   reserve(key: Key, length: number): Buffer {
-    checkRowKey(key);
     const bytes = Buffer.allocUnsafe(length).fill(0);
-    this.#add(key, length);
-    this.#overlay.put(key, bytes);
+    this.putShared(key, bytes);
     return bytes;
+  }
+
+  /** Works like put() without copying the value, so that many rows can share one. */
+  putShared(key: Key, value: Uint8Array): void {
+    checkRowKey(key);
+    this.#add(key, value.length);
+    this.#overlay.put(key, value);
   }
 
   delete(key: Key): void {

@@ -113,7 +113,8 @@ export class SlicedEntryWriter {
   }
 
   *#fill(draft: WriteDraft, shard: Shard): Steps<true> {
-    this.#reserveBytes = yield* writeEntries(draft, this.#changes);
+    const rows = { put: draft.putShared.bind(draft), delete: draft.delete.bind(draft) };
+    this.#reserveBytes = yield* writeEntries(rows, this.#changes);
     this.#taken ??= yield* this.#findTaken(() => (this.#reader ??= shard.begin()));
     return true;
   }
