@@ -17,6 +17,7 @@ import { CollationKeyBuilder } from "./collation-fold.ts";
 import {
   checkCollationLimit,
   checkCombiningMarkLimit,
+  checkCombiningMarkLimitInSteps,
   SYNC_COMPARE_CHARACTERS_MAX,
   SYNC_FOLD_CHARACTERS_MAX,
   createLengthLimitedComparator,
@@ -28,6 +29,7 @@ import {
   foldTextInChunks,
   FOLD_CHUNK_CHARACTERS,
 } from "./collation-chunks.ts";
+import { PiecewiseComparator } from "./collation-pieces.ts";
 import { CollationUnitSplitter } from "./collation-unit-splitter.ts";
 import type { Collation } from "./collation.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
@@ -112,15 +114,15 @@ function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringC
 
 /** Works like createMultiLevelComparator(), but yields to the event loop between collator calls. */
 function levelsInSteps(levels: readonly CollationLevel[]): CompareInSteps {
-  const collators = levels.map((level) => [level, comparatorForLevel(level)] as const);
+  const collators = levels.map((level) => [level, new PiecewiseComparator(level)] as const);
   return function* (a, b) {
-    checkCombiningMarkLimit(a);
-    checkCombiningMarkLimit(b);
-    for (const [level, compare] of collators) {
-      // Compare the whole strings instead of pieces, because a letter at the end outweighs an
-      // accent at the beginning.
-      const order = compare(yield* visibleText(a, level), yield* visibleText(b, level));
-      countCpuWork(Math.min(a.length, b.length) >> 4);
+    yield* checkCombiningMarkLimitInSteps(a);
+    yield* checkCombiningMarkLimitInSteps(b);
+    for (const [level, pieces] of collators) {
+      const order = yield* pieces.compare(
+        yield* visibleText(a, level),
+        yield* visibleText(b, level),
+      );
       if (shouldYieldToEventLoop()) yield undefined;
       if (order !== 0) return order;
     }

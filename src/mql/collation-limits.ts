@@ -2,10 +2,13 @@
  * Limits the collation work that runs without yielding to the event loop. The limits do not apply
  * to index keys, because a stored document must always have its keys.
  */
+import { finishSteps } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import type { StringComparator } from "../bson/compare.ts";
 import { createMultiLevelComparator } from "./collation-order.ts";
 import type { CollationLevel } from "./collation-order.ts";
 import { mqlError } from "./mql-error.ts";
+import { shouldYieldAfter } from "./pauses.ts";
 
 /** The maximum number of characters that are folded without yielding to the event loop. */
 export const SYNC_FOLD_CHARACTERS_MAX = 131_072;
@@ -66,10 +69,18 @@ const marksAround = new RegExp(`(?=\\p{M})(?<=(\\p{M}*))\\p{M}{1,${MARKS_MAX + 1
  * is enough to hit every long run.
  */
 export function checkCombiningMarkLimit(text: string): void {
-  if (text.length <= MARKS_MAX) return;
+  if (text.length > MARKS_MAX) finishSteps(checkMarks(text, () => false));
+}
+
+export function checkCombiningMarkLimitInSteps(text: string): Steps<void> {
+  return checkMarks(text, () => shouldYieldAfter(2));
+}
+
+function* checkMarks(text: string, mustYield: () => boolean): Steps<void> {
   let count = 0;
   for (let at = 0; at < text.length; at += MARK_RUN) {
     if (text.charCodeAt(at) < MARKS_START) continue;
+    if (mustYield()) yield;
     marksAround.lastIndex = at;
     const match = marksAround.exec(text);
     if (match === null) continue;
