@@ -488,6 +488,9 @@ export class Engine implements SliceableDatabase, StatsSource {
   }
 
   async #close(timeoutMs: number): Promise<void> {
+    // Without its pauses, the transaction would have ended before this call, whatever the timeout.
+    const paused = this.#shard.pauses.turn();
+    if (paused !== undefined) await paused;
     // Running handlers and transactions may use any service, so they must finish first.
     const busy = [
       this.#services.events.stopWorkers(timeoutMs),

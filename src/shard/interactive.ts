@@ -86,6 +86,8 @@ export class InteractiveTransaction implements Transaction {
   earlyStamp: (() => Uint8Array) | undefined;
   /** Whether the commit failed because of a row that the transaction read but did not write. */
   hasReadConflict = false;
+  /** Whether its priority cannot expire in a pause (protected-pauses.ts). */
+  hasProtectedPauses = false;
   /** Completes a write that has paused. It is called before any other use of the transaction. */
   completePausedWrite: (() => void) | undefined;
   readonly #stagedWritesMin: number;
@@ -151,6 +153,11 @@ export class InteractiveTransaction implements Transaction {
   /** Whether the transaction is exclusive, which blocks all other writes. */
   get holdsWrites(): boolean {
     return this.#priority !== undefined && this.#host.turns.exclusive === this.#priority;
+  }
+
+  /** Pauses would use up the time limit of an exclusive transaction. */
+  get mayPause(): boolean {
+    return this.hasProtectedPauses || !this.holdsWrites;
   }
 
   /**
@@ -569,10 +576,8 @@ export class InteractiveTransaction implements Transaction {
     }
   }
 
-  /** A transaction that keeps other commits waiting does not pause. */
   get #isStaged(): boolean {
-    if (this.#rows.writeCount < this.#stagedWritesMin) return false;
-    return !this.holdsWrites;
+    return this.#rows.writeCount >= this.#stagedWritesMin && this.mayPause;
   }
 
   #apply(tx: Transaction, staged: StagedWrites | undefined): void {

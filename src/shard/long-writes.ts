@@ -22,6 +22,10 @@ export class LongWriteTracker {
     this.#clock = clock;
   }
 
+  get isIdle(): boolean {
+    return this.#running === 0;
+  }
+
   get isClosed(): boolean {
     return this.#closedAt !== undefined;
   }

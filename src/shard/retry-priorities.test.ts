@@ -204,3 +204,17 @@ test("a priority with many conditions may be idle for longer", async () => {
   await clock.advance(60_000);
   assert.deepEqual(expiredAfter, [1_000, 4_000, 10_000]);
 });
+
+test("a suspended priority does not expire, and its pauses do not count", async () => {
+  const clock = new SimulatedClock();
+  const priorities = new RetryPriorityRegistry(clock);
+  const priority = priorities.take(allKeysReadWriteSet);
+  await priority?.begun;
+  const resume = priorities.suspend(priority);
+  await clock.advance(20_000);
+  resume?.(15_000);
+  await clock.advance(999);
+  assert.equal(priorities.exclusive, priority);
+  await clock.advance(1);
+  assert.equal(priorities.exclusive, undefined);
+});

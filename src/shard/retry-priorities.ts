@@ -160,14 +160,14 @@ export class RetryPriority {
   constructor(
     priorities: RetryPriorityRegistry,
     footprint: ReadWriteSet,
-    earlier: readonly RetryPriority[],
+    earlier: readonly Promise<void>[],
   ) {
     this.#priorities = priorities;
     this.footprint = footprint;
     this.ended = new Promise((resolve) => {
       this.#resolve = resolve;
     });
-    this.begun = Promise.all(earlier.map(({ ended }) => ended)).then(() => priorities.begin(this));
+    this.begun = Promise.all(earlier).then(() => priorities.begin(this));
   }
 
   /** Releases the priority. It is safe to call more than once. */
@@ -185,6 +185,7 @@ export class RetryPriority {
 
 interface PriorityState {
   readonly idleMsMax: number;
+  begunAt: number;
   usedAt: number;
   timer: Timer | undefined;
 }
@@ -202,7 +203,11 @@ export class RetryPriorityRegistry {
    */
   readonly #priorities = new Map<RetryPriority, PriorityState>();
 
-  constructor(clock: Clock) {
+  readonly #delay: (() => Promise<void> | undefined) | undefined;
+
+  /** `delay` returns a promise while no new priority may begin. */
+  constructor(clock: Clock, delay?: () => Promise<void> | undefined) {
+    this.#delay = delay;
     this.#clock = clock;
   }
 
@@ -216,9 +221,16 @@ export class RetryPriorityRegistry {
       const { reads, writes } = priority.footprint;
       return writes.overlaps(footprint.reads) || footprint.writes.overlaps(reads);
     });
-    const priority = new RetryPriority(this, footprint, earlier);
+    const waits = earlier.map(({ ended }) => ended);
+    const delay = this.#delay?.();
+    const priority = new RetryPriority(this, footprint, delay ? [...waits, delay] : waits);
     const extraMs = (footprint.conditions?.size ?? 0) * IDLE_MS_PER_CONDITION;
-    this.#priorities.set(priority, { idleMsMax: idleMsMax + extraMs, usedAt: 0, timer: undefined });
+    this.#priorities.set(priority, {
+      idleMsMax: idleMsMax + extraMs,
+      begunAt: 0,
+      usedAt: 0,
+      timer: undefined,
+    });
     return priority;
   }
 
@@ -245,6 +257,26 @@ export class RetryPriorityRegistry {
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
   }
 
+  hasBegunBesides(own: RetryPriority | undefined): boolean {
+    for (const priority of this.#priorities.keys())
+      if (priority !== own && priority.hasBegun) return true;
+    return false;
+  }
+
+  /** Keeps a priority from expiring, until the result is called with the time that does not count. */
+  suspend(priority: RetryPriority | undefined): ((pausedMs: number) => void) | undefined {
+    const state = priority && this.#priorities.get(priority);
+    if (priority === undefined || state === undefined) return undefined;
+    state.timer?.cancel();
+    return (pausedMs) => {
+      if (!this.#priorities.has(priority)) return;
+      state.begunAt += pausedMs;
+      this.markUsed(priority);
+      // A transaction that is about to end must not be reported as overdue.
+      state.timer = this.#clock.after(0, () => this.#watch(priority));
+    };
+  }
+
   /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */
   begin(priority: RetryPriority): void {
     priority.hasBegun = true;
@@ -254,8 +286,9 @@ export class RetryPriorityRegistry {
       const alive = this.#clock.keepAlive();
       void priority.ended.then(() => alive.cancel());
     }
-    this.markUsed(priority);
-    this.#watch(priority, this.#clock.monotonic());
+    const state = this.#priorities.get(priority);
+    if (state !== undefined) state.begunAt = state.usedAt = this.#clock.monotonic();
+    this.#watch(priority);
   }
 
   /** Removes a priority that has ended. Only `RetryPriority` may call this. */
@@ -265,13 +298,14 @@ export class RetryPriorityRegistry {
     if (this.exclusive === priority) this.exclusive = undefined;
   }
 
-  #watch(priority: RetryPriority, begunAt: number): void {
+  #watch(priority: RetryPriority): void {
     const state = this.#priorities.get(priority);
     if (state === undefined) return;
     const now = this.#clock.monotonic();
+    const { begunAt } = state;
     const left = Math.min(state.usedAt + state.idleMsMax, begunAt + PRIORITY_MS_MAX) - now;
     if (left <= 0) priority.expire(now - begunAt);
-    else state.timer = this.#clock.after(left, () => this.#watch(priority, begunAt));
+    else state.timer = this.#clock.after(left, () => this.#watch(priority));
   }
 }
 

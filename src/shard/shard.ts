@@ -39,6 +39,7 @@ import { LongWriteTracker } from "./long-writes.ts";
 import { DurableRecordFeed } from "./durable-record-feed.ts";
 import { TransactionRegistry } from "./transaction-registry.ts";
 import { OperationTransaction, RecordNotEmptyError } from "./operation.ts";
+import { ProtectedPauses } from "./protected-pauses.ts";
 import { replayLogIntoReplica } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
@@ -77,12 +78,14 @@ export interface CacheWriters {
   /** Implements Shard.room(). */
   admit(namespace: string | undefined): Promise<void> | undefined;
   isCache(namespace: string): boolean;
+  readonly delaysWriters: boolean;
 }
 
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
   readonly retryPriorities: RetryPriorityRegistry;
   readonly reservations: RowReservations;
+  readonly pauses: ProtectedPauses;
   readonly longWrites: LongWriteTracker;
   readonly stager: CommitStager;
   readonly drafts: DraftRegistry;
@@ -114,6 +117,7 @@ export class Shard {
   readonly #storage: ShardStorage;
   readonly #status: ShardStateMachine;
   #lastTime: number;
+  #storageWaits = 0;
   #held: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -122,7 +126,8 @@ export class Shard {
     const { store } = replica;
     this.#leadership = options.leadership;
     this.#clock = clock;
-    this.retryPriorities = new RetryPriorityRegistry(clock);
+    this.retryPriorities = new RetryPriorityRegistry(clock, () => this.pauses.turn());
+    this.pauses = this.#protectPauses();
     this.reservations = new RowReservations(clock);
     this.longWrites = new LongWriteTracker(clock);
     this.stager = new CommitStager({
@@ -159,6 +164,18 @@ export class Shard {
     this.sliced = new SlicedOperationRunner({ ...drafting, shard: this });
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions(options);
+  }
+
+  #protectPauses(): ProtectedPauses {
+    const priorities = this.retryPriorities;
+    const hasAdmittedWriters = (): boolean => {
+      if (this.#storageWaits > 0) return true;
+      // The others check for an exclusive transaction themselves.
+      if (priorities.exclusive !== undefined) return false;
+      return !this.longWrites.isIdle || this.cacheWriters?.delaysWriters === true;
+    };
+    const storageRoom = () => this.#storageBackpressure();
+    return new ProtectedPauses({ clock: this.#clock, priorities, hasAdmittedWriters, storageRoom });
   }
 
   #openTransactions({ pressure }: ShardOptions): TransactionRegistry {
@@ -433,6 +450,8 @@ export class Shard {
    */
   backpressure(writer: WriterKind = "request"): Promise<void> | undefined {
     if (this.#operation.running) return this.#failNestedWait();
+    const held = writer === "due" ? undefined : this.pauses.writersResume();
+    if (held !== undefined) return held.then(() => this.backpressure(writer));
     return this.#delayedWriters.wait(writer) ?? this.#storageBackpressure(writer);
   }
 
@@ -450,6 +469,8 @@ export class Shard {
    */
   room(namespace?: string): Promise<void> | undefined {
     if (this.#operation.running) return this.#failNestedWait();
+    const held = this.pauses.writersResume(true);
+    if (held !== undefined) return held.then(() => this.room(namespace));
     return this.cacheWriters ? this.cacheWriters.admit(namespace) : this.roomWithoutCaches();
   }
 
@@ -463,9 +484,16 @@ export class Shard {
   }
 
   #storageBackpressure(writer: WriterKind = "request"): Promise<void> | undefined {
-    if (this.#storage.mustWaitForFlush(writer)) return this.#waitForFlush();
-    return this.#storage.disk?.backpressure() ?? this.#commits.backpressure();
+    const wait = this.#storage.mustWaitForFlush(writer)
+      ? this.#waitForFlush()
+      : (this.#storage.disk?.backpressure() ?? this.#commits.backpressure());
+    if (wait === undefined) return undefined;
+    this.#storageWaits++;
+    wait.then(this.#endStorageWait, this.#endStorageWait);
+    return wait;
   }
+
+  readonly #endStorageWait = (): void => void this.#storageWaits--;
 
   /**
    * Fails the running operation because it tried to start another one, which it cannot await. The

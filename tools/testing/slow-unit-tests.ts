@@ -59,6 +59,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/keys/transaction-write.test.ts",
   "src/engine/library/call-group.fuzz.test.ts",
   "src/engine/library/call-group.test.ts",
+  "src/engine/library/protected-attempt.test.ts",
   "src/engine/library/sliced-calls.fuzz.test.ts",
   "src/engine/library/sliced-calls.test.ts",
   "src/engine/monitor/monitoring-session.fuzz.test.ts",

@@ -163,7 +163,7 @@ function mayPauseAtomicInsert(
 ): boolean {
   if (documents.length <= 1 || isAtomic || mayPause === false || once !== undefined) return false;
   // An exclusive transaction blocks all writes, and may be waiting for a call behind the gate.
-  if (transaction !== undefined) return !transaction.holdsWrites;
+  if (transaction !== undefined) return transaction.mayPause;
   // The check of `newIds` is bound to the caller's context, which has no transaction.
   return mayPause === true && newIds === undefined && shard.retryPriorities.exclusive === undefined;
 }

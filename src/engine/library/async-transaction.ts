@@ -90,8 +90,9 @@ export interface TransactionProviders {
 export function createAsyncTransactionForms(
   providers: TransactionProviders,
   track: TransactionTracker = (transact) => transact(),
+  separate?: () => Promise<void>,
 ): AsyncTransactionForms {
-  const slots = new TransactionLimiter(TRANSACTIONS_MAX);
+  const slots = new TransactionLimiter(TRANSACTIONS_MAX, separate);
   // With one limit, the transactions that wait for a frozen shard would hold up all others.
   const slotsByRoute = new WeakMap<object, TransactionLimiter>();
   const slotsFor = ({ namespace }: ScopedTransactOptions): TransactionLimiter => {
@@ -106,7 +107,8 @@ export function createAsyncTransactionForms(
   return {
     async: (operation, options = {}) => {
       let attempts = 0;
-      const run = (tx: AsyncTransactionWithoutJobs) => slots.call(() => operation(tx), attempts++);
+      const run = (tx: AsyncTransactionWithoutJobs) =>
+        slots.call(() => operation(tx), attempts++, tx);
       return limited(options, () => runAndClose(providers.interactive(), run, options));
     },
     atomic: (bind, options) => {

@@ -5,6 +5,8 @@ import type { CallGate } from "../common/call-gate.ts";
 import type { Session } from "../sessions/session.ts";
 
 export interface KeyCallRunner {
+  /** If it is set, calls that only read use this runner now. */
+  readonly reader?: KeyCallRunner | undefined;
   /** A write of keys passes `gate`, and holds it while it waits for an eviction. */
   execute<T>(operation: (tx: Transaction) => T, gate?: CallGate): Promise<T>;
   /**
@@ -26,6 +28,17 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
     this.#namespace = namespace;
   }
 
+  /** Reads usually queue with the writes, but need not wait for a transaction's pause. */
+  get reader(): KeyCallRunner | undefined {
+    const shard = this.#shard;
+    if (!shard.pauses.admitsReads || shard.retryPriorities.exclusive !== undefined)
+      return undefined;
+    return {
+      execute: (operation) => shard.executeNow(operation),
+      inSession: (run) => this.#start(run),
+    };
+  }
+
   execute<T>(operation: (tx: Transaction) => T, gate?: CallGate): Promise<T> {
     const shard = this.#shard;
     if (gate !== undefined && shard.cacheWriters?.isCache(this.#namespace) === true) {
@@ -36,18 +49,28 @@ export class AutocommitKeyCallRunner implements KeyCallRunner {
   }
 
   inSession<T>(run: (session: Session) => T | Promise<T>, gate?: CallGate): Promise<T> {
-    const start = async (): Promise<T> => {
-      const session = this.#openSession();
-      session.enterNamespace(this.#namespace);
-      const answer = run(session);
-      // Closing the database waits for the call. If it is too late for that, the call fails itself.
-      if (answer instanceof Promise) this.#shard.longWrites.run(() => answer).catch(() => {});
-      const result = answer instanceof Promise ? await answer : answer;
-      await session.settled();
-      return result;
-    };
+    const start = () => this.#start(run);
     const room = this.#shard.room(gate && this.#namespace);
     if (room === undefined) return start();
     return gate === undefined ? room.then(start) : gate.after(room, start);
   }
+
+  async #start<T>(run: (session: Session) => T | Promise<T>): Promise<T> {
+    const session = this.#openSession();
+    session.enterNamespace(this.#namespace);
+    const answer = run(session);
+    // Closing the database waits for the call. If it is too late for that, the call fails itself.
+    if (answer instanceof Promise) this.#shard.longWrites.run(() => answer).catch(() => {});
+    const result = answer instanceof Promise ? await answer : answer;
+    await session.settled();
+    return result;
+  }
+}
+
+/** Returns the target with the runner for a call that only reads. */
+export function forReading<Target extends { readonly runner: KeyCallRunner }>(
+  target: Target,
+): Target {
+  const runner = target.runner.reader;
+  return runner === undefined ? target : { ...target, runner };
 }

@@ -4,13 +4,19 @@ import type { CallPacer } from "../../ports/call-pacer.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
 import { CallGate } from "../common/call-gate.ts";
 import { currentSequence } from "../common/call-sequence.ts";
+import { currentProtectedAttempt } from "./protected-attempt.ts";
 import { isInReservingTransaction } from "./transaction-limiter.ts";
 
 let lastClient = 0;
 
 /** Clients and lanes never share a sequence, because a write may be waiting for a reservation. */
 export function sequenceOfClient(client: number | string): string {
-  return `${client}${isInReservingTransaction() ? "!" : ":"}${currentSequence()}`;
+  return `${client}${usesPriorityLane() ? "!" : ":"}${currentSequence()}`;
+}
+
+/** The calls of a transaction's function must not wait behind a write that waits for it. */
+function usesPriorityLane(): boolean {
+  return isInReservingTransaction() || currentProtectedAttempt()?.delaysWriters === true;
 }
 
 export class LibraryCallGate extends CallGate {
@@ -23,11 +29,12 @@ export class LibraryCallGate extends CallGate {
   }
 
   override paced<T>(result: T): T {
-    return result instanceof Promise ? (this.#pacer.paced(result) as T) : result;
+    if (!(result instanceof Promise)) return result;
+    return (currentProtectedAttempt()?.pacedOutsideCall(result) ?? this.#pacer.paced(result)) as T;
   }
 
   override get isOpen(): boolean {
-    return super.isOpen || (isInReservingTransaction() && this.priorityLane.isOpen);
+    return super.isOpen || (usesPriorityLane() && this.priorityLane.isOpen);
   }
 
   override get sequence(): string {
@@ -35,12 +42,12 @@ export class LibraryCallGate extends CallGate {
   }
 
   override enter(start: () => void): void {
-    if (super.isOpen || !isInReservingTransaction()) super.enter(start);
+    if (super.isOpen || !usesPriorityLane()) super.enter(start);
     else this.priorityLane.enter(start);
   }
 
   override hold(work: Promise<unknown>): void {
-    if (isInReservingTransaction()) this.priorityLane.hold(work);
+    if (usesPriorityLane()) this.priorityLane.hold(work);
     else super.hold(work);
   }
 }

@@ -34,6 +34,7 @@ import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { createNamespaceZMapApi } from "./namespace-zmap.ts";
 import type { NamespaceZMapOptions } from "./namespace-zmap.ts";
+import { LibraryProtectedAttempt, noteRunStatusRead } from "./protected-attempt.ts";
 import { RunReplyPredictor } from "./run-reply-predictor.ts";
 import type { RunsApi } from "../events/runs-api.ts";
 import { BatchReserver, localReservations } from "./reserved-batch.ts";
@@ -114,8 +115,22 @@ export class LibrarySession {
     const { session, spread } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
     void this.#releaseBatches();
+    const turn = session.pauses.turn();
+    if (turn !== undefined) {
+      const { context } = session;
+      await turn;
+      // The transaction of a client that has disconnected would stay open.
+      if (context.isAbandoned) return;
+    }
     await (spread?.begin?.(isExclusive, namespace) ?? this.#transactions.begin(isExclusive));
     if (areStepsTimed()) timeCommit(this.transaction);
+  }
+
+  /** Returns undefined with several shards, whose writers one process cannot delay. */
+  protect(): LibraryProtectedAttempt | undefined {
+    const { session, spread } = this.#deps;
+    if (spread !== undefined || session.transaction === undefined) return undefined;
+    return new LibraryProtectedAttempt(session.pauses, session.transaction);
   }
 
   /** See CrossShardSession.isOnMetaShard. */
@@ -239,6 +254,7 @@ export class LibrarySession {
       atCommit: (change, heldBytes) => this.#queueEventChange(name, change, heldBytes),
       predictReply: async (command, heldBytes) => {
         const { transaction } = this;
+        if (transaction !== undefined) noteRunStatusRead(transaction);
         return this.#predictorOf(this.#sessionIn(name).namespace.id).apply(command, {
           read: (request) => this.#deps.runsIn(name).getRunStatus(request),
           queue: (queued) => {

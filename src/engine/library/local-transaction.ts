@@ -34,10 +34,15 @@ import { StepwiseAtomicConnection } from "./atomic/stepwise-connection.ts";
 import { copyArguments } from "./copy-arguments.ts";
 import { TransactionCallTracker } from "./transaction-call-tracker.ts";
 import type { LibrarySession } from "./library-session.ts";
-import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
+import type { LibraryProtectedAttempt } from "./protected-attempt.ts";
+import type {
+  AttemptPauses,
+  TransactionAttempt,
+  TransactionConnection,
+} from "./run-transaction.ts";
 import type { CommandItemLimitOptions } from "../operations/item-limit.ts";
 
-/** A short transaction does not pause, because others could conflict with it meanwhile. */
+/** A short transaction does not pause, because others would conflict with it or wait for it. */
 const UNPACED_CALLS = 16;
 
 interface Target {
@@ -69,6 +74,7 @@ export function createLocalTransactionForms(
   return createAsyncTransactionForms(
     { interactive: open(interactive), atomic: open(atomic) },
     track,
+    () => new Promise((resolve) => clock.afterPromises(resolve)),
   );
 }
 
@@ -78,6 +84,7 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
   readonly #clock: Clock;
   readonly #limit: CommandItemLimitOptions;
   #lastCall: Promise<unknown> = Promise.resolve();
+  #protected: LibraryProtectedAttempt | undefined;
 
   constructor(session: LibrarySession, clock: Clock, limit: CommandItemLimitOptions) {
     this.#session = session;
@@ -85,16 +92,22 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
     this.#limit = limit;
   }
 
-  lend(tracksCalls = true, mayPause = false): TransactionAttempt<AsyncTransactionWithoutJobs> {
+  lend(
+    tracksCalls = true,
+    pauses?: AttemptPauses,
+  ): TransactionAttempt<AsyncTransactionWithoutJobs> {
     const calls = tracksCalls ? new TransactionCallTracker() : undefined;
     let isOver = false;
     let count = 0;
+    const attempt = pauses === "protected" ? this.#session.protect() : undefined;
+    this.#protected = attempt;
+    const pacer = pauses === "open" ? pacerOf(this.#clock) : attempt;
     const enqueue: Target["enqueue"] = (name, call) => {
       if (isOver) return Promise.reject(transactionEndedError(name));
-      if (mayPause && ++count > UNPACED_CALLS)
-        this.#lastCall = this.#lastCall.then(() => pacerOf(this.#clock).pause());
+      if (pacer !== undefined && ++count > UNPACED_CALLS)
+        this.#lastCall = this.#lastCall.then(() => pacer.pause());
       return this.#enqueue(() => {
-        const result = call();
+        const result = attempt === undefined ? call() : attempt.call(call);
         const mayHaveRead = result instanceof Promise && !isDeferredOperation(name);
         return mayHaveRead ? this.#session.consistent(result) : result;
       });
@@ -113,8 +126,10 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
         return enqueue("series.write", () => this.#session.writeSeries(request));
       },
     };
+    const lent = createArgumentCheckedTransaction(data, calls);
+    attempt?.lentAs(lent);
     return {
-      lent: createArgumentCheckedTransaction(data, calls),
+      lent,
       allDone: async () => calls?.allDone(),
       end: () => void (isOver = true),
     };
@@ -128,11 +143,16 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
    * Commits without storing a token for outcome lookups, since an in-process reply cannot be lost.
    */
   commit(): Promise<void> {
-    return pacerOf(this.#clock).paced(this.#enqueue(() => this.#session.commit()));
+    const commit = () => this.#session.commit();
+    const committed = this.#enqueue(() => this.#protected?.commit(commit) ?? commit());
+    return pacerOf(this.#clock).paced(committed);
   }
 
   async rollback(): Promise<boolean> {
-    await this.#enqueue(() => this.#session.rollback());
+    await this.#enqueue(() => {
+      this.#protected?.end();
+      return this.#session.rollback();
+    });
     return true;
   }
 

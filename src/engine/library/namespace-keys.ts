@@ -33,6 +33,7 @@ import type { OperationArguments } from "../operations/operation.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import { callKeyInSlices } from "../sessions/sliced-calls.ts";
 import { copyArguments } from "./copy-arguments.ts";
+import { forReading } from "./key-call-runner.ts";
 import type { KeyCallRunner } from "./key-call-runner.ts";
 
 export interface NamespaceKeysOptions {
@@ -61,13 +62,11 @@ export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target, K
       }
       // A call with invalid arguments takes the usual path, which rejects it.
       const stepped = tryOrUndefined(() => findSteppedKeyCall(name, args));
-      if (stepped !== undefined) return runStepped(target, stepped);
-      const writeGate = operation.writes(args) ? target.gate?.() : undefined;
-      return execute(
-        target,
-        (tx, keys) => call(createTransactionKeysApi(tx, keys), args),
-        writeGate,
-      );
+      const isWrite = operation.writes(args);
+      const used = isWrite ? target : forReading(target);
+      if (stepped !== undefined) return runStepped(used, stepped);
+      const writeGate = isWrite ? target.gate?.() : undefined;
+      return execute(used, (tx, keys) => call(createTransactionKeysApi(tx, keys), args), writeGate);
     };
     return withBlockingRetry(name, run);
   },
@@ -115,7 +114,7 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
   let from: Key | undefined = keyScanStartPosition(options);
   while (from !== undefined) {
     const start: Key = from;
-    const page: ScanPage = await execute(target, (tx, keys) => {
+    const page: ScanPage = await execute(forReading(target), (tx, keys) => {
       return readKeyScanPage(tx, keys, { from: start, options });
     });
     yield* page.keys;

@@ -14,6 +14,7 @@ import { createApiFromOperations, createMethodInvoker } from "../operations/oper
 import type { OperationArguments } from "../operations/operation.ts";
 import { readZMapInSlices } from "../sessions/sliced-calls.ts";
 import { copyArguments } from "./copy-arguments.ts";
+import { forReading } from "./key-call-runner.ts";
 import type { KeyCallRunner } from "./key-call-runner.ts";
 
 export interface NamespaceZMapOptions {
@@ -36,11 +37,14 @@ export const createNamespaceZMapApi = createApiFromOperations<ZMapApi, Target>(
   (name, { writes }) => {
     if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
     if (name === "range") {
-      return ({ runner }, [range]) =>
-        runner.inSession((session) => readZMapInSlices(session, range as ZMapRange));
+      return (target, [range]) =>
+        forReading(target).runner.inSession((session) =>
+          readZMapInSlices(session, range as ZMapRange),
+        );
     }
     const call = createMethodInvoker(name);
-    const run = ({ runner, namespaces, namespace }: Target, args: OperationArguments) => {
+    const run = (target: Target, args: OperationArguments) => {
+      const { runner, namespaces, namespace } = writes(args) ? target : forReading(target);
       return runner.execute((tx) => {
         return call(
           createTransactionZMapApi(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)),

@@ -213,7 +213,7 @@ for (const [attemptMs, pausing] of [
   [9000, 4],
   [11_000, 1],
 ] as const) {
-  test(`of conflicting attempts that take ${attemptMs} ms, ${pausing} may pause`, async (t) => {
+  test(`of conflicting attempts that take ${attemptMs} ms, ${pausing} let others write`, async (t) => {
     const clock = new SimulatedClock();
     const connection = await serverWith(Array<Fate>(5).fill("conflict")).lane.connected();
     const lend = t.mock.method(connection, "lend");
@@ -223,7 +223,7 @@ for (const [attemptMs, pausing] of [
     await running;
     assert.deepEqual(
       lend.mock.calls.map((call) => call.arguments[1]),
-      Array.from({ length: 6 }, (_, n) => n < pausing),
+      Array.from({ length: 6 }, (_, n) => (n < pausing ? "open" : "protected")),
     );
   });
 }

@@ -24,7 +24,7 @@ import { PRIORITY_MS_MAX } from "../../shard/retry-priorities.ts";
 
 const TRIES_DEFAULT = 20;
 /** The last of these reserves its rows (shard/row-reservations.ts). */
-const PAUSING_TRIES_MAX = 4;
+const OPEN_TRIES_MAX = 4;
 /**
  * The minimum time spent querying a commit's outcome. The limit is a duration rather than a count,
  * because each query to a frozen server lasts until its connection times out.
@@ -81,6 +81,9 @@ export interface TransactionAttempt<Tx> {
   onCommitted?(): void;
 }
 
+/** Whether others may write while an attempt pauses, or wait (shard/protected-pauses.ts). */
+export type AttemptPauses = "open" | "protected";
+
 /** A connection that runs one transaction at a time. It does not reconnect once it is lost. */
 export interface TransactionConnection<Tx> {
   /** True once the connection has closed or stopped responding. */
@@ -91,10 +94,10 @@ export interface TransactionConnection<Tx> {
    */
   readonly avoidsMetaShard?: boolean;
   /**
-   * A caller that awaits each call needs no tracking for allDone(). With `mayPause`, an embedded
+   * A caller that awaits each call needs no tracking for allDone(). With `pauses`, an embedded
    * database lets other work run between the calls.
    */
-  lend(tracksCalls?: boolean, mayPause?: boolean): TransactionAttempt<Tx>;
+  lend(tracksCalls?: boolean, pauses?: AttemptPauses): TransactionAttempt<Tx>;
   begin(isExclusive: boolean): Promise<void>;
   /**
    * Commits the open transaction. If none is open, queries the outcome for `token` instead. If the
@@ -134,9 +137,8 @@ export async function runTransaction<Tx, Result>(
   if (!(retryMs >= 0)) {
     throw new CronosError("INVALID_ARGUMENT", `Option retryMs must be 0 or more: ${retryMs}`);
   }
-  // A pause lets others conflict with the transaction, which must not make it run out of tries. All
-  // writers wait for an exclusive one, so a pause would only delay them further.
-  let pausingTries = exclusive ? 0 : Math.min(tries - 1, PAUSING_TRIES_MAX);
+  // An open pause lets others conflict with the transaction, which must not make it run out of tries.
+  let openTries = exclusive ? 0 : Math.min(tries - 1, OPEN_TRIES_MAX);
   // A function may rely on running only once, or on other writers being blocked when it starts.
   const eager = exclusive || tries === 1 ? undefined : provider.pipelining?.();
   let done = eager && (await tryOnce(eager, eager.begin(false)));
@@ -148,7 +150,7 @@ export async function runTransaction<Tx, Result>(
     done ??= must(await tryOnce(await beginOn(provider, exclusive, retryMs)));
     if ("result" in done) return done.result;
     // No priority or reservation would last for another such attempt.
-    if (clock.monotonic() - startedAt > PRIORITY_MS_MAX) pausingTries = 0;
+    if (clock.monotonic() - startedAt > PRIORITY_MS_MAX) openTries = 0;
     if (done.isOutage === true) {
       outages++;
       outageEnd ??= clock.monotonic() + retryMs;
@@ -173,7 +175,7 @@ export async function runTransaction<Tx, Result>(
       () => true,
       () => false,
     );
-    const transactionAttempt = connection.lend(true, pausingTries-- > 0);
+    const transactionAttempt = connection.lend(true, openTries-- > 0 ? "open" : "protected");
     let result: Result;
     try {
       result = await run(transactionAttempt.lent);

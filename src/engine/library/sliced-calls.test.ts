@@ -41,6 +41,7 @@ async function start(t: TestContext) {
   const commit = async (
     act: () => Promise<unknown>,
     first?: (tx: AsyncTransactionWithoutJobs) => Promise<unknown>,
+    tries = 1,
   ) => {
     const acting = commits.afterSlice(3, act);
     const committing = db.transactAsync(
@@ -51,7 +52,7 @@ async function start(t: TestContext) {
         await tx.events.cancel({ topic: "missing", ids: ["x"] });
         await tx.events.publish(eventOf("t", "b", 1e6));
       },
-      { tries: 1 },
+      { tries },
     );
     const [code] = await done(Promise.all([codeOf(committing), acting]));
     await lives.advance(50);
@@ -254,7 +255,10 @@ test("a paused commit waits for an exclusive transaction that has begun meanwhil
     await keys.set("other", "1");
     exclusive = codeOf(pass(300).then(() => session.commit()));
   };
-  const code = await commit(begin, (tx) => tx.keys().set("k", "v"));
+  const write = t.mock.fn((tx: AsyncTransactionWithoutJobs) => tx.keys().set("k", "v"));
+  // No transaction can begin during a last try.
+  const code = await commit(begin, write, 2);
+  assert.equal(write.mock.callCount(), 1);
   assert.deepEqual([code, await done(must(exclusive))], ["ok", "ok"]);
 });
 

@@ -15,6 +15,7 @@ interface Running {
   readonly places: TransactionLimiter;
   /** How many earlier attempts of the transaction have failed. */
   readonly failures: number;
+  readonly tx: object | undefined;
   isOver: boolean;
   /** The error to throw if the function has made a nested transact() call. */
   refusal: CronosError | undefined;
@@ -35,11 +36,24 @@ export function isInReservingTransaction(): boolean {
   return own?.isOver === false && own.failures >= CONFLICTS_BEFORE_RESERVING;
 }
 
+/** Inside an async transaction function, returns its argument. */
+export function currentTransactionObject(): object | undefined {
+  const own = running.getStore();
+  return own?.isOver === false ? own.tx : undefined;
+}
+
 export class TransactionLimiter {
   #free: number;
   readonly #waiting = new Fifo<() => void>();
+  readonly #separate: (() => Promise<void>) | undefined;
+  #lastStart = Promise.resolve();
 
-  constructor(count: number) {
+  /**
+   * One fsync ends many transactions. Their successors would run in lockstep and conflict, unless
+   * each awaits `separate` after the previous one has started.
+   */
+  constructor(count: number, separate?: () => Promise<void>) {
+    this.#separate = separate;
     this.#free = count;
   }
 
@@ -52,14 +66,15 @@ export class TransactionLimiter {
     } finally {
       const next = this.#waiting.shift();
       if (next === undefined) this.#free++;
-      else next();
+      else if (this.#separate === undefined) next();
+      else this.#lastStart = this.#lastStart.then(this.#separate).then(next);
     }
   }
 
   /** Calls a transaction function, and fails if it attempted a nested transaction. */
-  async call<Result>(operation: () => Promise<Result>, failures = 0): Promise<Result> {
+  async call<Result>(operation: () => Promise<Result>, failures = 0, tx?: object): Promise<Result> {
     const outer = running.getStore();
-    const own: Running = { places: this, failures, isOver: false, refusal: undefined, outer };
+    const own: Running = { places: this, failures, tx, isOver: false, refusal: undefined, outer };
     try {
       const result = await running.run(own, operation);
       if (own.refusal !== undefined) throw own.refusal;

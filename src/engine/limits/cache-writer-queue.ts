@@ -47,6 +47,10 @@ export class CacheWriterQueue implements CacheWriters {
     return this.#deps.cacheOf(namespace) !== undefined;
   }
 
+  get delaysWriters(): boolean {
+    return this.#count > 0 || this.#isServing || this.#isOverrun;
+  }
+
   admit(namespace: string | undefined): Promise<void> | undefined {
     const { shard, hasCaches } = this.#deps;
     let room: Promise<void> | undefined;

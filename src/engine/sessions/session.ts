@@ -409,6 +409,10 @@ export class Session {
     this.#watches.clear();
   }
 
+  get pauses(): Shard["pauses"] {
+    return this.#shard.pauses;
+  }
+
   /** Returns a promise to await before a write of keys. See Shard.room(). */
   room(namespace = this.namespaceName): Promise<void> | undefined {
     return this.#context.room(namespace);

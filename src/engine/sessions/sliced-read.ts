@@ -49,7 +49,7 @@ export function readInSlices<T>(
 
 /** An exclusive transaction blocks all writes, so a pause would only delay them further. */
 function mayPause({ isAtomic, hasSnapshot, transaction }: SessionCallContext): boolean {
-  return !isAtomic && !hasSnapshot && transaction?.holdsWrites !== true;
+  return !isAtomic && !hasSnapshot && transaction?.mayPause !== false;
 }
 
 interface PausedRead<T> {

@@ -26,7 +26,7 @@ export function writeKeysInSlices<T>(
   const { context } = session;
   const { transaction } = context;
   // An exclusive transaction blocks all writes, so a pause would only delay them further.
-  if (context.isAtomic || transaction?.holdsWrites === true) return writeKeysAtOnce(session, write);
+  if (context.isAtomic || transaction?.mayPause === false) return writeKeysAtOnce(session, write);
   if (transaction !== undefined) {
     const keys = keysAtFixedTime(session.keys());
     return writeInOpenTransaction(context, session.sliceClock, (tx) => write.steps(tx, keys));

@@ -57,6 +57,8 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const writer = isWrite ? this.#deps.gate : undefined;
     writer?.countDocumentWrite(1);
     try {
+      const delayed = isWrite ? undefined : this.#delayedWrites();
+      if (delayed !== undefined) await delayed;
       const answer = await (isWrite ? this.#write(call) : this.#readOne(call));
       await context.settled();
       return answer;
@@ -66,6 +68,14 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     } finally {
       writer?.countDocumentWrite(-1);
     }
+  }
+
+  /** Returns a promise if the client's earlier writes wait for a transaction's pause. */
+  #delayedWrites(): Promise<void> | undefined {
+    const { pauses } = this.#parts.shard;
+    if (this.#deps.gate?.hasDocumentWrites !== true || pauses.admitsReads) return undefined;
+    // The writes continue after as many promises, which keeps the order.
+    return pauses.writersResume()?.then(() => {});
   }
 
   get #order(): BucketCallOrder {
@@ -189,6 +199,8 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const { use } = this.#deps;
     const context = this.#contextOf(call);
     const isWrite = this.#deps.writes(call);
+    const delayed = this.#delayedWrites();
+    if (delayed !== undefined) await delayed;
     const busy = this.#order.gateFor(context, call.bucket, isWrite);
     await (use.refusal() ?? busy?.pass(async () => use.refusal()));
     if (isWrite) await context.room();

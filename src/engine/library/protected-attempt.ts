@@ -1,0 +1,80 @@
+/** Connects an attempt of an embedded transaction that must not conflict to shard/protected-pauses.ts. */
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { ProtectedAttempt, ProtectedPauses } from "../../shard/protected-pauses.ts";
+import { currentTransactionObject } from "./transaction-limiter.ts";
+
+const attempts = new WeakMap<object, LibraryProtectedAttempt>();
+const dependingOnRuns = new WeakSet<InteractiveTransaction>();
+
+/** Workflows continue in a pause, and would change the status. So the transaction stops pausing. */
+export function noteRunStatusRead(transaction: InteractiveTransaction): void {
+  dependingOnRuns.add(transaction);
+}
+
+/** Returns the attempt to whose function the running code belongs. */
+export function currentProtectedAttempt(): LibraryProtectedAttempt | undefined {
+  const tx = currentTransactionObject();
+  return tx && attempts.get(tx);
+}
+
+export class LibraryProtectedAttempt implements ProtectedAttempt {
+  readonly transaction: InteractiveTransaction;
+  readonly #pauses: ProtectedPauses;
+
+  constructor(pauses: ProtectedPauses, transaction: InteractiveTransaction) {
+    this.#pauses = pauses;
+    this.transaction = transaction;
+  }
+
+  get isCaller(): boolean {
+    return currentProtectedAttempt() === this;
+  }
+
+  get delaysWriters(): boolean {
+    return this.#pauses.isHeldBy(this);
+  }
+
+  /** Registers the object that the attempt's function receives. */
+  lentAs(tx: object): void {
+    attempts.set(tx, this);
+  }
+
+  pause(): Promise<void> | undefined {
+    return dependingOnRuns.has(this.transaction) ? undefined : this.#pauses.pause(this);
+  }
+
+  call<T>(run: () => T | Promise<T>): T | Promise<T> {
+    return this.#pauses.call(this, run);
+  }
+
+  /** Replaces CallPacer.paced(), whose pause would let others write. */
+  pacedOutsideCall<T>(result: Promise<T>): Promise<T> {
+    return this.#pauses.outsideCall(this, result).finally(() => this.pause());
+  }
+
+  /** Writers continue when the commit has been applied, so that they share its fsync. */
+  async commit(run: () => Promise<void>): Promise<void> {
+    const { transaction } = this;
+    if (!this.#needsProtectedCommit) {
+      this.end();
+      return run();
+    }
+    transaction.onApplied(() => this.end());
+    try {
+      await this.call(run);
+    } finally {
+      this.end();
+    }
+  }
+
+  /** A commit of blind writes cannot conflict, so it does not begin to delay writers. */
+  get #needsProtectedCommit(): boolean {
+    const { transaction } = this;
+    if (transaction.endedBy !== undefined || !transaction.hasWrites) return false;
+    return this.delaysWriters || transaction.mustNotConflict;
+  }
+
+  end(): void {
+    this.#pauses.leave(this);
+  }
+}

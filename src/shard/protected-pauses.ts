@@ -1,0 +1,250 @@
+/**
+ * Lets an embedded transaction that must not conflict pause. Without pauses, nobody else could write
+ * until it commits or its function awaits something else. So exactly that long, a *hold* delays the
+ * writes of clients and upkeep, and new transactions. Due work continues.
+ *
+ *   free ──(a pause, or a call that takes several turns)──▶ held ──(no call is pending)──▶ free
+ *
+ * Transactions that run in the same turn would interleave anyway, so they share the hold.
+ * A hold is advisory: the read set is still checked at commit.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { Fifo } from "../base/fifo.ts";
+import type { Clock, Timer } from "../ports/clock.ts";
+import { RealClock } from "../ports/real-clock.ts";
+import { schedulerOf, TIME_SLICE_MS } from "../ports/scheduler.ts";
+import type { InteractiveTransaction } from "./interactive.ts";
+import type { RetryPriorityRegistry } from "./retry-priorities.ts";
+
+/** A call outside of the transaction may be waiting for a delayed writer. */
+const OUTSIDE_CALL_MS_MAX = 1_000;
+/** So may a loop of such calls. Pauses cause most of their waits, and so stop at half of this. */
+const OUTSIDE_WAITS_MS_MAX = 10_000;
+/** One call of the transaction delays writers for this long at most, for example on a stalled disk. */
+const CALL_MS_MAX = 30_000;
+
+/** The limits are in real time, because a simulated clock does not advance by itself. */
+const realClock = new RealClock();
+/** The async context of a transaction's call, whose own writes must not wait. */
+const currentCall = new AsyncLocalStorage<{ owner: ProtectedPauses | undefined }>();
+
+export interface ProtectedAttempt {
+  readonly transaction: InteractiveTransaction;
+  /** Whether the running code belongs to the transaction's function. */
+  readonly isCaller: boolean;
+}
+
+interface Member {
+  calls: number;
+  outsideCalls: number;
+  resumePriority?: ((pausedMs: number) => void) | undefined;
+}
+
+interface Hold {
+  readonly ended: Promise<void>;
+  readonly end: () => void;
+  hasClientWrites: boolean;
+  pausedMs: number;
+  outsideWaitsMs: number;
+}
+
+interface Dependencies {
+  readonly clock: Clock;
+  readonly priorities: RetryPriorityRegistry;
+  /** Whether a writer has already passed the point where a hold would stop it. */
+  readonly hasAdmittedWriters: () => boolean;
+  readonly storageRoom: () => Promise<void> | undefined;
+}
+
+export class ProtectedPauses {
+  readonly #deps: Dependencies;
+  readonly #members = new Map<ProtectedAttempt, Member>();
+  readonly #waiting = new Fifo<() => void>();
+  #isAdmitting = false;
+  #hold: Hold | undefined;
+  /** It is set while the members run, until their promises have settled. */
+  #runningSince: number | undefined;
+  #pause: Promise<void> | undefined;
+  #wait: Timer | undefined;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** Returns a promise if the running code must not write now. */
+  writersResume(isClientData = false): Promise<void> | undefined {
+    const hold = this.#hold;
+    if (hold === undefined || currentCall.getStore()?.owner === this) return undefined;
+    for (const attempt of this.#members.keys())
+      if (attempt.isCaller && this.isHeldBy(attempt)) return undefined;
+    hold.hasClientWrites ||= isClientData;
+    return hold.ended;
+  }
+
+  /** Whether writers are delayed, but no write of keys or documents that a read would have to see. */
+  get admitsReads(): boolean {
+    return this.#hold?.hasClientWrites === false;
+  }
+
+  /** Whether the attempt's function goes ahead of delayed writers now. Its timers do not. */
+  isHeldBy(attempt: ProtectedAttempt): boolean {
+    const member = this.#hold && this.#members.get(attempt);
+    return member !== undefined && (this.#runningSince !== undefined || member.outsideCalls > 0);
+  }
+
+  /**
+   * Returns a promise if a transaction must wait before it begins. Those that have waited continue
+   * one at a time and after the writers, so that the wait does not make them conflict.
+   */
+  turn(): Promise<void> | undefined {
+    if (this.#hold === undefined && this.#waiting.size === 0) return undefined;
+    return new Promise((resume) => this.#waiting.push(resume));
+  }
+
+  /** Runs a call of the transaction. Writers wait if it pauses. */
+  call<T>(attempt: ProtectedAttempt, run: () => T | Promise<T>): T | Promise<T> {
+    if (this.#hold !== undefined && !this.#members.has(attempt))
+      return Promise.resolve(this.turn()).then(() => this.call(attempt, run));
+    const member = this.#join(attempt);
+    if (member === undefined) return run();
+    const context: { owner: ProtectedPauses | undefined } = { owner: this };
+    const result = currentCall.run(context, async () => run());
+    const end = (): void => void (context.owner = undefined);
+    return this.#track(result, { attempt, member, counter: "calls", end });
+  }
+
+  /** Keeps a hold while the function awaits a call outside of `tx`, which may wait for due work's fsync. */
+  outsideCall<T>(attempt: ProtectedAttempt, result: Promise<T>): Promise<T> {
+    const member = this.isHeldBy(attempt) ? this.#members.get(attempt) : undefined;
+    return member ? this.#track(result, { attempt, member, counter: "outsideCalls" }) : result;
+  }
+
+  /** Returns a promise if the time slice is used up, and a pause is safe. */
+  pause(attempt: ProtectedAttempt): Promise<void> | undefined {
+    const { clock } = this.#deps;
+    const member = this.#join(attempt);
+    if (member === undefined || clock.monotonic() - this.#run() < TIME_SLICE_MS) return undefined;
+    if (this.#beginHold().outsideWaitsMs >= OUTSIDE_WAITS_MS_MAX / 2) return undefined;
+    // Others are waiting, so each slice counts as a request's first, and overtakes long queries.
+    this.#pause ??= schedulerOf(clock)
+      .join()()
+      .then(() => (this.#pause = undefined));
+    return this.#track(this.#pause, { attempt, member, counter: "calls" });
+  }
+
+  /** Must be called when the transaction has been applied or has failed. */
+  leave(attempt: ProtectedAttempt): void {
+    const member = this.#members.get(attempt);
+    if (member === undefined) return;
+    const hold = this.#hold;
+    this.#members.delete(attempt);
+    attempt.transaction.hasProtectedPauses = false;
+    if (hold === undefined) return;
+    member.resumePriority?.(hold.pausedMs);
+    if (this.#members.size > 0) return void this.#run();
+    this.#endWait();
+    this.#hold = undefined;
+    hold.end();
+    if (!this.#isAdmitting) void this.#admitWaiting();
+  }
+
+  /** Returns undefined if the attempt cannot be protected now. */
+  #join(attempt: ProtectedAttempt): Member | undefined {
+    if (this.#hold !== undefined) return this.#members.get(attempt);
+    const { priorities, hasAdmittedWriters } = this.#deps;
+    const { transaction } = attempt;
+    // The commit may have to wait for another priority, which also must not expire in a hold.
+    const isUnsafe = priorities.hasBegunBesides(transaction.priority) || hasAdmittedWriters();
+    if (isUnsafe || transaction.endedBy !== undefined) return void this.leave(attempt);
+    if (!this.#members.has(attempt)) this.#members.set(attempt, { calls: 0, outsideCalls: 0 });
+    transaction.hasProtectedPauses = true;
+    this.#run();
+    return this.#members.get(attempt);
+  }
+
+  #track<T>(result: Promise<T>, { attempt, member, counter, end }: TrackedCall): Promise<T> {
+    member[counter]++;
+    const settled = (): void => {
+      member[counter]--;
+      end?.();
+      if (this.#members.has(attempt)) this.#run();
+    };
+    result.then(settled, settled);
+    return result;
+  }
+
+  /** Notes that members are running, and returns since when. */
+  #run(): number {
+    if (this.#runningSince !== undefined) return this.#runningSince;
+    this.#endWait();
+    this.#deps.clock.afterPromises(this.#yielded);
+    return (this.#runningSince = this.#deps.clock.monotonic());
+  }
+
+  readonly #yielded = (): void => {
+    this.#runningSince = undefined;
+    const mayWaitOutside = (this.#hold?.outsideWaitsMs ?? 0) < OUTSIDE_WAITS_MS_MAX;
+    for (const [attempt, { calls, outsideCalls }] of this.#members)
+      if (calls === 0 && !(outsideCalls > 0 && mayWaitOutside)) this.leave(attempt);
+    if (this.#members.size > 0) this.#beginWait(this.#beginHold());
+  };
+
+  #beginHold(): Hold {
+    if (this.#hold !== undefined) return this.#hold;
+    for (const [{ transaction }, member] of this.#members)
+      member.resumePriority = this.#deps.priorities.suspend(transaction.priority);
+    let end!: () => void;
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    const alive = realClock.keepAlive();
+    void ended.then(() => alive.cancel());
+    return (this.#hold = { ended, end, hasClientWrites: false, pausedMs: 0, outsideWaitsMs: 0 });
+  }
+
+  #beginWait(hold: Hold): void {
+    this.#endWait();
+    const isOutside = [...this.#members.values()].every(({ calls }) => calls === 0);
+    const since = realClock.monotonic();
+    const limitMs = isOutside ? OUTSIDE_CALL_MS_MAX : CALL_MS_MAX;
+    const timer = realClock.after(limitMs, () => {
+      this.#endWait();
+      for (const attempt of this.#members.keys()) this.leave(attempt);
+    });
+    const cancel = (): void => {
+      timer.cancel();
+      hold[isOutside ? "outsideWaitsMs" : "pausedMs"] += realClock.monotonic() - since;
+    };
+    this.#wait = { cancel };
+  }
+
+  #endWait(): void {
+    this.#wait?.cancel();
+    this.#wait = undefined;
+  }
+
+  /** Admits the waiting transactions one by one, until one of them begins a hold. */
+  async #admitWaiting(): Promise<void> {
+    const { clock, storageRoom } = this.#deps;
+    const afterPromises = () => new Promise<void>((resolve) => clock.afterPromises(resolve));
+    this.#isAdmitting = true;
+    for (let sliceEnd = 0; this.#waiting.size > 0;) {
+      if (clock.monotonic() >= sliceEnd) {
+        await schedulerOf(clock).join()();
+        sliceEnd = clock.monotonic() + TIME_SLICE_MS;
+      }
+      // After a large commit, they would otherwise all read, wait for the disk, and conflict.
+      await storageRoom()?.catch(() => {});
+      await afterPromises();
+      if (this.#hold !== undefined) break;
+      this.#waiting.shift()?.();
+      await afterPromises();
+    }
+    this.#isAdmitting = false;
+  }
+}
+
+interface TrackedCall {
+  readonly attempt: ProtectedAttempt;
+  readonly member: Member;
+  readonly counter: "calls" | "outsideCalls";
+  readonly end?: () => void;
+}
