@@ -149,7 +149,7 @@ export class Engine implements SliceableDatabase, StatsSource {
     this.#shard = running.shard;
     this.#model = running.model;
     this.commandItemsMax = deps.settings.commandItemsMax;
-    this.clock = new SystemDatabaseClock(deps.clock);
+    this.clock = new SystemDatabaseClock(deps.clock, this.#shard.pauses);
     this.#transactions = new AsyncTransactionRunner(deps.clock, this);
     const services = new EngineServices(deps, running, this);
     this.#services = services;
@@ -271,8 +271,8 @@ export class Engine implements SliceableDatabase, StatsSource {
     return this.#services.namespaces.names();
   }
 
-  createGate(): CallGate {
-    return new LibraryCallGate(this.#deps.clock);
+  createGate(): LibraryCallGate {
+    return new LibraryCallGate(this.#deps.clock, this.#shard);
   }
 
   /** Long writes run in time slices only if the caller's later calls wait at `gate`. */

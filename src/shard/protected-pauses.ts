@@ -12,13 +12,18 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { Fifo } from "../base/fifo.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { schedulerOf, TIME_SLICE_MS } from "../ports/scheduler.ts";
+import { nextSlice, schedulerOf, TIME_SLICE_MS } from "../ports/scheduler.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import type { RetryPriorityRegistry } from "./retry-priorities.ts";
 
-/** A call outside of the transaction may be waiting for a delayed writer. */
+/**
+ * A small read outside of the transaction ends within this many fsyncs and time slices. A longer
+ * call would have let others write anyway, and may be waiting for one of them.
+ */
+const OUTSIDE_CALL_ROUNDS_MAX = 4;
+/** How long such a call may delay writers on a slow disk. */
 const OUTSIDE_CALL_MS_MAX = 1_000;
-/** So may a loop of such calls. Pauses cause most of their waits, and so stop at half of this. */
+/** The limit for a loop of such calls. Pauses cause most of their waits, and so stop at half of this. */
 const OUTSIDE_WAITS_MS_MAX = 10_000;
 /** One call of the transaction delays writers for this long at most, for example on a stalled disk. */
 const CALL_MS_MAX = 30_000;
@@ -37,6 +42,8 @@ export interface ProtectedAttempt {
 interface Member {
   calls: number;
   outsideCalls: number;
+  /** Whether the function has written outside of the transaction since it last yielded. */
+  hasWritten?: boolean;
   resumePriority?: ((pausedMs: number) => void) | undefined;
 }
 
@@ -54,9 +61,12 @@ interface Dependencies {
   /** Whether a writer has already passed the point where a hold would stop it. */
   readonly hasAdmittedWriters: () => boolean;
   readonly storageRoom: () => Promise<void> | undefined;
+  readonly tipDurable: () => Promise<void>;
 }
 
 export class ProtectedPauses {
+  /** How often a hold has delayed a writer. */
+  delayCount = 0;
   readonly #deps: Dependencies;
   readonly #members = new Map<ProtectedAttempt, Member>();
   readonly #waiting = new Fifo<() => void>();
@@ -78,7 +88,42 @@ export class ProtectedPauses {
     for (const attempt of this.#members.keys())
       if (attempt.isCaller && this.isHeldBy(attempt)) return undefined;
     hold.hasClientWrites ||= isClientData;
+    this.delayCount++;
     return hold.ended;
+  }
+
+  get holdEnded(): Promise<void> | undefined {
+    return this.#hold?.ended;
+  }
+
+  /** A function that awaits the fsync of its own write has always let others write meanwhile. */
+  noteWrite(): void {
+    if (this.#runningSince === undefined || currentCall.getStore()?.owner === this) return;
+    for (const [attempt, member] of this.#members) member.hasWritten ||= attempt.isCaller;
+  }
+
+  /**
+   * Starts the time limit of a handler, which neither begins nor expires in a hold. Without pauses,
+   * no handler would have started then, and no timer would have interrupted the transaction.
+   */
+  timeLimit(after: Clock["after"], ms: number, expire: () => void): Timer {
+    let timer: Timer | undefined;
+    let isCancelled = false;
+    const start = (delayMs: number, fire: () => void): void => {
+      if (!isCancelled) timer = after(delayMs, fire);
+    };
+    const elapsed = (): void => {
+      if (this.#hold === undefined) expire();
+      else void this.#hold.ended.then(() => start(0, expire));
+    };
+    if (this.#hold === undefined) start(ms, elapsed);
+    else void this.#hold.ended.then(() => start(ms, elapsed));
+    return {
+      cancel: () => {
+        isCancelled = true;
+        timer?.cancel();
+      },
+    };
   }
 
   /** Whether writers are delayed, but no write of keys or documents that a read would have to see. */
@@ -184,8 +229,11 @@ export class ProtectedPauses {
   readonly #yielded = (): void => {
     this.#runningSince = undefined;
     const mayWaitOutside = (this.#hold?.outsideWaitsMs ?? 0) < OUTSIDE_WAITS_MS_MAX;
-    for (const [attempt, { calls, outsideCalls }] of this.#members)
-      if (calls === 0 && !(outsideCalls > 0 && mayWaitOutside)) this.leave(attempt);
+    for (const [attempt, member] of this.#members) {
+      const mayBeReading = member.outsideCalls > 0 && member.hasWritten !== true;
+      member.hasWritten = false;
+      if (member.calls === 0 && !(mayBeReading && mayWaitOutside)) this.leave(attempt);
+    }
     if (this.#members.size > 0) this.#beginWait(this.#beginHold());
   };
 
@@ -205,15 +253,27 @@ export class ProtectedPauses {
     const isOutside = [...this.#members.values()].every(({ calls }) => calls === 0);
     const since = realClock.monotonic();
     const limitMs = isOutside ? OUTSIDE_CALL_MS_MAX : CALL_MS_MAX;
-    const timer = realClock.after(limitMs, () => {
-      this.#endWait();
-      for (const attempt of this.#members.keys()) this.leave(attempt);
-    });
+    const timer = realClock.after(limitMs, () => this.#release());
     const cancel = (): void => {
       timer.cancel();
       hold[isOutside ? "outsideWaitsMs" : "pausedMs"] += realClock.monotonic() - since;
     };
     this.#wait = { cancel };
+    if (isOutside) void this.#limitOutsideWait(this.#wait);
+  }
+
+  async #limitOutsideWait(wait: Timer): Promise<void> {
+    const { clock, tipDurable } = this.#deps;
+    for (let round = 0; round < OUTSIDE_CALL_ROUNDS_MAX && this.#wait === wait; round++) {
+      await tipDurable().catch(() => {});
+      await nextSlice(clock);
+    }
+    if (this.#wait === wait) this.#release();
+  }
+
+  #release(): void {
+    this.#endWait();
+    for (const attempt of this.#members.keys()) this.leave(attempt);
   }
 
   #endWait(): void {

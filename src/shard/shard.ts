@@ -174,8 +174,13 @@ export class Shard {
       if (priorities.exclusive !== undefined) return false;
       return !this.longWrites.isIdle || this.cacheWriters?.delaysWriters === true;
     };
-    const storageRoom = () => this.#storageBackpressure();
-    return new ProtectedPauses({ clock: this.#clock, priorities, hasAdmittedWriters, storageRoom });
+    return new ProtectedPauses({
+      clock: this.#clock,
+      priorities,
+      hasAdmittedWriters,
+      storageRoom: () => this.#storageBackpressure(),
+      tipDurable: () => this.tipDurable(),
+    });
   }
 
   #openTransactions({ pressure }: ShardOptions): TransactionRegistry {
@@ -339,6 +344,7 @@ export class Shard {
     if (wrote) {
       this.#commits.open.addHooks(durable);
       this.#commits.wrote();
+      this.pauses.noteWrite();
     }
     this.traceWait(activeRecordingSpan());
     for (const hook of applied) hook();

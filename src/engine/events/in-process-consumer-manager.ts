@@ -21,7 +21,7 @@ const CREDITS_DEFAULT = 1000;
 interface ConsumerManagerDependencies {
   readonly model: EventsModel;
   readonly clock: Clock;
-  readonly shard: Pick<Shard, "isCurrent">;
+  readonly shard: Pick<Shard, "isCurrent" | "pauses">;
   readonly warn: (message: string) => void;
 }
 
@@ -45,8 +45,10 @@ export class InProcessConsumerManager {
     subscribe: WorkerDependencies["subscribe"],
   ): EventWorker {
     if (this.#isClosing) throw new CronosError("CLOSED", "Database is closed");
+    const { clock, shard } = this.#parts;
     const worker = new Worker(options, handler, {
-      clock: this.#parts.clock,
+      clock,
+      timeLimit: (ms, expire) => shard.pauses.timeLimit(clock.after.bind(clock), ms, expire),
       warn: this.#parts.warn,
       subscribe,
       onClosed: (closed) => this.#workers.delete(closed),

@@ -44,6 +44,8 @@ export interface HandlerWithSetup extends WorkHandler {
 
 export interface WorkerDependencies {
   readonly clock: Clock;
+  /** Starts the timer of `timeoutMs`. Defaults to the clock's after(). */
+  readonly timeLimit?: Clock["after"];
   readonly subscribe: (options: SubscribeOptions) => PullSubscription;
   readonly warn: (message: string) => void;
   readonly onClosed: (worker: Worker) => void;
@@ -241,9 +243,10 @@ export class Worker implements EventWorker {
     event: InProgressDelivery,
     work: unknown,
   ): Promise<unknown> {
+    const { clock, timeLimit = clock.after.bind(clock) } = this.#deps;
     let timer: Timer | undefined;
     const expired = new Promise<never>((_, reject) => {
-      timer = this.#deps.clock.after(timeoutMs, () => {
+      timer = timeLimit(timeoutMs, () => {
         const error = new CronosError("TIMEOUT", `Handler took longer than ${timeoutMs} ms`);
         // Reject before aborting, so that a handler that returns on abort does not count as a
         // success.

@@ -3,6 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import type { ProtectedPauses } from "../../shard/protected-pauses.ts";
 import { checkDelay } from "../events/check-delay.ts";
 import { forwardMissingMembers } from "../common/forward-members.ts";
 import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./database-api.ts";
@@ -13,9 +14,17 @@ const ADVANCE_TIMEOUT_MS_DEFAULT = 1000;
 /** The `db.clock` of a database that uses the system clock. */
 export class SystemDatabaseClock implements DatabaseClock {
   readonly #clock: Clock;
+  readonly #pauses: ProtectedPauses | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, pauses?: ProtectedPauses) {
     this.#clock = clock;
+    this.#pauses = pauses;
+  }
+
+  /** Adapts `after` for time limits of handlers. It is static to keep it out of `db.clock`. */
+  static forTimeLimits(clock: DatabaseClock, after: Clock["after"]): Clock["after"] {
+    const pauses = #pauses in clock ? clock.#pauses : undefined;
+    return pauses ? (ms, expire) => pauses.timeLimit(after, ms, expire) : after;
   }
 
   now(): number {

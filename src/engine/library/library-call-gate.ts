@@ -2,6 +2,7 @@
 import { pacerOf } from "../../ports/call-pacer.ts";
 import type { CallPacer } from "../../ports/call-pacer.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
+import type { Shard } from "../../shard/shard.ts";
 import { CallGate } from "../common/call-gate.ts";
 import { currentSequence } from "../common/call-sequence.ts";
 import { currentProtectedAttempt } from "./protected-attempt.ts";
@@ -22,10 +23,33 @@ function usesPriorityLane(): boolean {
 export class LibraryCallGate extends CallGate {
   readonly #client = ++lastClient;
   readonly #pacer: CallPacer;
+  readonly #shard: Shard;
+  /** The last hold of a paused transaction that has delayed a call. */
+  #delayedBy: Promise<void> | undefined;
 
-  constructor(clock: SchedulerClock) {
+  constructor(clock: SchedulerClock, shard: Shard) {
     super(clock);
     this.#pacer = pacerOf(clock);
+    this.#shard = shard;
+  }
+
+  /** Makes a call, and notes whether a paused transaction delays it. */
+  notingDelay<T>(call: () => T): T {
+    const { pauses } = this.#shard;
+    const { holdEnded: hold, delayCount } = pauses;
+    const result = call();
+    if (pauses.delayCount !== delayCount) this.#delayedBy = hold;
+    return result;
+  }
+
+  /**
+   * Returns a promise if a call would overtake one that notingDelay() has noted. Closing the gate
+   * instead would start the transactions behind it together, and they would conflict.
+   */
+  delayedCalls(): Promise<void> | undefined {
+    const hold = this.#shard.pauses.holdEnded;
+    const isBehind = hold !== undefined && hold === this.#delayedBy;
+    return isBehind ? this.#shard.backpressure() : undefined;
   }
 
   override paced<T>(result: T): T {

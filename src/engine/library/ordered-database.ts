@@ -29,10 +29,11 @@ import type {
   NamespaceWithoutJobs,
   SyncTransactionWithoutJobs,
 } from "./database-api.ts";
+import type { LibraryCallGate } from "./library-call-gate.ts";
 
 /** A database whose long calls pause only if they are given a gate to hold. */
 export interface SliceableDatabase extends EmbeddedDatabase {
-  createGate(): CallGate;
+  createGate(): LibraryCallGate;
   namespace(name: string, gate?: CallGate): NamespaceWithoutJobs;
   namespacesFor: NamespacesService["apiFor"];
   bucket<T extends object>(name: string, gate?: CallGate): BucketApi<T>;
@@ -41,7 +42,7 @@ export interface SliceableDatabase extends EmbeddedDatabase {
 }
 
 interface Target {
-  readonly gate: CallGate;
+  readonly gate: LibraryCallGate;
   readonly api: object;
 }
 
@@ -51,6 +52,17 @@ function inTurn(name: string): OperationRunner<Target> {
     if (gate.isOpen) return gate.paced(call(api, args));
     const copied = copyArguments(args);
     return gate.pass(async () => timeStep(`${name}()`, () => call(api, copied)));
+  };
+}
+
+/** For the models whose reads do not queue with their writes, which a paused transaction delays. */
+function afterWrites(name: string): OperationRunner<Target> {
+  const run = inTurn(name);
+  return (target, args) => {
+    const delayed = target.gate.delayedCalls();
+    if (delayed === undefined) return target.gate.notingDelay(() => run(target, args));
+    const copied = copyArguments(args);
+    return delayed.then(() => run(target, copied));
   };
 }
 
@@ -75,11 +87,14 @@ const orderedKeys = createApiFromOperations<KeysApi, Target>(keyOperations, (nam
   name === "scan" ? iteratedInTurn(name) : inTurn(name),
 );
 const orderedZMap = createApiFromOperations<ZMapApi, Target>(orderedMapOperations, inTurn);
-const orderedTree = createApiFromOperations<NamespacesApi, Target>(namespaceOperations, inTurn);
+const orderedTree = createApiFromOperations<NamespacesApi, Target>(
+  namespaceOperations,
+  afterWrites,
+);
 const orderedEvents = createApiFromOperations<EventsApi, Target>(
   libraryEventOperations,
   (name, { shapes, isAtOnce }) => {
-    if (!isAtOnce) return inTurn(name);
+    if (!isAtOnce) return afterWrites(name);
     return name === "replay" ? iteratedInTurn(name) : joinedInTurn(name, shapes.length);
   },
 );
@@ -111,21 +126,21 @@ function orderedSeries(target: Target): SeriesApi {
 }
 
 const seriesCalls = {
-  write: inTurn("write"),
-  query: inTurn("query"),
+  write: afterWrites("write"),
+  query: afterWrites("query"),
   rows: iteratedInTurn("rows"),
-  promql: inTurn("promql"),
-  promqlRange: inTurn("promqlRange"),
-  stream: inTurn("stream"),
-  createDatabase: inTurn("createDatabase"),
-  createKey: inTurn("keys.create"),
-  listKeys: inTurn("keys.list"),
-  revokeKey: inTurn("keys.revoke"),
-  setRule: inTurn("rules.set"),
-  loadRules: inTurn("rules.load"),
-  removeRules: inTurn("rules.remove"),
-  listRules: inTurn("rules.list"),
-  listAlerts: inTurn("rules.alerts"),
+  promql: afterWrites("promql"),
+  promqlRange: afterWrites("promqlRange"),
+  stream: afterWrites("stream"),
+  createDatabase: afterWrites("createDatabase"),
+  createKey: afterWrites("keys.create"),
+  listKeys: afterWrites("keys.list"),
+  revokeKey: afterWrites("keys.revoke"),
+  setRule: afterWrites("rules.set"),
+  loadRules: afterWrites("rules.load"),
+  removeRules: afterWrites("rules.remove"),
+  listRules: afterWrites("rules.list"),
+  listAlerts: afterWrites("rules.alerts"),
 };
 
 export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
@@ -164,7 +179,8 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
     bucket: (name) => db.bucket(name, gate),
     zmap: (name) => orderedZMap({ gate, api: db.zmap(name, gate) }),
     series: (name) => orderedSeries({ gate, api: db.series(name) }),
-    transact: (operation) => gate.paced(gate.pass(() => db.transact(operation, gate))),
+    transact: (operation) =>
+      gate.paced(gate.pass(() => gate.notingDelay(() => db.transact(operation, gate)))),
     transactAsync: (operation, options) => gate.pass(() => db.transactAsync(operation, options)),
     transactAtomic: (bind, options) => gate.pass(() => db.transactAtomic(bind, options)),
     compact: (options) => gate.pass(() => db.compact(options)),

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { latch, openLibrary } from "../../../test/support/library-database.ts";
+import { RealClock } from "../../ports/real-clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import type { RemoteTransaction } from "./async-transaction-api.ts";
@@ -156,6 +157,8 @@ test("transactions that start together pause together", async (t) => {
 
 test("a call outside of tx that waits for a delayed writer does not deadlock", async (t) => {
   const { db, work, inPause } = await start(t);
+  // The wait must end without the help of a time limit.
+  t.mock.method(RealClock.prototype, "after", () => ({ cancel: () => {} }));
   const write = inPause(() => db.keys.list.push("queue", "item"));
   await db.transact(async (tx) => {
     await work(tx);
@@ -170,4 +173,15 @@ test("more waiting transactions than may run at once do not conflict with each o
   await db.transact(async (tx) => work(tx), once);
   await Promise.all(waiting);
   assert.equal(await value(), ROUNDS + waiting.length);
+});
+
+test("writers continue while the function awaits its own writes outside of tx", async (t) => {
+  const { db, work, inPause } = await start(t);
+  const write = inPause(() => db.keys.set("other", 1));
+  await db.transact(async (tx) => {
+    await work(tx);
+    for (let n = 0; n < 3; n++) await db.keys.increment("progress");
+    assert.equal(String(await db.keys.get("other")), "1");
+  }, once);
+  await write;
 });

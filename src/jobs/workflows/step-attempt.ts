@@ -3,6 +3,7 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import type { ErrorCode } from "../../base/errors.ts";
 import { isPermanentError, PermanentError } from "../../base/permanent-error.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
+import { SystemDatabaseClock } from "../../engine/library/database-clock.ts";
 import { computeBackoffMs } from "../../models/events/messages/retry-policy.ts";
 import type { StepChange } from "../../models/events/run-data/run-requests.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -122,7 +123,8 @@ export class StepAttempt {
 
   /** Time in which the database refuses output does not count, or a quota would repeat the step. */
   #startTimer(ms: number): { cancel(): void } {
-    const { after } = this.#session.worker;
+    const { worker } = this.#session;
+    const after = SystemDatabaseClock.forTimeLimits(worker.store.clock, worker.after);
     let grantedMs = 0;
     const expire = (): void => {
       const extraMs = (this.#output?.refusedMs ?? 0) - grantedMs;
