@@ -186,15 +186,15 @@ export class SlicedOperationRunner {
     const operation = new PausableOperation(this.#deps, running.footprint, shard.now);
     const results: T[] = [];
     const steps = runCalls(work, operation, results);
+    const isValid = (): boolean => running.isValid && operation.areConditionsMet;
     for (let hasMore = true; hasMore;) {
       longWrites.checkTime();
       hasMore = work.slice(operation, () => this.#slice(operation, steps, work.sliceStepsMax));
       await nextSlice();
-      if (!running.isValid || running.footprint.isHeldTooLate) return undefined;
+      if (!isValid() || running.footprint.isHeldTooLate) return undefined;
     }
     await operation.seal(stager);
     await nextSlice();
-    const isValid = (): boolean => running.isValid && operation.areConditionsMet;
     if (!isValid()) return undefined;
     return (tx) => {
       if (!(tx instanceof OperationTransaction)) return undefined;

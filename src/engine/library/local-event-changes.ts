@@ -64,11 +64,8 @@ export class LocalEventChanges {
     const apply = (tx: Transaction): void => {
       applyDeferredEventOperation(createTransactionEventsApi(model, tx, namespaceId), change);
     };
-    if (change.kind === "settle") {
-      // A delivery can end at any time, so its outcome is not stored ahead of the commit.
-      this.#sliced = undefined;
-      return transaction.atCommit(apply, heldBytes);
-    }
+    if (change.kind === "settle")
+      return this.#atCommit((tx) => asOneStep(() => apply(tx)), heldBytes, change.deliveryId);
     if (change.kind === "batch") this.#groups.addOtherPublish();
     this.#publishes.beforeOtherPublish();
     return this.#atCommit((tx) => asOneStep(() => apply(tx)), heldBytes);
@@ -82,17 +79,17 @@ export class LocalEventChanges {
     this.#sliced = undefined;
   }
 
-  readonly #atCommit = (call: SlicedCall, heldBytes: number): void => {
+  readonly #atCommit = (call: SlicedCall, heldBytes: number, deliveryId?: string): void => {
     const transaction = this.#transaction;
     const sliced = (this.#sliced ??= new SlicedCalls({
       ...this.#deps,
       transaction,
       topics: () => this.#topics,
     }));
-    const at = sliced.calls.length;
+    const at = sliced.length;
     transaction.atCommit((tx) => sliced.apply(tx, at), heldBytes);
-    sliced.calls.push(call);
-    transaction.onUndone(() => sliced.calls.pop());
+    sliced.add(call, deliveryId);
+    transaction.onUndone(() => sliced.removeLast());
   };
 
   /** No group may reach beyond its InterleavedCalls, which applies either all of its calls or none. */

@@ -22,13 +22,24 @@ import { InteractiveTransaction } from "../../shard/interactive.ts";
 import { SlicedOperationRunner } from "../../shard/sliced-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 
-async function makeCalls(events: RemoteTransactionEvents, random: SeededRandom): Promise<void> {
+async function makeCalls(
+  events: RemoteTransactionEvents,
+  random: SeededRandom,
+  deliveryIds: string[],
+): Promise<void> {
   const eventOf = (topic: string, id: string) => ({
     topic,
     id,
     payload: "1",
     priority: random.below(3),
   });
+  const settle = async (): Promise<void> => {
+    const [id] = deliveryIds.splice(random.below(deliveryIds.length + 1), 1);
+    if (id === undefined) return;
+    if (random.below(2) === 0) await events.ack(id);
+    else await events.nack(id, "failed", { delayMs: 60_000 });
+  };
+  await settle();
   await events.publish(eventOf("new", "first"));
   const calls = [...callsOf(random, pick(random, kinds)), ...interleavedCalls(random)];
   for (const [n, call] of calls.entries()) {
@@ -36,6 +47,7 @@ async function makeCalls(events: RemoteTransactionEvents, random: SeededRandom):
     else if (call.kind === "publish") await events.publish(call.event, call.options);
     else if (call.kind === "reschedule") await events.reschedule(call.selector, call.at);
     else if (call.kind === "run") await events.changeRun(call.command);
+    if (random.below(70) === 0) await settle();
     if (random.below(80) > 0) continue;
     const children = [eventOf("jobs", `c${n}`), eventOf(`new${n}`, "c")];
     await events.startBatch({ id: `b${n}`, children, join: eventOf("plain", `j${n}`) });
@@ -48,7 +60,9 @@ function memoryOf(db: Database): string {
     Array.from(catalog.topics(), (topic) => [
       topic.row,
       topic.partitions.map((it) => [it.nextOffset, it.nextSequence, it.cancelled, it.bytes]),
-      Array.from(groups.of(topic).values(), (group) => [...group.partitions.keys()]),
+      Array.from(groups.of(topic).values(), (group) =>
+        Array.from(group.partitions, ([n, at]) => [n, at.position()]),
+      ),
     ]),
   );
 }
@@ -59,7 +73,10 @@ async function outcomeOf(t: TestContext, seed: number, isSliced: boolean): Promi
   t.after(() => db.close({ timeoutMs: 0 }));
   await db.clock.advance(startTime - db.clock.now());
   await fill(db, random);
-  await db.events.takeEncoded({ topic: "plain", group: "other", count: 3, waitMs: 0 }).taken;
+  const take = (topic: string, group: string) =>
+    db.events.takeEncoded({ topic, group, count: 3, waitMs: 0 }).taken;
+  const taken = [...(await take("plain", "other")), ...(await take("jobs", "workers"))];
+  const deliveryIds = seed % 2 === 0 ? taken.map(({ deliveryId }) => deliveryId) : [];
   if (random.below(2) === 0)
     t.mock.method(db.shardParts.topics.model.changes.preparer, "isLarge", () => true);
   if (random.below(4) === 0) {
@@ -79,8 +96,8 @@ async function outcomeOf(t: TestContext, seed: number, isSliced: boolean): Promi
   if (!isSliced) t.mock.method(SlicedOperationRunner.prototype, "run", inOneStep);
   const callSeed = random.below(2 ** 30);
   const result = await db
-    .transactAsync(({ events }) => makeCalls(events, new SeededRandom(callSeed)))
-    .catch(String);
+    .transactAsync(({ events }) => makeCalls(events, new SeededRandom(callSeed), [...deliveryIds]))
+    .catch((error) => deliveryIds.reduce((text, id) => text.replace(id, "id"), String(error)));
   await acted;
   if (isSliced && result === undefined) assert.ok(commits.adopted > 0);
   commits.restore();

@@ -5,6 +5,8 @@ import { CrashableDatabase } from "../../../test/support/crashable-database.ts";
 import { Inbox } from "../../../test/support/sharded-topics.ts";
 import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { must } from "../../base/assert.ts";
+import { rowsUnder } from "../../models/events/runs/run-keys.ts";
+import { leasePrefix } from "../../models/events/topics/rows.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import type { AsyncTransactionWithoutJobs } from "./async-transaction-api.ts";
@@ -171,21 +173,65 @@ test("a failed append during the pause makes the calls run again", async (t) => 
   assert.deepEqual([await done(pending()), commits.attempts], ["a,b", 2]);
 });
 
-test("a transaction's acknowledgement is stored with its sliced calls", async (t) => {
-  for (const topic of ["other", "t"]) {
-    await t.test(topic, async (each) => {
-      const { db, done, commit, pending, subscribe } = await start(each);
-      const { idOf } = await subscribe(topic, "job");
-      await commit(
-        async () => {},
-        (tx) => tx.events.ack(idOf("job")),
-      );
-      assert.deepEqual(
-        [await done(pending()), await done(db.events.eventState(topic, "job"))],
-        ["a,b", "acknowledged"],
-      );
-    });
-  }
+for (const topic of ["other", "t"]) {
+  test(`an acknowledgement on ${topic} is stored with the sliced calls, although its timeout passes`, async (t) => {
+    const { db, done, pass, commits, commit, pending } = await start(t);
+    await done(db.events.configureTopic(topic, { ackTimeoutMs: 4000 }));
+    // Only a consumer that can reconnect gets leases.
+    const inbox = new Inbox();
+    await done(db.events.subscribeEncoded({ topic, group: "g", handlers: 1, heldIds: [] }, inbox));
+    await done(db.events.publish(eventOf(topic, "job")).then(() => pass(20)));
+    const leases = () => [...rowsUnder(db.shardParts.shard.tip, leasePrefix)].length;
+    const state = () => db.events.eventState(topic, "job");
+    const before = await done(state());
+    const wait = async () => {
+      await pass(6000);
+      assert.deepEqual([leases(), await state()], [1, before]);
+    };
+    assert.equal(await commit(wait, (tx) => tx.events.ack(must(inbox.deliveries[0]))), "ok");
+    assert.deepEqual(
+      [await done(pending()), await done(state()), leases()],
+      ["a,b", "acknowledged", 0],
+    );
+    assert.deepEqual([commits.attempts, commits.adopted], [1, 1]);
+  });
+
+  test(`another outcome of a delivery on ${topic} during the pause refuses the whole commit`, async (t) => {
+    const { db, done, commit, pending, subscribe } = await start(t);
+    const { idOf } = await subscribe(topic, "job");
+    const outcome = { ok: false, error: "failed", isFinal: true } as const;
+    const reject = async () => void db.events.settleEncoded(idOf("job"), outcome);
+    assert.equal(await commit(reject, (tx) => tx.events.ack(idOf("job"))), "NOT_FOUND");
+    assert.deepEqual(
+      [await done(pending()), await done(db.events.eventState(topic, "job"))],
+      ["", "dead"],
+    );
+  });
+}
+
+test("a delivery times out again after its sliced commit has failed", async (t) => {
+  const { lives, db, done, pass, commit, subscribe } = await start(t);
+  await done(db.events.configureTopic("t", { ackTimeoutMs: 1000 }));
+  const { inbox, idOf } = await subscribe("t", "job");
+  await done(db.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 1 }));
+  assert.equal(
+    await commit(
+      () => pass(2000),
+      (tx) => tx.events.ack(idOf("job")),
+    ),
+    "LIMIT_EXCEEDED",
+  );
+  assert.equal(inbox.notifications.length, 0);
+  await lives.advance(1000);
+  assert.equal(inbox.notifications.length, 1);
+});
+
+test("a handler's long commit does not hold the handler's topic", async (t) => {
+  const { db, commits, commit, subscribe } = await start(t);
+  const { idOf } = await subscribe("other", "job", "payment");
+  const pay = () => db.events.settleEncoded(idOf("payment"), { ok: true });
+  await commit(pay, (tx) => tx.events.ack(idOf("job")));
+  assert.deepEqual([commits.attempts, commits.adopted], [1, 1]);
 });
 
 test("events keep their order if their due time passes during the pause", async (t) => {

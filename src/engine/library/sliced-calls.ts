@@ -14,6 +14,7 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { LongCommitError } from "../../shard/sliced-operations.ts";
 import type { AdoptCalls } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { slicedRangeOf, suspendTimeouts } from "./sliced-outcomes.ts";
 import { tryToApply } from "./try-to-apply.ts";
 
 /** When a commit counts as long, and how many steps a slice has at most. Only tests change this. */
@@ -37,7 +38,11 @@ export interface SlicedCallsOptions {
 }
 
 export class SlicedCalls<T = void> {
-  readonly calls: SlicedCall<T>[] = [];
+  readonly #calls: SlicedCall<T>[] = [];
+  /** For each call, the id of the delivery whose outcome it stores. */
+  readonly #deliveryIds: (string | undefined)[] = [];
+  /** The position of the first call that runs in slices. */
+  #from = 0;
   readonly #options: SlicedCallsOptions;
   #wasLong = false;
   #adopt: AdoptCalls<T> | undefined;
@@ -48,16 +53,29 @@ export class SlicedCalls<T = void> {
     this.#options = options;
   }
 
+  get length(): number {
+    return this.#calls.length;
+  }
+
+  add(call: SlicedCall<T>, deliveryId?: string): void {
+    this.#calls.push(call);
+    this.#deliveryIds.push(deliveryId);
+  }
+
+  removeLast(): void {
+    this.#calls.pop();
+    this.#deliveryIds.pop();
+  }
+
   /** The commit must call this for each position in order. It may throw LongCommitError. */
   apply(tx: Transaction, at: number): T {
-    if (at === 0) {
-      this.#adopted = this.#adopt?.(tx) ?? [];
-      this.#spent = { steps: 0, ms: 0, longestMs: 0 };
-    }
-    if (at < this.#adopted.length) return this.#adopted[at] as T;
-    const steps = must(this.calls[at])(tx);
+    if (at === 0) this.#spent = { steps: 0, ms: 0, longestMs: 0 };
+    const index = at - this.#from;
+    if (index === 0) this.#adopted = this.#adopt?.(tx) ?? [];
+    if (index >= 0 && index < this.#adopted.length) return this.#adopted[index] as T;
+    const steps = must(this.#calls[at])(tx);
     const { model, clock } = this.#options;
-    const isShort = this.calls.length < 2 * slicedCallLimits.stepsMin;
+    const isShort = this.length < 2 * slicedCallLimits.stepsMin;
     if (isShort || this.#wasLong || !model.sliced.isAvailable) return finishSteps(steps);
     for (;;) {
       const { writtenBytes } = tx;
@@ -67,7 +85,7 @@ export class SlicedCalls<T = void> {
       const isLong =
         (ms >= WORKING_STEP_MS || tx.writtenBytes !== writtenBytes) && this.#count(ms, at);
       // Starting again is not worth it after half of the work.
-      if (isLong && (step.done !== true || this.calls.length - at > this.#spent.steps))
+      if (isLong && (step.done !== true || this.length - at > this.#spent.steps))
         this.#startAgain();
       if (step.done === true) return step.value;
     }
@@ -79,7 +97,7 @@ export class SlicedCalls<T = void> {
     spent.ms += ms;
     spent.longestMs = Math.max(spent.longestMs, ms);
     // Commits that have waited for a sliced one begin in the same turn, so they must give up sooner.
-    const isEarly = this.#options.model.sliced.ended !== undefined && at * 20 < this.calls.length;
+    const isEarly = this.#options.model.sliced.ended !== undefined && at * 20 < this.length;
     const isSlow = spent.ms - spent.longestMs >= slicedCallLimits.ms / (isEarly ? 5 : 1);
     return ++spent.steps >= (isSlow ? slicedCallLimits.stepsMin : slicedCallLimits.stepsMax);
   }
@@ -95,14 +113,18 @@ export class SlicedCalls<T = void> {
 
   #runInSlices<R>(commit: () => Promise<R>): Promise<R> {
     const { model, topics, transaction, onLong } = this.#options;
-    const holds = new TopicHolds(model, topics());
+    const named = [...topics()];
+    const { from, to } = slicedRangeOf(model, this.#deliveryIds, named);
+    this.#from = from;
+    const holds = new TopicHolds(model, named);
+    const allowTimeouts = suspendTimeouts(model, this.#deliveryIds);
     onLong?.();
     const work = {
       units: holds,
-      count: this.calls.length,
+      count: to - from,
       sliceStepsMax: slicedCallLimits.sliceStepsMax,
       delaysWriters: transaction?.mustNotConflict === true,
-      call: (tx: Transaction, at: number) => must(this.calls[at])(tx),
+      call: (tx: Transaction, at: number) => must(this.#calls[from + at])(tx),
       slice: (tx: Transaction, run: () => boolean) => {
         transaction?.keepPriority();
         return holds.during(tx, run);
@@ -113,17 +135,21 @@ export class SlicedCalls<T = void> {
         holds.release();
       },
     };
-    return model.sliced.run(work, (adopt) => {
-      this.#adopt = (tx) => {
-        let results: readonly T[] | undefined;
-        const adopting = asOneStep(() => {
-          results = adopt(tx);
-          if (results !== undefined) holds.adopted(tx);
-          return true;
-        });
-        return finishSteps(tryToApply(tx, { bytesMax: Infinity }, adopting)) ? results : undefined;
-      };
-      return commit();
-    });
+    return model.sliced
+      .run(work, (adopt) => {
+        this.#adopt = (tx) => {
+          let results: readonly T[] | undefined;
+          const adopting = asOneStep(() => {
+            results = adopt(tx);
+            if (results !== undefined) holds.adopted(tx);
+            return true;
+          });
+          return finishSteps(tryToApply(tx, { bytesMax: Infinity }, adopting))
+            ? results
+            : undefined;
+        };
+        return commit();
+      })
+      .finally(allowTimeouts);
   }
 }

@@ -16,6 +16,7 @@ import { computeBackoffMs, retryPolicyOfEvent } from "../messages/retry-policy.t
 import type { EventResultStore } from "../results/event-results.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
+import { leaseKeyOf } from "./lease-row.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
@@ -193,9 +194,19 @@ export class DeliveryOutcomeWriter {
     if (!delivery.isOpen || delivery.isSettling) throw notOpenError();
     const invalid = findInvalidOutcomeError(delivery, outcome);
     if (invalid !== undefined) throw invalid;
-    delivery.isSettling = delivery.isSettledInTransaction = true;
-    delivery.isAcknowledged = outcome.ok;
-    tx.onUndone(() => delivery.resetSettlement());
+    const markSettled = (): void => {
+      delivery.isSettling = delivery.isSettledInTransaction = true;
+      delivery.isAcknowledged = outcome.ok;
+    };
+    markSettled();
+    tx.onUndone(() => delivery.resetSettlement(), markSettled);
+    if (tx.dependOn !== undefined) {
+      // During a pause, the delivery can get another outcome, lose events to a seek, or get a lease.
+      const { spans } = delivery;
+      tx.dependOn(() => delivery.isOpen && !delivery.isSettling && delivery.spans === spans);
+      const lease = leaseKeyOf(delivery);
+      if (lease !== undefined) tx.delete(lease);
+    }
     const touched = new Set<GroupPartition>();
     this.#store(tx, [{ delivery, outcome }], touched);
     tx.onApplied(() => {

@@ -31,6 +31,8 @@ import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";
 import { topicHasWakeUps } from "../groups/wake-ups.ts";
 
+const SLICED_COMMIT_EXTENSION_MS = 1000;
+
 /** Receives the dispatcher's notifications about deliveries. */
 export interface DispatchListener {
   /** Called when a handler has started the delivery, or is assumed to have. */
@@ -538,6 +540,8 @@ export class DeliveryDispatcher {
    * buffered events of a stuck member are requeued for other members.
    */
   #timedOut(delivery: Delivery): void {
+    // The consumer has answered in time, so the pauses of its commit must not make that fail.
+    if (delivery.slicedCommits > 0) return this.extend(delivery, SLICED_COMMIT_EXTENSION_MS);
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
       // No handler may have the event, for example if its lease was written before sending. Requeue

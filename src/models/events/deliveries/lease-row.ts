@@ -6,6 +6,7 @@
  *   6   1   absent: a handler has the event; 1: it was about to be sent; 2: it was cancelled
  *   7   …   if cancelled: JSON { id, key? }, the delivery id and the key for the per-key limits
  */
+import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
@@ -28,17 +29,21 @@ export function isSingleEventDelivery({ events, spans, retries }: Delivery): boo
   return events.length === 1 && spans.length + retries.length === 1;
 }
 
+export function leaseKeyOf({ events: [event], spans, retries }: Delivery): Key | undefined {
+  const at = spans[0]?.at ?? retries[0]?.at;
+  if (event === undefined || at === undefined) return undefined;
+  return leaseKey(leasesPrefix(at.topicId, at.groupId, at.partition.number), event.offset);
+}
+
 export function putLease(
   tx: Transaction,
   delivery: Delivery,
   kind: Lease["kind"] = "in work",
 ): void {
-  const [event] = delivery.events;
-  const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
-  if (event === undefined || at === undefined) return;
+  const key = leaseKeyOf(delivery);
+  if (key === undefined) return;
   const sequence = Buffer.alloc(SEQUENCE_BYTES);
   sequence.writeUIntLE(delivery.spans[0]?.span.sequence ?? NO_SEQUENCE, 0, SEQUENCE_BYTES);
-  const key = leaseKey(leasesPrefix(at.topicId, at.groupId, at.partition.number), event.offset);
   tx.put(key, Buffer.concat([sequence, ...detailsOf(delivery, kind)]));
   tx.onApplied(() => {
     delivery.leaseKey = key;

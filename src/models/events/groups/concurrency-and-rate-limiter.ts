@@ -105,9 +105,11 @@ export class ConcurrencyAndRateLimiter implements AlarmTarget {
       return;
     tx.put(row, window.encode(time));
     this.#isChanged = false;
-    tx.onUndone(() => {
-      this.#isChanged = true;
-    });
+    // The window may change while a commit is paused, so it then stays marked as changed.
+    tx.onUndone(
+      () => (this.#isChanged = true),
+      () => {},
+    );
   }
 
   restore(value: Uint8Array, time: ClockReading): void {

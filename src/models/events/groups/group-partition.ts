@@ -376,7 +376,10 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   markSettled(tx: Transaction, span: GroupEventRange): void {
     this.#spans.markSettled(span);
     this.#finishedEnd = Math.max(this.#finishedEnd, span.sequence + span.count);
-    tx.onUndone(() => this.#spans.unmarkSettled(span));
+    tx.onUndone(
+      () => this.#spans.unmarkSettled(span),
+      () => this.#spans.markSettled(span),
+    );
     this.#leftOut.remove(tx, span.offset, span.count);
   }
 

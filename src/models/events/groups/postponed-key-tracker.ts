@@ -72,7 +72,10 @@ export class PostponedKeyTracker {
     else tx.put(row, encodeJsonRowValue(until));
     const before = this.until(key);
     this.#remember(key, until);
-    tx.onUndone(() => this.#remember(key, before));
+    tx.onUndone(
+      () => this.#remember(key, before),
+      () => this.#remember(key, until),
+    );
   }
 
   #remember(key: string, until: number | undefined): void {

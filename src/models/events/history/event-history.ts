@@ -75,7 +75,8 @@ export class EventHistory implements HistoryRecorder {
       member: member?.id,
     };
     tx.onApplied(() => this.recentAcks.add(acknowledged));
-    if (!this.watchers.has(group.topic)) return;
+    // A watch may begin while a commit is paused.
+    if (tx.dependOn === undefined && !this.watchers.has(group.topic)) return;
     const note = { time, ...this.attemptOf(delivery, "acknowledged") };
     tx.onDurable(() => this.watchers.notifySpan(partition, { offset, count }, note));
   }

@@ -21,12 +21,13 @@ export function sliceChanges(
   return changes.map((change, at) => {
     const call = (tx: Transaction) => apply(tx, change, at);
     // EXEC and scripts, which lock in advance, do not pause. Messages arrive in pages.
-    if (options.isLocked === true || ["settle", "reserved", "message"].includes(change.kind)) {
+    if (options.isLocked === true || ["reserved", "message"].includes(change.kind)) {
       open = undefined;
       return (tx) => finishSteps(call(tx));
     }
     const sliced = (open ??= new SlicedCalls({ ...options, topics }));
-    const position = sliced.calls.push(call) - 1;
+    const position = sliced.length;
+    sliced.add(call, change.kind === "settle" ? change.deliveryId : undefined);
     return (tx) => sliced.apply(tx, position);
   });
 }
