@@ -303,7 +303,7 @@ export class LibrarySession {
   }
 
   async #startLargeBatch(name: string, given: BatchInput, calls: ChildReservationCalls) {
-    const { spread, model, now, session } = this.#deps;
+    const { spread, now, session } = this.#deps;
     const { id, join, onFailure } = given;
     checkIdFormat("Batch id", id);
     const { transaction } = this;
@@ -318,14 +318,12 @@ export class LibrarySession {
         ? undefined
         : await runInSlices(encodeChildNames(events), session.sliceClock);
       this.#checkCurrent(transaction);
+      const inNamespace = this.#sessionIn(name);
       if (names === undefined) {
         const children = events.map((child) => ({ topic: child.topic, id: child.id }));
         operation = { kind: "reservedBatch", batch: { ...batch, children } };
-      }
-      this.#sessionIn(name).writeAtCommit((tx) => {
-        if (names !== undefined) model.results.batches.start(tx, { ...batch, names });
-      }, bytes);
-      this.#localEvents().beforeOtherPublish();
+        inNamespace.writeAtCommit(() => {}, bytes);
+      } else this.#localEvents().addLargeBatch({ ...batch, names }, bytes);
     } catch (error) {
       void reserver.release();
       throw error;

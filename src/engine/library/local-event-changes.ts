@@ -1,6 +1,7 @@
 /** Queues the event operations of one interactive transaction for its commit on this shard. */
 import { asOneStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import type { EncodedBatch } from "../../models/events/results/batches.ts";
 import type { TopicName } from "../../models/events/topic-holds.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -31,12 +32,13 @@ export class LocalEventChanges {
   readonly #checks: ((tx: Transaction) => void)[] = [];
   #interleaved: InterleavedCalls | undefined;
   readonly #topics: TopicName[] = [];
-  #sliced: SlicedCalls | undefined;
+  readonly #sliced: SlicedCalls;
 
   constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
     this.#deps = deps;
     this.#transaction = transaction;
     this.#publishes = new LocalPublishes(deps, transaction, this.#atCommit);
+    this.#sliced = new SlicedCalls({ ...deps, transaction, topics: () => this.#topics });
     this.#groups = new CallGrouper(deps);
     transaction.atCommit((tx) => {
       for (const check of this.#checks) check(tx);
@@ -71,21 +73,19 @@ export class LocalEventChanges {
     return this.#atCommit((tx) => asOneStep(() => apply(tx)), heldBytes);
   }
 
-  /** Keeps later calls behind an operation that publishes events by itself. */
-  beforeOtherPublish(): void {
+  addLargeBatch(batch: EncodedBatch, heldBytes: number): void {
+    const { batches } = this.#deps.model.results;
+    for (const { topic } of [batch.join, ...batch.reserved])
+      this.#topics.push([batch.namespaceId, topic]);
     this.#endGroups();
     this.#groups.addOtherPublish();
     this.#publishes.beforeOtherPublish();
-    this.#sliced = undefined;
+    this.#atCommit((tx) => asOneStep(() => void batches.start(tx, batch)), heldBytes);
   }
 
   readonly #atCommit = (call: SlicedCall, heldBytes: number, deliveryId?: string): void => {
     const transaction = this.#transaction;
-    const sliced = (this.#sliced ??= new SlicedCalls({
-      ...this.#deps,
-      transaction,
-      topics: () => this.#topics,
-    }));
+    const sliced = this.#sliced;
     const at = sliced.length;
     transaction.atCommit((tx) => sliced.apply(tx, at), heldBytes);
     sliced.add(call, deliveryId);

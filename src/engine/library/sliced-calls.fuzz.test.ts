@@ -17,6 +17,7 @@ import {
 import type { Database } from "../../../test/support/random-event-calls.ts";
 import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { seeds } from "../../../test/support/torture.ts";
+import { SMALL_BATCH_CHILDREN_MAX } from "./reserved-batch.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { InteractiveTransaction } from "../../shard/interactive.ts";
 import { SlicedOperationRunner } from "../../shard/sliced-operations.ts";
@@ -50,7 +51,10 @@ async function makeCalls(
     if (random.below(70) === 0) await settle();
     if (random.below(80) > 0) continue;
     const children = [eventOf("jobs", `c${n}`), eventOf(`new${n}`, "c")];
+    const more = random.below(6) === 0 ? SMALL_BATCH_CHILDREN_MAX : 0;
+    for (let k = 0; k < more; k++) children.push(eventOf("jobs", `c${n}-${k}`));
     await events.startBatch({ id: `b${n}`, children, join: eventOf("plain", `j${n}`) });
+    if (more > 0) await events.cancel({ topic: "jobs", ids: [`c${n}-${random.below(2 * more)}`] });
   }
 }
 
@@ -100,6 +104,8 @@ async function outcomeOf(t: TestContext, seed: number, isSliced: boolean): Promi
     .catch((error) => deliveryIds.reduce((text, id) => text.replace(id, "id"), String(error)));
   await acted;
   if (isSliced && result === undefined) assert.ok(commits.adopted > 0);
+  const { backlog } = db.shardParts.topics.model.largeBatches;
+  while (!backlog.isEmpty) await db.clock.advance(0);
   commits.restore();
   t.mock.restoreAll();
   return [result, await stateOf(db, topics, true), memoryOf(db)];

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CrashableDatabase } from "../../../test/support/crashable-database.ts";
@@ -7,9 +8,12 @@ import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { must } from "../../base/assert.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
 import { leasePrefix } from "../../models/events/topics/rows.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 import { sleep } from "../../ports/sleep.ts";
+import { InteractiveTransaction } from "../../shard/interactive.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import type { AsyncTransactionWithoutJobs } from "./async-transaction-api.ts";
+import { slicedCallLimits } from "./sliced-calls.ts";
 
 const eventOf = (topic: string, id: string, delayMs = 0) => ({
   topic,
@@ -374,3 +378,43 @@ test("a commit of thousands of calls is sliced by default, and survives a crash"
   await lives.open();
   assert.deepEqual([(await done(lives.db.stats())).eventsPending, commits.adopted], [count, 1]);
 });
+
+for (const isCommitted of [false, true]) {
+  test(`a commit publishes the children of ${isCommitted ? "an earlier" : "its own"} large batch in slices`, async (t) => {
+    const { lives, db, done, pass, commits, subscribe } = await start(t);
+    // Only the need for children makes so few calls run in slices.
+    Object.assign(slicedCallLimits, { stepsMin: 100 });
+    const other = await subscribe("other");
+    const children = Array.from({ length: 6000 }, (_, n) => eventOf("t", `c${n}`, 1e6));
+    const batch = { id: "b", children, join: eventOf("t", "join") };
+    const { backlog } = db.shardParts.topics.model.largeBatches;
+    const outside = AsyncLocalStorage.snapshot();
+    const paying = commits.afterSlice(2, async () => {
+      await db.events.publish(eventOf("other", "payment", 20));
+      await pass(1500);
+      assert.deepEqual(other.inbox.ids, ["payment"]);
+    });
+    const run = async () => {
+      await db.transactAsync(async ({ events }) => {
+        if (isCommitted) {
+          await events.publish(eventOf("t", "c5000", 1e6), { allowDuplicate: true });
+          void outside(() => db.transactAsync((tx) => tx.events.startBatch(batch)));
+          while (backlog.isEmpty) await nextSlice(lives.node.clock);
+          return;
+        }
+        await events.startBatch(batch);
+        for (const id of ["c1", "c5000"]) await events.cancel({ topic: "t", ids: [id] });
+      });
+      await pass(100);
+    };
+    t.mock.getter(InteractiveTransaction.prototype, "mustNotConflict", () => false);
+    await done(Promise.all([run(), paying]));
+    assert.ok(backlog.isEmpty);
+    const cancelled = isCommitted ? 0 : 2;
+    assert.equal((await done(db.events.getBatch("b")))?.cancelled, cancelled);
+    assert.deepEqual(
+      [(await done(db.stats())).eventsPending, commits.attempts, commits.adopted],
+      [isCommitted ? 6002 : 5999, 1, 1],
+    );
+  });
+}

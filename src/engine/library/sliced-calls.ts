@@ -4,7 +4,7 @@
  * (shard/sliced-operations.ts), and the commit runs again and adopts them.
  */
 import { must } from "../../base/assert.ts";
-import { asOneStep, finishSteps } from "../../base/steps.ts";
+import { asOneStep, finishSteps, wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { TopicHolds } from "../../models/events/topic-holds.ts";
@@ -14,6 +14,7 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { LongCommitError } from "../../shard/sliced-operations.ts";
 import type { AdoptCalls } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { onChildrenNeeded, publishChildrenFirst } from "./sliced-children.ts";
 import { slicedRangeOf, suspendTimeouts } from "./sliced-outcomes.ts";
 import { tryToApply } from "./try-to-apply.ts";
 
@@ -33,6 +34,8 @@ export interface SlicedCallsOptions {
   readonly topics: () => Iterable<TopicName>;
   /** The transaction, unless it is already decided. */
   readonly transaction?: InteractiveTransaction | undefined;
+  /** Runs each step of the calls. */
+  readonly aroundStep?: (<R>(step: () => R) => R) | undefined;
   /** Called before the first slice. */
   readonly onLong?: (() => void) | undefined;
 }
@@ -73,10 +76,11 @@ export class SlicedCalls<T = void> {
     const index = at - this.#from;
     if (index === 0) this.#adopted = this.#adopt?.(tx) ?? [];
     if (index >= 0 && index < this.#adopted.length) return this.#adopted[index] as T;
-    const steps = must(this.#calls[at])(tx);
+    const call = this.#wrap(must(this.#calls[at])(tx));
     const { model, clock } = this.#options;
-    const isShort = this.length < 2 * slicedCallLimits.stepsMin;
-    if (isShort || this.#wasLong || !model.sliced.isAvailable) return finishSteps(steps);
+    if (this.#wasLong || !model.sliced.isAvailable) return finishSteps(call);
+    const steps = onChildrenNeeded(model.largeBatches.backlog, call, () => this.#startAgain());
+    if (this.length < 2 * slicedCallLimits.stepsMin) return finishSteps(steps);
     for (;;) {
       const { writtenBytes } = tx;
       const began = clock.monotonic();
@@ -89,6 +93,11 @@ export class SlicedCalls<T = void> {
         this.#startAgain();
       if (step.done === true) return step.value;
     }
+  }
+
+  #wrap(steps: Steps<T>): Steps<T> {
+    const { aroundStep } = this.#options;
+    return aroundStep === undefined ? steps : wrapEachStep(steps, aroundStep);
   }
 
   /** Counts a step, and returns whether the commit is long. Slices cannot shorten its longest step. */
@@ -124,7 +133,10 @@ export class SlicedCalls<T = void> {
       count: to - from,
       sliceStepsMax: slicedCallLimits.sliceStepsMax,
       delaysWriters: transaction?.mustNotConflict === true,
-      call: (tx: Transaction, at: number) => must(this.#calls[from + at])(tx),
+      call: (tx: Transaction, at: number) =>
+        this.#wrap(
+          publishChildrenFirst(tx, model.largeBatches.backlog, must(this.#calls[from + at])),
+        ),
       slice: (tx: Transaction, run: () => boolean) => {
         transaction?.keepPriority();
         return holds.during(tx, run);

@@ -3,6 +3,7 @@ import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Steps } from "../../base/steps.ts";
 import { isInternalError, OperationTransaction } from "../../shard/operation.ts";
+import { LongCommitError } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
 /** Returns false, and changes nothing, if the steps return false, are refused or write too much. */
@@ -17,7 +18,8 @@ export function* tryToApply(
   try {
     if ((yield* steps) && tx.writtenBytes - before <= bytesMax) return true;
   } catch (error) {
-    const isFinal = throwsTooLarge && isCronosError(error, "TOO_LARGE");
+    const isFinal =
+      error instanceof LongCommitError || (throwsTooLarge && isCronosError(error, "TOO_LARGE"));
     if (isFinal || !isCronosError(error) || isInternalError(error)) throw error;
   }
   rollBack();

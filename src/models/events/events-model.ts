@@ -532,6 +532,7 @@ export class EventsModel implements DerivedState {
     if (this.catalog.byId(topic.id) !== topic) return;
     for (const partition of topic.partitions) this.#firing.arm(partition);
     for (const group of this.groups.of(topic).values()) this.dispatcher.requestPump(group);
+    this.largeBatches.backlog.resume(topic);
   }
 
   /** Yields the groups of all topics. */

@@ -77,7 +77,7 @@ interface ReplacedEvents {
 
 /** The committed children of large batches that are not published yet (results/child-backlog.ts). */
 interface ChildBacklog {
-  publishNow(tx: Transaction, topic: Topic, id: string | undefined): void;
+  publishNow(tx: Transaction, topic: Topic, ids: Iterable<string> | undefined): void;
   whenPublished(topic: TopicRef): Promise<void> | undefined;
 }
 
@@ -132,7 +132,7 @@ export class CancelRescheduleService {
   ): EventCountsByState {
     const wanted = this.#resolveSelector(selector);
     if (wanted instanceof EventCountsByState) return wanted;
-    for (const id of selector.ids ?? [undefined]) this.#backlog.publishNow(tx, wanted.topic, id);
+    this.#backlog.publishNow(tx, wanted.topic, selector.ids);
     const step = new ChangeStep(tx, change, this.#hooks);
     const views = { tip: tx, view: tx };
     for (const found of searchEvents(views, this.#dedup, wanted)) {
@@ -156,7 +156,7 @@ export class CancelRescheduleService {
   ): Steps<boolean> {
     const allIds = times.flatMap(({ ids }) => ids);
     compileEventSelector({ topic: topic.ref, ids: allIds });
-    for (const id of allIds) this.#backlog.publishNow(tx, topic, id);
+    this.#backlog.publishNow(tx, topic, allIds);
     const views = { tip: tx, view: tx, blocks: new RecentBlocks() };
     const known = located && currentLookups(tx, topic, located);
     const byPartition = new Map<Partition, Map<number, number>>();

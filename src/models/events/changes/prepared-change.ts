@@ -80,7 +80,7 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
   readonly backlog: {
-    publishNow(tx: Transaction, topic: Topic, id: string | undefined): void;
+    publishNow(tx: Transaction, topic: Topic, ids: Iterable<string> | undefined): void;
     whenPublished(topic: TopicRef): Promise<void> | undefined;
   };
   readonly open: Iterable<Delivery>;
@@ -204,9 +204,7 @@ export class ChangePreparer {
 
   /** Publishes the children of a large batch that was committed during the draft. */
   #publishSelectedChildren(tx: Transaction, { topic, selection }: ChangePlan): void {
-    if (topic.backlog.length === 0) return;
-    for (const id of selection.kind === "ids" ? selection.ids : [undefined])
-      this.#deps.backlog.publishNow(tx, topic, id);
+    this.#deps.backlog.publishNow(tx, topic, selection.kind === "ids" ? selection.ids : undefined);
   }
 
   #applyValid(tx: Transaction, prepared: PreparedChange, omitsRows: boolean): number | undefined {

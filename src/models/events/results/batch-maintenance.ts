@@ -203,7 +203,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     const about = { namespaceId, number, isPurged: areTopicsBeingPurged(tx, namespaceId) };
     const cancelled: EventLocation[] = [];
     for (const [index, id] of sweep.children) {
-      if (sweep.cancels) this.#deps.largeBatches.backlog.publishNow(tx, topic, id);
+      if (sweep.cancels) this.#deps.largeBatches.backlog.publishNow(tx, topic, [id]);
       const key = batchRowKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<BatchNumberAndChildIndex>(tx, key)?.[0] === number;
       // Skip a child event if the row that links it to the batch is gone although its topic was not

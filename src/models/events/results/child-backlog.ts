@@ -7,6 +7,8 @@
  */
 import { must } from "../../../base/assert.ts";
 import { readKeyU32, readKeyU48 } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { nextUpkeepSlice, schedulerOf } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -36,11 +38,14 @@ export interface ChildBacklogDependencies {
 }
 
 export class ChildBacklog {
+  /** Called before publishNow() has work to do. A commit throws here to run the steps in slices. */
+  beforePublishNow: ((steps: Steps<void>) => void) | undefined;
   readonly #deps: ChildBacklogDependencies;
   readonly #list = new EventList();
   /** The topics that may have a backlog. */
   readonly #topics = new Set<Topic>();
   #isRunning = false;
+  #isWokenAgain = false;
   #isPublishing = false;
 
   constructor(deps: ChildBacklogDependencies) {
@@ -57,6 +62,11 @@ export class ChildBacklog {
       tx.put(batchRowKeys.backlogChunk(topic.id, children.number, position), bytes);
     this.#setBacklog(tx, topic, [...topic.backlog, children]);
     this.#watch(topic);
+    // The topic is dropped from the list if it has no backlog while the commit is paused.
+    tx.onUndone(
+      () => {},
+      () => this.#topics.add(topic),
+    );
   }
 
   load(view: ReadView, topic: Topic): void {
@@ -85,11 +95,23 @@ export class ChildBacklog {
     }
   }
 
-  /** Publishes the children up to the one with this id, if there is one, or else all of them. */
-  publishNow(tx: Transaction, topic: Topic | undefined, id?: string): void {
-    if (topic === undefined || this.#isPublishing) return;
-    while (topic.backlog.some((set) => id === undefined || set.has(id)))
-      this.#publishNext(tx, topic);
+  /** Publishes the children up to the last of `ids` among them. Without `ids`, it publishes all. */
+  publishNow(tx: Transaction, topic: Topic | undefined, ids?: Iterable<string>): void {
+    if (topic === undefined || topic.backlog.length === 0 || this.#isPublishing) return;
+    const wanted = [...(ids ?? [undefined])].filter((id) => isUnpublished(topic, id));
+    if (wanted.length === 0) return;
+    const steps = this.#publishUpTo(tx, topic, wanted);
+    this.beforePublishNow?.(steps);
+    finishSteps(steps);
+  }
+
+  *#publishUpTo(tx: Transaction, topic: Topic, ids: readonly (string | undefined)[]): Steps<void> {
+    for (const id of ids) {
+      while (isUnpublished(topic, id)) {
+        this.#publishNext(tx, topic);
+        yield;
+      }
+    }
   }
 
   /** Returns a promise if the topic has unpublished children, which resolves when they are stored. */
@@ -125,7 +147,13 @@ export class ChildBacklog {
   }
 
   wake(): void {
+    this.#isWokenAgain = this.#isRunning;
     if (!this.#isRunning) void this.#publishAll();
+  }
+
+  /** Continues with a topic that a sliced commit has held. */
+  resume(topic: Topic): void {
+    if (topic.backlog.length > 0) this.#watch(topic);
   }
 
   #watch(topic: Topic): void {
@@ -137,12 +165,13 @@ export class ChildBacklog {
     const { alarm, clock } = this.#deps;
     this.#isRunning = true;
     for (const topic of this.#topics) {
+      const mayContinue = (): boolean => topic.backlog.length > 0 && !topic.isHeld;
       // A failure is reported by the shard, and to the calls that wait for the children.
-      await this.#publishWhile(topic, () => topic.backlog.length > 0).catch(() => {});
+      await this.#publishWhile(topic, mayContinue).catch(() => {});
       if (!this.#isOpen(topic) || topic.backlog.length === 0) this.#topics.delete(topic);
     }
     this.#isRunning = false;
-    if (!this.isEmpty) alarm.set(this, clock.now() + WRITE_AGAIN_MS);
+    if (!this.isEmpty) alarm.set(this, clock.now() + (this.#isWokenAgain ? 0 : WRITE_AGAIN_MS));
   }
 
   async #publishWhile(topic: Topic, isLeft: () => boolean): Promise<void> {
@@ -150,6 +179,8 @@ export class ChildBacklog {
     const mustPublish = (): boolean => this.#isOpen(topic) && isLeft();
     while (mustPublish()) {
       await nextUpkeepSlice(clock, "publishing a large batch");
+      // A write would discard the work of a sliced commit.
+      if (topic.isHeld && mustPublish()) await shard.sliced.ended;
       await shard.execute((tx) => mustPublish() && this.#publishNext(tx, topic));
     }
     // Another caller may have published the last chunk.
@@ -164,7 +195,10 @@ export class ChildBacklog {
   #publishNext(tx: Transaction, topic: Topic): void {
     const children = must(topic.backlog[0]);
     const { position, bytes } = must(children.chunks[children.next++]);
-    tx.onUndone(() => children.next--);
+    tx.onUndone(
+      () => children.next--,
+      () => children.next++,
+    );
     if (children.next === children.chunks.length)
       this.#setBacklog(tx, topic, topic.backlog.slice(1));
     // The batch is committed, so a full disk must not refuse its children.
@@ -186,6 +220,14 @@ export class ChildBacklog {
   #setBacklog(tx: Transaction, topic: Topic, sets: readonly ChildSet[]): void {
     const before = topic.backlog;
     topic.backlog = sets;
-    tx.onUndone(() => (topic.backlog = before));
+    tx.onUndone(
+      () => (topic.backlog = before),
+      () => (topic.backlog = sets),
+    );
   }
+}
+
+/** Without an id, it returns whether any child is unpublished. */
+function isUnpublished(topic: Topic, id: string | undefined): boolean {
+  return topic.backlog.some((set) => id === undefined || set.has(id));
 }

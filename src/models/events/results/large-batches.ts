@@ -9,6 +9,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { EventList } from "../messages/event-list.ts";
+import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef, topicRefName, topicRefNamespaceId } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -109,7 +110,11 @@ export class LargeBatches {
     children.number = request.number;
     this.backlog.add(tx, topic, children);
     this.#committing.add(children);
-    tx.onUndone(() => this.#committing.delete(children));
+    tx.onUndone(
+      () => this.#committing.delete(children),
+      () => this.#committing.add(children),
+    );
+    if (decidedChunks === undefined) tx.dependOn?.(() => this.#reservations.has(key));
     tx.onApplied(() => {
       this.#committing.delete(children);
       this.release(key);
@@ -132,14 +137,16 @@ export class LargeBatches {
         const ref = topicRef(namespaceId, (name = listedName));
         topic = this.#deps.catalog.find(ref);
         reservations = this.#reservationsOf(ref);
-        if (this.#mustKeepOrder(topic)) this.backlog.publishNow(tx, topic);
       }
+      // A join gets its place only when it is released.
+      if (list.at[i] !== INDEFINITE_DUE_TIME && this.#mustKeepOrder(topic))
+        this.backlog.publishNow(tx, topic);
       const id = listedEventId(list, i);
       const hash = list.hash1[i];
       for (const { children, suspects } of reservations)
         if (children.has(id, hash)) suspects.add(id);
       if (topic?.backlog.some((set) => set.has(id, hash)) === true)
-        this.backlog.publishNow(tx, topic, id);
+        this.backlog.publishNow(tx, topic, [id]);
     }
   }
 

@@ -150,7 +150,7 @@ export class WorkflowRuns {
     if (topic !== undefined) this.#allowRunRows(tx, topic);
     // A run may so far be only an unpublished child of a batch.
     for (const id of ["id" in request && request.id, "newId" in request && request.newId])
-      if (typeof id === "string") this.#backlog.publishNow(tx, topic, id);
+      if (typeof id === "string") this.#backlog.publishNow(tx, topic, [id]);
     if (command.seenStatus !== undefined && operation === "signalRun") {
       const status = digestOfStatus(this.reader(tx, ref).getRunStatus(request));
       return checkedReply(command, status === command.seenStatus);
@@ -253,7 +253,7 @@ export class WorkflowRuns {
     const addsLink = linkAddedBy(action) !== undefined;
     const topic = addsLink ? this.#catalog.ensureWhole(tx, ref) : this.#catalog.findWhole(ref);
     if (topic === undefined) return undefined;
-    this.#backlog.publishNow(tx, topic, message.id);
+    this.#backlog.publishNow(tx, topic, [message.id]);
     if (addsLink) this.#catalog.changeJobs(tx, topic, { hasBatches: true });
     if (action.kind === "startChild") this.#allowRunRows(tx, topic);
     return topic;

@@ -28,7 +28,6 @@ import { applyTopicChange, batchOfChange } from "./topic-change.ts";
 import type { ShardTopicChange, TopicChangeResult } from "./topic-change.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import { must } from "../../../base/assert.ts";
-import { wrapEachStep } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 
 type Dependencies = TopicRoutingDependencies & { readonly host: Pick<LocalShardServices, "held"> };
@@ -95,12 +94,11 @@ export class CommittedChangeApplier {
       clock,
       host: { held },
     } = this.#deps;
+    const aroundStep = <R>(step: () => R): R => held.unchecked(() => this.#withoutQuota(step));
     const steps =
       this.#sliced.get(stored.id) ??
-      sliceChanges({ model, clock }, stored.changes, (tx, change, at) =>
-        wrapEachStep(this.#applyWithGroup(tx, change, { drafts, at }), (step) =>
-          held.unchecked(() => this.#withoutQuota(step)),
-        ),
+      sliceChanges({ model, clock, aroundStep }, stored.changes, (tx, change, at) =>
+        this.#applyWithGroup(tx, change, { drafts, at }),
       );
     try {
       return steps.map((step) => step(operation));

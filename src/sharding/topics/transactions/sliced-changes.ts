@@ -17,13 +17,14 @@ export function sliceChanges(
   apply: (tx: Transaction, change: PreparedTopicChange, at: number) => Steps<TopicChangeResult>,
 ): ApplyChange[] {
   const topics = () => changes.map((it) => [it.namespaceId, topicNameOfChange(it)] as const);
+  const { aroundStep = (step) => step() } = options;
   let open: SlicedCalls<TopicChangeResult> | undefined;
   return changes.map((change, at) => {
     const call = (tx: Transaction) => apply(tx, change, at);
     // EXEC and scripts, which lock in advance, do not pause. Messages arrive in pages.
-    if (options.isLocked === true || ["reserved", "message"].includes(change.kind)) {
+    if (options.isLocked === true || change.kind === "message") {
       open = undefined;
-      return (tx) => finishSteps(call(tx));
+      return (tx) => aroundStep(() => finishSteps(call(tx)));
     }
     const sliced = (open ??= new SlicedCalls({ ...options, topics }));
     const position = sliced.length;
