@@ -60,6 +60,8 @@ interface Part {
 }
 
 export class WriteDraft implements ReadView {
+  /** The number of parts that earlier writes of the applying operation have dropped. */
+  overwrittenParts = 0;
   readonly #deps: DraftDependencies;
   /** The drafts that observe writes. A draft leaves the set when it becomes invalid. */
   readonly #valid: Set<WriteDraft>;
@@ -204,7 +206,9 @@ export class WriteDraft implements ReadView {
   isValidAfter(tx: Transaction): boolean {
     tx.dependOnRows?.(this.#keys.keys());
     if (!(tx instanceof OperationTransaction)) return false;
+    const dropped = this.#dropped.length;
     if (this.isValid) tx.peek(this.observer);
+    this.overwrittenParts += this.#dropped.length - dropped;
     // If the operation must start again, that should happen before it has done much work.
     if (this.isValid && this.#staged !== undefined && tx.staged === undefined) tx.checkMayStage();
     return this.isValid;

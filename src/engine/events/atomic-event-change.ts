@@ -1,6 +1,7 @@
 /** A cancel or reschedule that is one operation. A large one is prepared in time slices first. */
 import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { EndsToDraft } from "../../models/events/changes/drafted-ends.ts";
 import type { PreparedChange } from "../../models/events/changes/prepared-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -10,9 +11,13 @@ import { DraftedPredecessorIndex } from "../../models/events/publish/drafted-pre
 import type { RunCancellation } from "../../models/events/runs/run-cancellation.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { tryToApply } from "../../shard/try-to-apply.ts";
 import { createRescheduleChange } from "./event-lookup-and-change.ts";
 import type { EventSelector } from "./events-api.ts";
 import { createTransactionEventsApi } from "./events-scope.ts";
+
+/** The operation that applies a draft examines the events that were published since in one step. */
+const UNDRAFTED_EVENTS_MAX = 5000;
 
 export interface AtomicEventChangeRequest {
   readonly namespaceId: number;
@@ -32,6 +37,7 @@ export class AtomicEventChange implements CommitPreparation {
   readonly #request: AtomicEventChangeRequest;
   readonly #now: () => number;
   #prepared: PreparedChange | undefined;
+  #publishedAtDraft = 0;
   #sizeError: CronosError | undefined;
   #predecessors: DraftedPredecessorIndex | undefined;
 
@@ -70,6 +76,7 @@ export class AtomicEventChange implements CommitPreparation {
       draftEnds,
     };
     const prepared = request && (await this.#model.changes.preparer.prepare(request));
+    this.#publishedAtDraft = this.#publishedEvents;
     if (!(prepared instanceof CronosError)) this.#prepared = prepared;
     else if (!isReplacing) this.#sizeError = prepared;
   }
@@ -86,6 +93,34 @@ export class AtomicEventChange implements CommitPreparation {
     return at === undefined ? events.cancel(selector) : events.reschedule(selector, at);
   }
 
+  /**
+   * Applies a large change that has no useful draft, usually because earlier calls of the commit have
+   * changed the same events. Otherwise, or if it fails, it returns undefined and changes nothing.
+   */
+  *applyInSteps(tx: Transaction): Steps<number | undefined> {
+    const { changes } = this.#model;
+    if (this.#sizeError !== undefined || !this.isNeeded) return undefined;
+    const isMostlyKnown = this.#publishedEvents - this.#publishedAtDraft <= UNDRAFTED_EVENTS_MAX;
+    if (isMostlyKnown && this.#prepared && changes.preparer.isUseful(tx, this.#prepared))
+      return undefined;
+    const result = { count: 0 };
+    const isApplied = yield* tryToApply(
+      tx,
+      { bytesMax: Infinity },
+      this.#changeInSteps(tx, result),
+    );
+    return isApplied ? result.count : undefined;
+  }
+
+  *#changeInSteps(tx: Transaction, result: { count: number }): Steps<boolean> {
+    const { at } = this.#request;
+    const change =
+      at === undefined ? ({ kind: "cancel" } as const) : createRescheduleChange(at, tx.now);
+    this.#model.catalog.findOpen(this.#selector.topic);
+    result.count = yield* this.#model.changes.changeInSteps(tx, this.#selector, change);
+    return true;
+  }
+
   /** Returns undefined, and changes nothing, if the change is not prepared or that is outdated. */
   applyPrepared(tx: Transaction, omitsRows = false): number | undefined {
     this.#checkSize(tx);
@@ -100,6 +135,12 @@ export class AtomicEventChange implements CommitPreparation {
   /** The operation would hold the thread for seconds, only to fail too. A dry run has no limit. */
   #checkSize(tx: Transaction): void {
     if (this.#sizeError !== undefined && tx.atFinish === undefined) throw this.#sizeError;
+  }
+
+  /** The number of events that the topic has ever got. */
+  get #publishedEvents(): number {
+    const topic = tryOrUndefined(() => this.#model.catalog.find(this.#selector.topic));
+    return topic?.partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0) ?? 0;
   }
 
   get #selector() {

@@ -20,7 +20,7 @@ import {
 } from "../events/events-scope.ts";
 import { applyDeferredEventOperation } from "./deferred-event-operation.ts";
 import type { DeferredEventOperation } from "./deferred-event-operation.ts";
-import { tryToApply } from "./try-to-apply.ts";
+import { tryToApply } from "../../shard/try-to-apply.ts";
 
 export interface CallGroupDependencies {
   readonly model: EventsModel;

@@ -18,7 +18,7 @@ import { PostponedEvents } from "./postponed-events.ts";
 import { withinQuotaRoom } from "./quota-room.ts";
 import { SortedPublishes } from "./sorted-publishes.ts";
 import { StartSignalGroup } from "./start-signal-group.ts";
-import { tryToApply } from "./try-to-apply.ts";
+import { tryToApply } from "../../shard/try-to-apply.ts";
 
 /** With fewer changes of the kind, the given order takes at most about 50 ms longer. */
 const ALTERNATIONS_MIN = 100;

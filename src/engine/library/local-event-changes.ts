@@ -60,7 +60,7 @@ export class LocalEventChanges {
     if (change.kind === "publish") this.#groups.addOtherPublish(change.event);
     if ("selector" in change) {
       const atomic = new AtomicEventChange(model, { ...change, namespaceId }, () => clock.now());
-      this.#atCommit((tx) => asOneStep(() => void atomic.apply(tx)), heldBytes);
+      this.#atCommit((tx) => applyChange(tx, atomic), heldBytes);
       return transaction.prepareCommit(atomic);
     }
     const apply = (tx: Transaction): void => {
@@ -150,4 +150,8 @@ function* applyWithOthers(
 ): Steps<boolean> {
   if (group.calls[0] === call) yield* group.apply(tx);
   return group.isApplied;
+}
+
+function* applyChange(tx: Transaction, change: AtomicEventChange): Steps<void> {
+  if ((yield* change.applyInSteps(tx)) === undefined) change.apply(tx);
 }

@@ -16,7 +16,7 @@ import type { AdoptCalls } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { onChildrenNeeded, publishChildrenFirst } from "./sliced-children.ts";
 import { slicedRangeOf, suspendTimeouts } from "./sliced-outcomes.ts";
-import { tryToApply } from "./try-to-apply.ts";
+import { tryToApply } from "../../shard/try-to-apply.ts";
 
 /** When a commit counts as long, and how many steps a slice has at most. Only tests change this. */
 export const slicedCallLimits = { ms: 50, stepsMin: 4, stepsMax: 2_000, sliceStepsMax: 2_000 };
@@ -80,7 +80,9 @@ export class SlicedCalls<T = void> {
     const { model, clock } = this.#options;
     if (this.#wasLong || !model.sliced.isAvailable) return finishSteps(call);
     const steps = onChildrenNeeded(model.largeBatches.backlog, call, () => this.#startAgain());
-    if (this.length < 2 * slicedCallLimits.stepsMin) return finishSteps(steps);
+    // Few calls of one step each need no timing.
+    const first = this.length < 2 * slicedCallLimits.stepsMin ? steps.next() : undefined;
+    if (first?.done === true) return first.value;
     for (;;) {
       const { writtenBytes } = tx;
       const began = clock.monotonic();

@@ -17,6 +17,7 @@ const CHANGED_BYTES = 256 * 1024;
  * limit, CHANGED_EVENTS.
  */
 const LOOKUP_EVENTS = 3;
+const EVENTS_PER_REPORT = 64;
 
 export interface ChangedEvent extends EventLocation {
   readonly hasFired: boolean;
@@ -88,12 +89,33 @@ export class ChangeStep {
     this.#counts.ready = this.#changed.length;
   }
 
+  /** Adds the event only if it is pending, and returns whether it is. */
+  addIfPending(location: EventLocation): boolean {
+    const isPending = this.#pending.add(location);
+    if (isPending) this.#changed.push({ ...location, hasFired: false });
+    return isPending;
+  }
+
   store(drafted?: DueEvents): EventCountsByState {
-    const change = this.#change;
-    const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, change);
-    this.#counts.pending += this.#pending.store(drafted);
-    this.#fired.store(change.kind === "cancel" ? undefined : change.at);
+    const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, this.#change);
+    this.#storeEvents(drafted);
     onChanged();
     return this.#counts;
+  }
+
+  /** Works like store(), but leaves the effects on batches and runs to the caller, in `reports`. */
+  storeUnreported(reports: (() => void)[]): EventCountsByState {
+    for (let from = 0; from < this.#changed.length; from += EVENTS_PER_REPORT) {
+      const events = this.#changed.slice(from, from + EVENTS_PER_REPORT);
+      reports.push(this.#hooks.onChanging(this.#tx, events, this.#change));
+    }
+    this.#storeEvents(undefined);
+    return this.#counts;
+  }
+
+  #storeEvents(drafted: DueEvents | undefined): void {
+    const change = this.#change;
+    this.#counts.pending += this.#pending.store(drafted);
+    this.#fired.store(change.kind === "cancel" ? undefined : change.at);
   }
 }

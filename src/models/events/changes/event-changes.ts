@@ -42,6 +42,7 @@ import type { EventChange } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { ChangePreparer } from "./prepared-change.ts";
 import type { ChangePreparerDependencies } from "./prepared-change.ts";
+import { changeInSteps } from "./stepped-change.ts";
 import { currentLookups, locateIds } from "./located-ids.ts";
 import type { LocatedIds } from "./located-ids.ts";
 import { rescheduleEach } from "./reschedule-each.ts";
@@ -141,6 +142,18 @@ export class CancelRescheduleService {
     const counts = step.store();
     counts.unknown = wanted.unknown.size;
     return counts;
+  }
+
+  /** Works like change(), and returns the number of changed events. */
+  *changeInSteps(
+    tx: Transaction,
+    selector: WithTopicRef<EventSelectorInput>,
+    change: EventChange,
+  ): Steps<number> {
+    const wanted = this.#resolveSelector(selector);
+    if (wanted instanceof EventCountsByState) return 0;
+    this.#backlog.publishNow(tx, wanted.topic, selector.ids);
+    return yield* changeInSteps(tx, { wanted, change }, { dedup: this.#dedup, hooks: this.#hooks });
   }
 
   /** Prepares rescheduleEach(). The caller must release the result's draft. */

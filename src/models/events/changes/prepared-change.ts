@@ -73,6 +73,8 @@ export const PREPARED_EVENTS_MIN = 1500;
 export const PREPARED_RUNS_MIN = 100;
 /** A plan is made again if its topic has changed meanwhile, for example by getting its first batch. */
 const PLANS_MAX = 3;
+/** The operation does the work of these parts in one step. */
+const OVERWRITTEN_PARTS_MAX = 32;
 
 export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   readonly shard: Shard;
@@ -173,6 +175,12 @@ export class ChangePreparer {
       if (this.#isCurrent(prepared.result) || attempt === PLANS_MAX) return prepared;
       prepared.draft.release();
     }
+  }
+
+  /** Returns whether the draft still saves the running operation most of its work. */
+  isUseful(tx: Transaction, { draft, result: plan }: PreparedChange): boolean {
+    if (this.#isRefusing || !this.#isCurrent(plan)) return false;
+    return draft.isValidAfter(tx) && draft.overwrittenParts <= OVERWRITTEN_PARTS_MAX;
   }
 
   /**

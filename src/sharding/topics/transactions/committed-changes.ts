@@ -116,8 +116,8 @@ export class CommittedChangeApplier {
     change: PreparedTopicChange,
     { drafts, at }: { drafts: DraftedTopicChanges | undefined; at: number },
   ): Steps<TopicChangeResult> {
-    if (drafts !== undefined) yield* drafts.applyGroup(tx, at);
-    return this.#apply(tx, change, () => drafts?.apply(tx, at));
+    const result = drafts && (yield* drafts.applyInSteps(tx, at));
+    return this.#apply(tx, change, () => result ?? drafts?.apply(tx, at));
   }
 
   async #applyInSteps({ id, changes }: PreparedTopicChangeSet): Promise<void> {

@@ -10,7 +10,7 @@ import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommitPreparation } from "../../../shard/commit-preparation.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { GroupedTopicChanges } from "./grouped-calls.ts";
-import type { PreparedTopicChangeSet } from "./stored-changes.ts";
+import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
 import { eventCountOf, idsOfGroup, publishGroup } from "./grouped-publishes.ts";
 import type { GroupedPublishes } from "./grouped-publishes.ts";
 import { topicNameOfChange } from "./topic-change.ts";
@@ -29,6 +29,7 @@ interface DraftableChange {
   isNeeded(): boolean;
   prepare(): Promise<void>;
   apply(tx: Transaction, omitsRows: boolean): TopicChangeResult | undefined;
+  applyInSteps?(tx: Transaction): Steps<number | undefined> | undefined;
   release(): void;
 }
 
@@ -83,9 +84,15 @@ export class DraftedTopicChanges implements CommitPreparation {
     for (const group of this.#grouped.groups) if (group.isNeeded) await group.prepare();
   }
 
-  /** Must precede apply(). Applies the group of calls that begins at this position, if any. */
-  applyGroup(tx: Transaction, at: number): Steps<void> {
-    return this.#grouped.apply(tx, at);
+  /**
+   * Must precede apply(). Applies the group of calls that begins at this position, if any. If it returns
+   * a result, it has applied a large change that has no useful draft, and apply() must not follow.
+   */
+  *applyInSteps(tx: Transaction, at: number): Steps<TopicChangeResult | undefined> {
+    yield* this.#grouped.apply(tx, at);
+    const steps = this.#changes.get(at)?.applyInSteps?.(tx);
+    const count = steps && (yield* steps);
+    return count === undefined ? undefined : { count };
   }
 
   /** Returns undefined, and changes nothing, if the change at this position has no valid draft. */
@@ -116,8 +123,15 @@ export class DraftedTopicChanges implements CommitPreparation {
         const count = atomic.applyPrepared(tx, omitsRows);
         return count === undefined ? undefined : { count };
       },
+      applyInSteps: (tx) => (this.#isLeftOut(change) ? undefined : atomic.applyInSteps(tx)),
       release: () => atomic.release(),
     };
+  }
+
+  /** Whether a prepared change has failed, or its topic has been deleted since. */
+  #isLeftOut({ tried, topicId }: PreparedTopicChange): boolean {
+    if (tried?.error !== undefined) return true;
+    return topicId !== undefined && this.#deps.model.catalog.byId(topicId) === undefined;
   }
 
   #replacementOf(change: GroupedPublishes): Draftable | undefined {

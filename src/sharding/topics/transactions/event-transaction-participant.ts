@@ -278,8 +278,8 @@ export class EventTransactionParticipant {
     change: ShardTopicChange,
     { drafts, at, isDryRun }: { drafts: DraftedTopicChanges; at: number; isDryRun: boolean },
   ): Steps<TopicChangeResult> {
-    yield* drafts.applyGroup(tx, at);
-    const applyDraft = () => drafts.apply(tx, at);
+    const result = yield* drafts.applyInSteps(tx, at);
+    const applyDraft = () => result ?? drafts.apply(tx, at);
     if (isDryRun) return this.#applyIfItFits(tx, change, applyDraft);
     return this.#apply(tx, change, applyDraft);
   }

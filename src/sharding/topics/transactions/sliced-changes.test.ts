@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { sliceCommits } from "../../../../test/support/sliced-commits.ts";
+import { CancelRescheduleService } from "../../../models/events/changes/event-changes.ts";
 import { sleep } from "../../../ports/sleep.ts";
 
 /** Shard 1 has "t" and prepares. The meta shard has "u" and decides. Each phase takes one slice. */
@@ -74,3 +75,21 @@ for (const [index, phase] of ["prepare", "decision", "finish"].entries()) {
     );
   });
 }
+
+test("large changes of the same events run in steps in the prepare and in the finish", async (t) => {
+  const { world, commits, pending } = await start(t);
+  const stepped = t.mock.method(CancelRescheduleService.prototype, "changeInSteps");
+  await world.done(
+    world.transact(async (tx) => {
+      for (let n = 0; n < 1600; n++)
+        await tx.publish({ topic: "t", id: `x${n}`, payload: "1", in: 2e7 });
+      await tx.reschedule({ topic: "t", prefix: "x" }, world.all.time.now() + 3e7);
+      await tx.cancel({ topic: "t", prefix: "x" });
+      await tx.cancel({ topic: "u", ids: ["u-0"] });
+    }),
+  );
+  assert.deepEqual(
+    [await pending(), commits.adopted, stepped.mock.callCount()],
+    ["t-0,t-1,u-1", 2, 4],
+  );
+});

@@ -1,10 +1,10 @@
 /** Tries a faster way to apply calls. If it fails, the caller applies them in the usual way. */
-import { assert } from "../../base/assert.ts";
-import { isCronosError } from "../../base/errors.ts";
-import type { Steps } from "../../base/steps.ts";
-import { isInternalError, OperationTransaction } from "../../shard/operation.ts";
-import { LongCommitError } from "../../shard/sliced-operations.ts";
-import type { Transaction } from "../../shard/transaction.ts";
+import { assert } from "../base/assert.ts";
+import { isCronosError } from "../base/errors.ts";
+import type { Steps } from "../base/steps.ts";
+import { isInternalError, OperationTransaction } from "./operation.ts";
+import { LongCommitError } from "./sliced-operations.ts";
+import type { Transaction } from "./transaction.ts";
 
 /** Returns false, and changes nothing, if the steps return false, are refused or write too much. */
 export function* tryToApply(
