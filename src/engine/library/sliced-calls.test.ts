@@ -418,3 +418,19 @@ for (const isCommitted of [false, true]) {
     );
   });
 }
+
+test("a dead letter is copied behind the large batch that its transaction has started", async (t) => {
+  const { db, done, commits, subscribe } = await start(t);
+  commits.restore();
+  await done(db.events.setFailurePolicy("t", { retry: { attempts: 1 }, deadLetterTopic: "other" }));
+  await done(db.events.limitGroup("g", "other", { perKey: { tag: "k", ordered: true } }));
+  const { idOf } = await subscribe("t", "job");
+  const children = Array.from({ length: 1001 }, (_, n) => eventOf("other", `c${n}`));
+  await done(
+    db.transactAsync(async ({ events }) => {
+      await events.startBatch({ id: "b", children, join: eventOf("other", "join") });
+      await events.nack(idOf("job"), "failed");
+    }),
+  );
+  assert.equal((await done(db.events.get("other", "job")))?.offset, 1002);
+});

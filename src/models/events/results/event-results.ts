@@ -7,6 +7,7 @@
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { isCronosError } from "../../../base/errors.ts";
+import { LongCommitError } from "../../../shard/sliced-operations.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { ChangedEvent } from "../changes/change-step.ts";
@@ -362,7 +363,7 @@ export class EventResultStore {
   }
 
   #notCopied({ source, id, topic }: Record<"source" | "id" | "topic", string>, error: unknown) {
-    if (!isCronosError(error)) throw error;
+    if (!isCronosError(error) || error instanceof LongCommitError) throw error;
     const title = source === "" ? `Event ${id}` : `Dead letter ${source}/${id}`;
     this.#deps.warn(`${title} was not published to ${topic}: ${error.message}`);
   }

@@ -114,7 +114,8 @@ export class LargeBatches {
       () => this.#committing.delete(children),
       () => this.#committing.add(children),
     );
-    if (decidedChunks === undefined) tx.dependOn?.(() => this.#reservations.has(key));
+    if (this.#reservations.has(key)) tx.dependOn?.(() => this.#reservations.has(key));
+    else this.#dependOnReservations(tx);
     tx.onApplied(() => {
       this.#committing.delete(children);
       this.release(key);
@@ -124,9 +125,7 @@ export class LargeBatches {
 
   /** Must be called before the events of `list` are published, or their ids are looked up for that. */
   beforePublish(tx: Transaction, list: EventList, namespaceId: number): void {
-    // Ids that are reserved while a commit is paused would not be compared with these.
-    const reservedChunks = this.#reservedChunks;
-    tx.dependOn?.(() => this.#reservedChunks === reservedChunks);
+    this.#dependOnReservations(tx);
     if (this.#reservations.size === 0 && this.backlog.isEmpty) return;
     let name: string | undefined;
     let topic: Topic | undefined;
@@ -154,6 +153,12 @@ export class LargeBatches {
   load(view: ReadView, topic: Topic): void {
     this.#releaseAll(topic.ref);
     this.backlog.load(view, topic);
+  }
+
+  /** Ids that are reserved while a commit is paused would not be compared with its own. */
+  #dependOnReservations(tx: Transaction): void {
+    const reservedChunks = this.#reservedChunks;
+    tx.dependOn?.(() => this.#reservedChunks === reservedChunks);
   }
 
   /** An ordered group must get a transaction's later events after the children of its batch. */
