@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { CrashableDatabase } from "../../../../test/support/crashable-database.ts";
 import type { EngineFixture, Inbox } from "../../../../test/support/engine-fixture.ts";
 import { openLibrary } from "../../../../test/support/library-database.ts";
 import {
@@ -152,4 +153,26 @@ test("events that an earlier release has parked keep their order", async (t) => 
   await publishKeyed(db, "a4");
   await db.advance(30_000);
   assert.equal(await drainInbox(db, await db.subscribe()), "a1 a2 a3 a4");
+});
+
+test("an event that has fired late does not stop a group on a full disk", async (t) => {
+  const lives = await CrashableDatabase.start(t);
+  const { db, node } = lives;
+  const done = (call: Promise<unknown>) => Promise.all([call, lives.advance(1000)]);
+  const publish = (id: string, delayMs: number) =>
+    db.events.publish({ topic: "t", id, payload: "x".repeat(5000), meta: { k: "a" }, in: delayMs });
+  await done(db.events.limitGroup("workers", "t", orderedLimits));
+  await done(publish("late", 1500));
+  node.clock.step(1000);
+  await done(publish("first", 0));
+  node.disk.setCapacity(node.disk.usedBytes + 64 * 2 ** 20);
+  const others = await node.disk.open("others", { mode: "write" });
+  await others.truncate((await node.disk.freeBytes("data")) - 6 * 2 ** 20);
+  await lives.advance(2000);
+  await done(db.keys.set("noticed", "x"));
+  await assert.rejects(db.keys.set("k", "x"), { code: "DISK_FULL" });
+  const started: string[] = [];
+  db.events.work({ topic: "t" }, ({ id }) => void started.push(id));
+  await lives.advance(5000);
+  assert.deepEqual(started, ["first", "late"]);
 });

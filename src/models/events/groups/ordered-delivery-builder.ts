@@ -125,6 +125,8 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
 
   /** Returns whether an earlier event has fired late, and is hidden behind the front of a queue. */
   #followsLate(event: EventSortKey): boolean {
+    // Reaching it takes parked rows, which a full disk refuses, and the group must be able to drain.
+    if (this.#sources.shard.cause !== undefined) return false;
     return this.#sources.all.some((at) => {
       const late = at.earliestLate();
       return late !== undefined && eventSortsBefore(late, event);
