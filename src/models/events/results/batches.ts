@@ -251,6 +251,33 @@ export class BatchCoordinator {
     return outbox.send(tx, { kind: "run", namespaceId, topic: link.topic, id: link.id, action });
   }
 
+  /** Works like count(), but writes a batch's row only once for its consecutive children. */
+  countCancelled(tx: Transaction, events: readonly { topic: Topic; id: string }[]): void {
+    const { outbox, capabilities } = this.#deps;
+    const mayCombine = events.length > 1 && capabilities?.supports("largeBatches") !== false;
+    let open: (BatchAddress & { readonly indexes: number[] }) | undefined;
+    const send = (): void => {
+      if (open !== undefined) outbox.send(tx, { kind: "cancelled", ...open });
+      open = undefined;
+    };
+    for (const { topic, id } of events) {
+      const key = batchRowKeys.link(topic.id, id);
+      const link = readJsonRow<Link>(tx, key);
+      if (link === undefined) continue;
+      if ("step" in link || !mayCombine) {
+        send();
+        this.count(tx, { topicId: topic.id, id }, cancelled);
+        continue;
+      }
+      tx.delete(key);
+      tx.useReserve();
+      const [number, index] = link;
+      if (open?.number !== number || open.indexes.length === BATCH_CHILDREN_PER_CHUNK) send();
+      (open ??= { namespaceId: topic.namespaceId, number, indexes: [] }).indexes.push(index);
+    }
+    send();
+  }
+
   /**
    * Writes the rows that count() writes for a cancelled event, except for the batch's own row, which
    * other children keep changing. Returns undefined if nothing waits for the event, and a message if

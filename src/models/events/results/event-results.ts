@@ -25,6 +25,7 @@ import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import { findStoredEvent, RecentBlocks, storedEventIn } from "../topics/lookup.ts";
 import { deadLetterKey } from "../topics/rows.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchCoordinator } from "./batches.ts";
 import type { BatchCoordinatorDependencies } from "./batches.ts";
@@ -213,7 +214,9 @@ export class EventResultStore {
       if (child !== undefined) children.push(child);
     }
     return () => {
-      for (const child of children) this.changed(tx, child, change);
+      const hasRuns = children.some(({ topic }) => topic.name.startsWith(WORKFLOW_TOPIC_PREFIX));
+      if (change.kind === "cancel" && !hasRuns) this.batches.countCancelled(tx, children);
+      else for (const child of children) this.changed(tx, child, change);
     };
   }
 
