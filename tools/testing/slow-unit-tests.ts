@@ -78,6 +78,7 @@ export const slowUnitTests: readonly string[] = [
   "src/log/jetstream/jetstream-log.fuzz.test.ts",
   "src/log/segments/log-end.fuzz.test.ts",
   "src/models/documents/capped.fuzz.test.ts",
+  "src/models/events/changes/stepped-change.fuzz.test.ts",
   "src/models/events/dedup/dedup-index-maintainer.test.ts",
   "src/models/events/dedup/dedup.fuzz.test.ts",
   "src/models/events/deliveries/crash-recovery.test.ts",
