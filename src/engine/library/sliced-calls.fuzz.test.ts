@@ -105,7 +105,10 @@ async function outcomeOf(t: TestContext, seed: number, isSliced: boolean): Promi
   await acted;
   if (isSliced && result === undefined) assert.ok(commits.adopted > 0);
   const { backlog } = db.shardParts.topics.model.largeBatches;
-  while (!backlog.isEmpty) await db.clock.advance(0);
+  for (let turns = 0; !backlog.isEmpty; turns++) {
+    assert.ok(turns < 200, "the children are published without delay");
+    await db.clock.advance(0);
+  }
   commits.restore();
   t.mock.restoreAll();
   return [result, await stateOf(db, topics, true), memoryOf(db)];

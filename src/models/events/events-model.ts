@@ -529,10 +529,10 @@ export class EventsModel implements DerivedState {
 
   /** Continues to fire and deliver the events of a topic that was held (topic-holds.ts). */
   resume(topic: Topic): void {
+    this.largeBatches.backlog.resume(topic);
     if (this.catalog.byId(topic.id) !== topic) return;
     for (const partition of topic.partitions) this.#firing.arm(partition);
     for (const group of this.groups.of(topic).values()) this.dispatcher.requestPump(group);
-    this.largeBatches.backlog.resume(topic);
   }
 
   /** Yields the groups of all topics. */

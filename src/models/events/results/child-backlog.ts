@@ -151,9 +151,9 @@ export class ChildBacklog {
     if (!this.#isRunning) void this.#publishAll();
   }
 
-  /** Continues with a topic that a sliced commit has held. */
+  /** Continues with a topic that a sliced commit has held, or forgets it if its batch was undone. */
   resume(topic: Topic): void {
-    if (topic.backlog.length > 0) this.#watch(topic);
+    if (this.#topics.has(topic)) this.#watch(topic);
   }
 
   #watch(topic: Topic): void {
