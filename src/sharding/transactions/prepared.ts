@@ -6,7 +6,8 @@
  *   add() ─▶ prepared ── the outcome is known ─▶ finishing ─▶ removed
  *
  * The coordinator normally sends the outcome. This shard asks the commit-point shard instead after
- * a restart, after a timeout, and when the coordinator is down or does not know.
+ * a restart, after a timeout, and when the coordinator is down or does not know. The transaction
+ * is then *overdue*, as it is after a failed finish: its client may get the reply before it finishes.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -104,6 +105,9 @@ export class PreparedTransactionStore {
   readonly finishers: PreparedCommitHandlers;
   /** For each kind of call, replaces the Transaction.prepareFinish() that a restart has lost. */
   readonly preparers: Record<string, (argument: Buffer) => CommitPreparation> = {};
+  /** The locked rows of the overdue transactions. */
+  readonly overdue = new Set<DocumentReadWriteSet>();
+  onOverdueEnded: (() => void) | undefined;
   readonly #own: LocalShardServices;
   readonly #decisions: CommitDecisionStore;
   readonly #entries = new Map<string, Entry>();
@@ -121,6 +125,7 @@ export class PreparedTransactionStore {
       const { decider, lock, held } = readPreparedTransactionHeader(row);
       const locked = { lock: own.locks.take(lock), footprint: new DocumentReadWriteSet(held) };
       this.#remember({ id, decider, coordinator: undefined, ...locked }, held ? [onRecovered] : []);
+      this.overdue.add(locked.footprint);
     }
     own.links.onUp((shard) =>
       this.#resolveAll(({ decider, coordinator }) => {
@@ -228,6 +233,7 @@ export class PreparedTransactionStore {
     assert(entry.isCommitted === isCommitted, () => `The decision on ${id} must not change`);
     assert(this.#own.locks.isHeld(entry.lock), "A prepared transaction must hold its lock");
     entry.finishing ??= this.#prepareAndFinish(entry, isCommitted).catch(() => {
+      if (isCommitted && this.#entries.has(id)) this.overdue.add(entry.footprint);
       void this.#own.tasks.retryUntilDone("Finishing a prepared transaction", () =>
         this.#finish(entry, isCommitted),
       );
@@ -243,6 +249,7 @@ export class PreparedTransactionStore {
     const entry = this.#entries.get(id);
     if (entry === undefined || entry.isAsking) return;
     entry.isAsking = true;
+    if (entry.isCommitted !== false) this.overdue.add(entry.footprint);
     void this.#ask(entry);
   }
 
@@ -328,11 +335,12 @@ export class PreparedTransactionStore {
     return entry;
   }
 
-  #forget({ id, timer, lock, hold }: Entry): void {
+  #forget({ id, timer, lock, hold, footprint }: Entry): void {
     timer.cancel();
     this.#entries.delete(id);
     lock.release();
     hold?.release();
+    if (this.overdue.delete(footprint)) this.onOverdueEnded?.();
   }
 
   #resolveAll(isMeant: (entry: Entry) => boolean): void {

@@ -11,6 +11,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm } from "../timing/alarm.ts";
+import type { Topic } from "../topics/topic.ts";
 import { CancelledDeliveryTracker } from "./cancelled-delivery-tracker.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Delivery } from "../groups/group.ts";
@@ -55,6 +56,8 @@ export interface DispatchListener {
 export class DeliveryDispatcher {
   readonly open: OpenDeliveryRegistry;
   readonly cancelledWork: CancelledDeliveryTracker;
+  /** While this returns true, the topic delivers nothing. EventsModel.resume() must follow. */
+  isStopped: ((topic: Topic) => boolean) | undefined;
   readonly #shard: Shard;
   readonly #clock: Clock;
   /**

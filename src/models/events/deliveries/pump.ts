@@ -17,6 +17,7 @@ import { OrderedDeliveryBuilder } from "../groups/ordered-delivery-builder.ts";
 import type { OrderedDeliveryBuilderOptions } from "../groups/ordered-delivery-builder.ts";
 import { parkEvents } from "../groups/park.ts";
 import type { Alarm } from "../timing/alarm.ts";
+import type { Topic } from "../topics/topic.ts";
 import { DeliveryBalancer } from "./balancer.ts";
 import {
   allowsPriorityOvertaking,
@@ -46,6 +47,7 @@ export interface DispatcherForPump extends DeliverySender {
   assign(member: GroupMember, content: DeliveryContent): Delivery;
   takeBack(member: GroupMember, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
+  readonly isStopped: ((topic: Topic) => boolean) | undefined;
 }
 
 export interface DeliveryPumpDependencies {
@@ -102,7 +104,7 @@ export class DeliveryPump {
 
   #run(group: Group): void {
     if (areDeliveriesPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
-    if (group.topic.isHeld) return;
+    if (group.topic.isHeld || this.#deliveries.isStopped?.(group.topic)) return;
     if (!this.#shard.isCurrent) return this.#retryLater(group);
     const now = this.#clock.now();
     const mayOvertake = allowsPriorityOvertaking(group);

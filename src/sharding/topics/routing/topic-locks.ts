@@ -7,6 +7,7 @@
 import { encodeKeyText, encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { eventsPrefix } from "../../../models/events/topics/rows.ts";
+import type { ReadWriteSet } from "../../../shard/retry-priorities.ts";
 import { readWriteSetsConflict } from "../../locks/row-locks.ts";
 import type { RowLockTable } from "../../locks/row-locks.ts";
 import { DocumentReadWriteSet } from "../../locks/document-read-write-set.ts";
@@ -26,6 +27,11 @@ export function eventLockName(topicId: number, id: string): Key {
  */
 export function offsetsLockName(topicId: number): Key {
   return `${eventsPrefix}\xff${encodeKeyU32(topicId)}`;
+}
+
+export function locksTopic(footprints: readonly ReadWriteSet[], topicId: number): boolean {
+  const topic = readWriteSetOf([topicId]);
+  return footprints.some((each) => readWriteSetsConflict(each, topic));
 }
 
 export class TopicLocks {
@@ -53,9 +59,8 @@ export class TopicLocks {
   /** Unlike isFree(), this also sees the locks while a prepared transaction is being finished. */
   isLocked(topicId: number): boolean {
     if (this.#held.isIdle) return false;
-    const footprint = readWriteSetOf([topicId]);
-    const isHeld = this.#held.footprints.some((each) => readWriteSetsConflict(each, footprint));
-    return isHeld || this.#held.isClaimed(footprint);
+    const held = this.#held;
+    return locksTopic(held.footprints, topicId) || held.isClaimed(readWriteSetOf([topicId]));
   }
 
   /**

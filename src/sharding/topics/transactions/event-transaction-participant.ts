@@ -38,6 +38,8 @@ import { CommittedChangeApplier, stepsOf } from "./committed-changes.ts";
 import { DraftedTopicChanges } from "./drafted-changes.ts";
 import type { ApplyDraft } from "./drafted-changes.ts";
 import { eventLockName, offsetsLockName, topicLockRange } from "../routing/topic-locks.ts";
+import { stopOverdueTopics } from "./overdue-topics.ts";
+import type { OverdueTransactions } from "./overdue-topics.ts";
 import { sliceChanges } from "./sliced-changes.ts";
 import type { ApplyChange } from "./sliced-changes.ts";
 import { decodePreparedTopicChanges, encodePreparedTopicChanges } from "./stored-changes.ts";
@@ -97,7 +99,8 @@ export interface EventChangeCalls {
 
 export interface EventParticipantDependencies extends TopicRoutingDependencies {
   readonly host: CoordinatorDependencies;
-  readonly prepared: Pick<PreparedTransactionStore, "finishers" | "preparers">;
+  readonly prepared: Pick<PreparedTransactionStore, "finishers" | "preparers"> &
+    OverdueTransactions;
   readonly audit: Pick<AuditLog, "record">;
 }
 
@@ -112,6 +115,7 @@ export class EventTransactionParticipant {
 
   constructor(deps: EventParticipantDependencies) {
     const { links, model, prepared, audit } = (this.#deps = deps);
+    stopOverdueTopics(model, prepared);
     const finisher = new CommittedChangeApplier(deps);
     prepared.finishers[FINISHER] = (tx, args) => {
       for (const stored of args.map(decodePreparedTopicChanges)) {
