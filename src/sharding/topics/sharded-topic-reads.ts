@@ -46,6 +46,7 @@ import {
 import { mergePages } from "./divided/merge-pages.ts";
 import { startCrossShardTopicWatch } from "./streams/routed-watch.ts";
 import type { TopicStreamDependencies } from "./streams/cross-shard-subscription.ts";
+import { awaitPrepared } from "./routing/await-prepared.ts";
 import { runTaskStepOnShard } from "./routing/step-on-shard.ts";
 import type { TopicRoutingDependencies } from "./routing/topic-dependencies.ts";
 import { topicsByShard, shardOfPartition, shardsOfTopic } from "./routing/topic-location.ts";
@@ -61,13 +62,21 @@ type Name = Exclude<keyof LocalTopicMonitoringReader, "watch">;
 type Result<Read extends Name> = Awaited<ReturnType<LocalTopicMonitoringReader[Read]>>;
 type Reads = ShardRpcClient<{ read(name: Name, args: readonly unknown[]): unknown }>;
 
-export function serveTopicMonitorReads({
-  links,
-  monitors,
-  shard,
-}: TopicRoutingDependencies): Reads {
+/**
+ * Returns the topics in which a read finds single events. Overviews wait for no transaction, because
+ * an operator needs them while a shard is down.
+ */
+function topicsSearchedBy(name: Name, [first]: readonly unknown[]): TopicIds {
+  if (name === "search" || name === "deadLetters") return first as TopicIds;
+  if (name === "searchPart" || name === "life") return [first as number];
+  return name === "step" ? [(first as BulkTaskRow).topicId ?? 0] : [];
+}
+
+export function serveTopicMonitorReads(deps: TopicRoutingDependencies): Reads {
+  const { links, monitors, shard } = deps;
   return links.offer("topic reads", {
     read: async (_from, name, args) => {
+      await awaitPrepared(deps, topicsSearchedBy(name, args));
       const result: unknown = await Reflect.apply(monitors.local[name], monitors.local, args);
       await shard.tipDurable();
       return result;

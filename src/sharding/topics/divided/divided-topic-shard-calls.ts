@@ -4,6 +4,7 @@ import type { EventCreationOrder } from "../../../models/events/dedup/known-id.t
 import type { Group } from "../../../models/events/groups/group.ts";
 import { topicMovedError } from "../../../models/events/topics/topic.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
+import { awaitPrepared } from "../routing/await-prepared.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 
 /** Event ids, concatenated as UTF-8, with the end offset of each. */
@@ -42,12 +43,10 @@ export interface DividedTopicShardCalls {
   refuseMistyped(topicId: number, name: string): void;
 }
 
-export function serveDividedTopicShardCalls({
-  links,
-  model,
-  shard,
-  events,
-}: TopicRoutingDependencies): ShardRpcClient<DividedTopicShardCalls> {
+export function serveDividedTopicShardCalls(
+  deps: TopicRoutingDependencies,
+): ShardRpcClient<DividedTopicShardCalls> {
+  const { links, model, shard, events } = deps;
   const open = (topicId: number): Topic => {
     const topic = model.catalog.byId(topicId);
     if (topic === undefined || topic.away !== undefined) throw topicMovedError(topic?.name ?? "");
@@ -55,6 +54,7 @@ export function serveDividedTopicShardCalls({
   };
   return links.offer<DividedTopicShardCalls>("topic parts", {
     known: async (_from, topicId, { bytes, ends }) => {
+      await awaitPrepared(deps, [topicId]);
       // If backpressure is delaying earlier publishes, wait behind them, so that the duplicate
       // check sees their ids.
       const backpressure = shard.backpressure();
@@ -73,7 +73,10 @@ export function serveDividedTopicShardCalls({
         return model.changes.originOf(ref, bytes.subarray(ends[at - 1] ?? 0, end));
       });
     },
-    unknownIds: (_from, topicId, ids) => model.changes.unknownIds(open(topicId).ref, ids),
+    unknownIds: async (_from, topicId, ids) => {
+      await awaitPrepared(deps, [topicId]);
+      return model.changes.unknownIds(open(topicId).ref, ids);
+    },
     groups: (_from, topicId) => {
       const shared = [...model.groups.of(open(topicId)).values()].filter((each) => !each.ephemeral);
       return new Map(shared.map(({ name, id, moves }) => [name, { id, moves }]));

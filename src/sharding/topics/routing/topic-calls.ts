@@ -9,6 +9,7 @@ import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/de
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { EventsService, NamespaceEventsApi } from "../../../engine/events/events-service.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
+import { awaitPrepared } from "./await-prepared.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
 
 /**
@@ -38,6 +39,15 @@ interface Calls {
   route(scope: TopicCallTarget | number, name: TopicCallName, args: readonly unknown[]): unknown;
   counts(): ReturnType<EventsService["counts"]>;
 }
+
+/** The calls that report events of all topics if they name none. Statistics never wait. */
+const listings = new Set<TopicCallName>([
+  "listTopics",
+  "listGroups",
+  "getGroup",
+  "listPartitions",
+  "schedulerStatus",
+]);
 
 export class TopicCallDispatcher {
   /** The events API that routes to all shards. Only the meta shard has it. */
@@ -105,9 +115,14 @@ export class TopicCallDispatcher {
     const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];
     const answered =
       name === "settleEncoded" ? decodeUnverifiedTopicPartition(args[0] as string) : undefined;
-    const ids = answered
-      ? [answered.topicId]
-      : eventOperationByName(name).topics(args).flatMap(idOf);
+    const named = eventOperationByName(name).topics(args);
+    if (named.length === 0 && listings.has(name)) {
+      const shown = Array.from(model.catalog.topicsIn(namespaceId))
+        .filter((topic) => events.scope.isVisible?.(topic.name) !== false)
+        .map(({ id }) => id);
+      return awaitPrepared(this.#deps, shown)?.then(run) ?? run();
+    }
+    const ids = answered ? [answered.topicId] : named.flatMap(idOf);
     return heldTopics.whenFree(ids, run);
   }
 

@@ -19,6 +19,7 @@ import type {
 import type { EventPollOptions } from "../../../engine/events/event-poll.ts";
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import type { EventsService, NamespaceEventsApi } from "../../../engine/events/events-service.ts";
+import { awaitPrepared } from "../routing/await-prepared.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 
 /** The maximum bytes of events in flight to one subscriber. */
@@ -116,8 +117,15 @@ export class TopicStreamService {
     this.service = links.offer<TopicStreamCalls>("topic streams", {
       subscribe: (from, address, options) => this.#subscribe(from, address, options),
       order: (_from, id, order) => this.#hosted.get(id)?.order?.(order),
-      take: (_from, address, options) => this.#take(address, options),
-      replay: (_from, address, options) => this.#replay(address, options),
+      take: (_from, address, options) => {
+        const take = () => this.#take(address, options);
+        // A poll that waits is like a subscription: it gets the events when they arrive.
+        return options.waitMs > 0 ? take() : this.#afterPrepared(address, options.topic, take);
+      },
+      replay: (_from, address, options) => {
+        const read = () => this.#replay(address, options);
+        return options === undefined ? read() : this.#afterPrepared(address, options.topic, read);
+      },
       watch: (_from, id, topicId) => this.#watch(id, topicId),
       end: (_from, id) => this.#end(id),
       news: (_from, id, message) => this.#listeners.get(id)?.hear(message),
@@ -155,6 +163,25 @@ export class TopicStreamService {
   #eventsOf({ namespaceId }: TopicStreamAddress, topic: string): EventsService {
     this.#deps.model.catalog.findOpen(topicRef(namespaceId, topic));
     return this.#deps.events.inNamespace(() => namespaceId);
+  }
+
+  /** Begins a stream after the prepared transactions. It is empty if it ends before that. */
+  async #afterPrepared<T>(
+    { id, namespaceId }: TopicStreamAddress,
+    name: string,
+    begin: () => Promise<T>,
+  ): Promise<T | []> {
+    const topic = this.#deps.model.catalog.find(topicRef(namespaceId, name));
+    const finished = topic && awaitPrepared(this.#deps, [topic.id]);
+    if (finished === undefined) return begin();
+    let isEnded = false;
+    this.#hosted.set(id, { end: () => void (isEnded = true) });
+    try {
+      await finished;
+    } finally {
+      if (!isEnded) this.#hosted.delete(id);
+    }
+    return isEnded ? [] : begin();
   }
 
   async #subscribe(from: number, ...[place, options]: Parameters<TopicStreamCalls["subscribe"]>) {
