@@ -100,9 +100,9 @@ export class KeyLockTable {
     return this.#enqueue(nameSet, request.isWrite, this.#earlier(request));
   }
 
-  /** Resolves when all locks that exist now are released. It does not delay later ones. */
-  async whenReleased(): Promise<void> {
-    const barrier = this.#enqueue(new Set(), false, new Set(this.#entries));
+  /** Resolves when these locks, by default all, are released. It does not delay later ones. */
+  async whenReleased(locks: Iterable<KeyLock> = this.#entries): Promise<void> {
+    const barrier = this.#enqueue(new Set(), false, new Set(locks as Iterable<Entry>));
     barrier.release();
     await barrier.granted;
   }

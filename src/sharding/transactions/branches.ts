@@ -225,7 +225,7 @@ export class TransactionBranchServer {
 }
 
 async function operate(
-  { routes, shard }: TransactionBranchDependencies,
+  { routes, shard, locks, prepared }: TransactionBranchDependencies,
   branch: TransactionBranch,
   request: KeyOperationRequest,
 ): Promise<unknown> {
@@ -234,6 +234,9 @@ async function operate(
   const ready =
     routes.whenVersion(request.version) ?? (request.isWrite ? session.room(namespace) : undefined);
   if (ready !== undefined) await ready;
+  // A scan locks nothing, but must find the keys of a transaction that has committed elsewhere.
+  if (name === "slice" && request.transaction === undefined)
+    await locks.whenReleased(prepared.writeLocks.filter(({ names }) => names?.length !== 0));
   if (session.namespaceName !== namespace) session.enterNamespace(namespace);
   session.assumed = request.assumed;
   const reserved = waitForReservedMap(shard, session, request);

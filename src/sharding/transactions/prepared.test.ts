@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { TestContext } from "node:test";
 import { closedReply } from "../../../test/support/pipe-client.ts";
+import { PreparedTransactionStore } from "./prepared.ts";
 
 /**
  * Shard 2 has prepared a write of its key. Shard 1, the commit-point shard, is paused before it
@@ -46,4 +47,16 @@ test("a prepared transaction finishes without its coordinator", async (t) => {
   all.kill(0);
   all.processes[1]?.clock.resume();
   assert.deepEqual(await all.until(all.connect(2).call(`MGET ${b} ${c}`)), ["1", "1"]);
+});
+
+test("a scan finds the keys of a committed transaction that a shard has yet to finish", async (t) => {
+  const { all, b, c, commit } = await inDoubt(t);
+  const finish = t.mock.method(PreparedTransactionStore.prototype, "finish", () => undefined);
+  all.processes[1]?.clock.resume();
+  assert.equal(await all.until(commit), "OK");
+  finish.mock.restore();
+  const scan = all.connect(0).call("SCAN 0");
+  await all.settle();
+  assert.equal(await all.connect(2).call(`DEL ${all.keyOn(2, "other")}`), "0");
+  assert.deepEqual(await all.until(scan, 100), ["0", [b, c].sort()]);
 });
