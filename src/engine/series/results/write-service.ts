@@ -251,7 +251,8 @@ export class SeriesWriteService {
     const source = this.#source(request);
     for (let at = 0; at < source.bytes.length;) {
       // Each slice needs its own batch, because none is committed until the operation ends.
-      const body = { source, batch: new WriteBatchBuilder(), isOver: () => false, isStrict: false };
+      const batch = new WriteBatchBuilder(source.bytes.length - at);
+      const body = { source, batch, isOver: () => false, isStrict: false };
       at = this.#writeSlice(tx, body, at);
     }
     return source.report;
@@ -261,11 +262,11 @@ export class SeriesWriteService {
    * Like writeIn(), for a later operation. The database is looked up now, so the lines cannot reach
    * one that was created after the caller's permissions were checked.
    */
-  prepare(request: LineWriteRequest): (tx: Transaction) => WriteReport {
+  prepare(request: LineWriteRequest): (tx: Transaction, lines: Uint8Array) => WriteReport {
     const target = this.#source(request);
-    return (tx) => {
+    return (tx, lines) => {
       this.#checkStillExists(target);
-      return this.writeIn(tx, request);
+      return this.writeIn(tx, { ...request, lines });
     };
   }
 

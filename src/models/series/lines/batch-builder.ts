@@ -7,9 +7,10 @@ import { fieldTypeCodes } from "../columns/field-type.ts";
 import { REPLACEMENT_MARKER_ID } from "./replacement-marker.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-/** The initial capacities. The arrays double when they are full. */
-const INITIAL_ROWS = 1024;
-const INITIAL_FIELDS = 8192;
+/** These give the initial capacities. The arrays double when they are full. */
+const INITIAL_ROWS_MAX = 1024;
+const FIELDS_PER_ROW = 8;
+const BYTES_PER_ROW = 128;
 
 /** The series and time of a row. */
 export interface RowSeriesAndTime {
@@ -25,19 +26,33 @@ export class WriteBatchBuilder implements WriteBatch {
   rows = 0;
   /** The number of field values, including those of the unfinished row. */
   fields = 0;
-  measurementIds = new Uint32Array(INITIAL_ROWS);
-  seriesIds = new Uint32Array(INITIAL_ROWS);
-  seconds = new Float64Array(INITIAL_ROWS);
-  nanos = new Float64Array(INITIAL_ROWS);
-  fieldStart = new Uint32Array(INITIAL_ROWS + 1);
-  fieldIds = new Uint16Array(INITIAL_FIELDS);
-  fieldTypes = new Uint8Array(INITIAL_FIELDS);
-  values = new Float64Array(INITIAL_FIELDS);
+  measurementIds: Uint32Array;
+  seriesIds: Uint32Array;
+  seconds: Float64Array;
+  nanos: Float64Array;
+  fieldStart: Uint32Array;
+  fieldIds: Uint16Array;
+  fieldTypes: Uint8Array;
+  values: Float64Array;
   readonly texts: string[] = [];
   readonly bigs = new Map<number, bigint>();
   /** The capacity of the field arrays. */
-  #fieldsMax = INITIAL_FIELDS;
+  #fieldsMax: number;
   #replacesPoints = false;
+
+  /** A batch for one body is sized by it, because a transaction may keep thousands of them. */
+  constructor(bodyBytes = Infinity) {
+    const rows = Math.min(INITIAL_ROWS_MAX, 1 + Math.floor(bodyBytes / BYTES_PER_ROW));
+    this.measurementIds = new Uint32Array(rows);
+    this.seriesIds = new Uint32Array(rows);
+    this.seconds = new Float64Array(rows);
+    this.nanos = new Float64Array(rows);
+    this.fieldStart = new Uint32Array(rows + 1);
+    this.#fieldsMax = rows * FIELDS_PER_ROW;
+    this.fieldIds = new Uint16Array(this.#fieldsMax);
+    this.fieldTypes = new Uint8Array(this.#fieldsMax);
+    this.values = new Float64Array(this.#fieldsMax);
+  }
 
   /**
    * Empties the batch and assigns it to a retention policy. With `replacesPoints`, each row gets the
