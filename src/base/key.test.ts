@@ -87,7 +87,7 @@ test("keyFromBytes() reads a part of a larger buffer", () => {
 });
 
 test("joinKey() concatenates short and long keys", () => {
-  for (const rest of ["", "a", "\x00\xff", "long ".repeat(40)]) {
+  for (const rest of ["", "a", "\x00\xff", "b".repeat(29), "c".repeat(30), "long ".repeat(40)]) {
     assert.equal(joinKey("K\x01\xfe", rest), `K\x01\xfe${rest}`);
   }
 });

@@ -7,7 +7,7 @@
  * FoundationDB's tuple layer uses the same trick).
  */
 import { assert } from "./assert.ts";
-import { decodeLatin1 } from "./buffer-view.ts";
+import { charCodeList, decodeLatin1, SHORT_STRING_LENGTH_MAX } from "./buffer-view.ts";
 
 /** A binary string with one character per byte, which sorts in byte order. */
 export type Key = string;
@@ -117,6 +117,12 @@ export function joinKey(prefix: Key, rest: Key): Key {
   const { length } = prefix;
   const end = length + rest.length;
   if (end > joined.length) return prefix + rest;
+  if (end <= SHORT_STRING_LENGTH_MAX) {
+    const codes = charCodeList(end);
+    for (let at = 0; at < length; at++) codes[at] = prefix.charCodeAt(at) & 0xff;
+    for (let at = length; at < end; at++) codes[at] = rest.charCodeAt(at - length) & 0xff;
+    return String.fromCharCode(...codes);
+  }
   for (let at = 0; at < length; at++) joined[at] = prefix.charCodeAt(at);
   for (let at = length; at < end; at++) joined[at] = rest.charCodeAt(at - length);
   return decodeLatin1(joined, 0, end);
