@@ -105,9 +105,7 @@ export class CollectionKeyHandle {
     this.#id = header === undefined ? keys.watcher.newId() : collectionIdFromHeader(header);
     this.prefix = keys.space.elements + this.#id;
     this.count = header === undefined ? 0 : elementCountFromHeader(header);
-    this.state = header
-      ? asBuffer(header).subarray(headerBodyOffset(header) + COLLECTION_HEADER_BYTES)
-      : noBytes;
+    this.state = header === undefined ? noBytes : stateFromHeader(header);
   }
 
   get isNew(): boolean {
@@ -151,7 +149,7 @@ export class CollectionKeyHandle {
       const bodyBytes = COLLECTION_HEADER_BYTES + state.length;
       const row = putHeaderReturningRow(tx, keys, { key, type, expiry: "keep", before, bodyBytes });
       writeCollectionCountAndId(row, count, this.#id);
-      row.set(state, row.length - state.length);
+      if (state.length > 0) row.set(state, row.length - state.length);
       this.#header = row;
       // If removing elements enlarged the header, use reserved space, so that removals work on a
       // full disk.
@@ -166,4 +164,9 @@ export class CollectionKeyHandle {
     if (event !== undefined) notifyKeyChanged(tx, keys, { event, key });
     if (!stays) notifyKeyChanged(tx, keys, { event: "del", key });
   }
+}
+
+function stateFromHeader(header: Uint8Array): Buffer {
+  const start = headerBodyOffset(header) + COLLECTION_HEADER_BYTES;
+  return start < header.length ? asBuffer(header).subarray(start) : noBytes;
 }

@@ -195,7 +195,10 @@ export function setHashFields(
   keys: KeyOperationContext,
   request: HashFieldsRequest,
 ): number {
-  return finishSteps(setHashFieldsInSteps(tx, keys, request));
+  // This does not call setHashFieldsInSteps(), because generators are slow for a few fields.
+  const writer = new HashFieldWriter(tx, keys, request.key);
+  for (const field of request.fields) writer.set(field[0], field[1]);
+  return writer.finish();
 }
 
 export function* setHashFieldsInSteps(
@@ -203,28 +206,61 @@ export function* setHashFieldsInSteps(
   keys: KeyOperationContext,
   { key, fields }: HashFieldsRequest,
 ): Steps<number> {
-  const before = findHeaderWithConflictScope(tx, keys, { key, restsOn: "type" });
-  requireKeyType(before, keyTypeCodes.hash);
-  const prefix = fieldsPrefix(keys, key, before);
-  // For a new hash, detect repeated field names with a set, because there are no stored rows to
-  // look up.
-  const names = before === undefined && tx.assume === undefined ? new Set<Key>() : undefined;
+  const writer = new HashFieldWriter(tx, keys, key);
   const meter = new StepMeter();
-  let added = 0;
   for (const [name, value] of fields) {
-    const row = prefix + shortenLongName(name);
-    const isNew =
-      names === undefined ? !rowExistsEvenIfCorrupt(tx, row) : names.add(name).size > added;
-    tx.assume?.(row, isNew ? staysAbsent : staysPresent);
-    if (isNew) added++;
-    putField(tx, row, { name, value });
+    writer.set(name, value);
     if (meter.add(name.length + value.length)) yield;
   }
-  if (before === undefined || tx.assume === undefined || isHashWithId(before))
-    putCount(tx, keys, { key, before, added });
-  else if (added > 0) tx.modify(keys.space.header(key), (header) => withFields(header, added));
-  notifyKeyChanged(tx, keys, { event: "hset", key });
-  return added;
+  return writer.finish();
+}
+
+/** Writes the fields of one HSET, and then the header. */
+class HashFieldWriter {
+  readonly #tx: Transaction;
+  readonly #keys: KeyOperationContext;
+  readonly #key: Key;
+  readonly #before: Uint8Array | undefined;
+  readonly #prefix: Key;
+  /** Detects repeated field names in a new hash, which has no stored rows to look up. */
+  readonly #names: Set<Key> | undefined;
+  #added = 0;
+
+  constructor(tx: Transaction, keys: KeyOperationContext, key: Key) {
+    const before = findHeaderWithConflictScope(tx, keys, { key, restsOn: "type" });
+    requireKeyType(before, keyTypeCodes.hash);
+    this.#tx = tx;
+    this.#keys = keys;
+    this.#key = key;
+    this.#before = before;
+    this.#prefix = fieldsPrefix(keys, key, before);
+    this.#names = before === undefined && tx.assume === undefined ? new Set() : undefined;
+  }
+
+  set(name: Key, value: Uint8Array): void {
+    const tx = this.#tx;
+    const names = this.#names;
+    const row = this.#prefix + shortenLongName(name);
+    const isNew =
+      names === undefined ? !rowExistsEvenIfCorrupt(tx, row) : names.add(name).size > this.#added;
+    tx.assume?.(row, isNew ? staysAbsent : staysPresent);
+    if (isNew) this.#added++;
+    putField(tx, row, { name, value });
+  }
+
+  /** Returns the number of new fields. */
+  finish(): number {
+    const tx = this.#tx;
+    const keys = this.#keys;
+    const key = this.#key;
+    const before = this.#before;
+    const added = this.#added;
+    if (before === undefined || tx.assume === undefined || isHashWithId(before))
+      putCount(tx, keys, { key, before, added });
+    else if (added > 0) tx.modify(keys.space.header(key), (header) => withFields(header, added));
+    notifyKeyChanged(tx, keys, { event: "hset", key });
+    return added;
+  }
 }
 
 /** Implements HSETNX. Returns whether the field was stored. */

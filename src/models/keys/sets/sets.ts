@@ -40,7 +40,12 @@ function openSet(tx: Transaction, keys: KeyOperationContext, key: Key): MemberSe
 
 /** Implements SADD. Returns the number of new members. */
 export function addToSet(tx: Transaction, keys: KeyOperationContext, change: Members): number {
-  return finishSteps(addToSetInSteps(tx, keys, change));
+  // This does not call addToSetInSteps(), because generators are slow for a few members.
+  const set = openSet(tx, keys, change.key);
+  let added = 0;
+  for (const member of change.members) if (set.add(tx, member)) added++;
+  if (added > 0) set.collection.save(tx, "sadd");
+  return added;
 }
 
 export function* addToSetInSteps(
