@@ -342,12 +342,13 @@ export class Shard {
     const applied = tx.takeAppliedHooks();
     const durable = tx.takeDurableHooks();
     if (wrote) {
-      this.#commits.open.addHooks(durable);
+      // Most operations have no hooks, and even a loop over none allocates an iterator.
+      if (durable.length > 0) this.#commits.open.addHooks(durable);
       this.#commits.wrote();
       this.pauses.noteWrite();
     }
     this.traceWait(activeRecordingSpan());
-    for (const hook of applied) hook();
+    if (applied.length > 0) for (const hook of applied) hook();
     if (!wrote) this.#whenTipDurable(durable);
     return result;
   }

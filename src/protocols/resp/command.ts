@@ -30,6 +30,7 @@ import type { Session, TransactionControl } from "../../engine/sessions/session.
 import type { KeyStepRunner } from "../../sharding/keys/deferred-steps.ts";
 import type { ShardingRuntime } from "../../sharding/sharding-runtime.ts";
 import type { Clock } from "../../ports/clock.ts";
+import type { Scheduler } from "../../ports/scheduler.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
@@ -315,6 +316,7 @@ export interface RespEngine extends CommandItemLimitOptions {
 export interface RespServer {
   readonly engine: RespEngine;
   readonly clock: Clock;
+  readonly scheduler: Scheduler;
   readonly table: CommandLookup;
   /** All commands that ACL rules can refer to, even if this listener serves only a subset. */
   readonly allCommands: CommandLookup;

@@ -5,6 +5,8 @@ import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { AccessDenialLog } from "../../engine/auth/access-log.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
+import type { Scheduler } from "../../ports/scheduler.ts";
 import { ClientRegistry } from "../clients.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { CommandLookup, RespClient, RespEngine, RespServer } from "./command.ts";
@@ -15,7 +17,7 @@ import { PubSubMessageEncoder } from "./subscriptions.ts";
 const CLIENTS_MAX = 10_000;
 
 type Defaulted = "allCommands" | "clients" | "clientsMax" | "cpuUsage" | "redirects" | "routing";
-type Derived = "accessLog" | "startedAt" | "host" | "port" | "isClosing";
+type Derived = "accessLog" | "startedAt" | "host" | "port" | "isClosing" | "scheduler";
 
 /**
  * The options of a listener. `allCommands` and `clients` may be omitted if it is the only listener.
@@ -26,6 +28,7 @@ export interface RespServerOptions
 export class RespServerState implements RespServer {
   readonly engine: RespEngine;
   readonly clock: Clock;
+  readonly scheduler: Scheduler;
   readonly table: CommandLookup;
   readonly allCommands: CommandLookup;
   readonly onFault: RespServerOptions["onFault"];
@@ -55,6 +58,7 @@ export class RespServerState implements RespServer {
     this.engine = options.engine;
     this.accessLog = options.engine.users.denials;
     this.clock = options.clock;
+    this.scheduler = schedulerOf(options.clock);
     this.documentForm = options.documentForm;
     this.clients = options.clients ?? new ClientRegistry(options.clock, options.engine.users);
     options.engine.keyspaceEvents.pause = this.clients.pause;

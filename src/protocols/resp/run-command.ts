@@ -2,7 +2,6 @@
  * Runs a command that has passed its checks, directly or from a MULTI queue. It also updates
  * statistics, MONITOR and client tracking, which cost almost nothing while they are unused.
  */
-import { schedulerOf } from "../../ports/scheduler.ts";
 import { ClientWork } from "../client-work.ts";
 import { findMissingKeys, notifyKeyMisses } from "./missed-keys.ts";
 import type { CommandWithStats, RespClient, ParsedCommand } from "./command.ts";
@@ -18,7 +17,7 @@ export function runCommand(
 ): void | Promise<void> {
   const { spec, args, run } = command;
   // A script or EXEC may have waited for a lock, a flush or another shard since it was admitted.
-  const scheduler = schedulerOf(client.server.clock);
+  const { scheduler } = client.server;
   if (scheduler.isUnnamed) scheduler.enter(new ClientWork(client));
   const notifiesMisses = client.server.engine.keyspaceEvents.publishesMisses && run === undefined;
   const missed = notifiesMisses ? findMissingKeys(client, spec, args) : undefined;

@@ -261,9 +261,13 @@ export function waitForSlicedWrites(
   client: RespClient,
   command: ParsedCommand,
 ): Promise<void> | undefined {
+  const { slicedWriter, context } = client.session;
+  return slicedWriter.isIdle || !context.isAutocommit ? undefined : waitForKeys(client, command);
+}
+
+function waitForKeys(client: RespClient, command: ParsedCommand): Promise<void> | undefined {
   const { session, queue } = client;
   const { slicedWriter, context } = session;
-  if (slicedWriter.isIdle || !context.isAutocommit) return undefined;
   const space = tryOrUndefined(() => session.keys().space);
   if (space === undefined || comparedInSlices.delete(command)) return undefined;
   const commands = command.spec.name === "exec" ? (queue?.commands ?? []) : [command];
