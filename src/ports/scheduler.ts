@@ -134,7 +134,7 @@ export class Scheduler {
 
   /** Whether requests have used up this turn, so that a pipeline must be admitted again. */
   areRequestsOver(now: number): boolean {
-    return this.#mustRequestsWait || now - (this.#requestsSince ?? now) >= REQUESTS_MS;
+    return this.#mustRequestsWait() || now - (this.#requestsSince ?? now) >= REQUESTS_MS;
   }
 
   /** While requests are held, none begins. Urgent work and running requests continue. */
@@ -267,7 +267,7 @@ export class Scheduler {
   readonly #turn = (): void => {
     this.#isTurnPlanned = false;
     this.#requestsSince = undefined;
-    if (!this.#hasWaiters) return;
+    if (!this.#hasWaiters()) return;
     const now = this.#clock.monotonic();
     if (this.#freeTurns-- > 0 && now < this.#freeUntil) return this.#planTurn();
     this.#runRequests(now, this.#requests.size);
@@ -297,7 +297,7 @@ export class Scheduler {
     this.#freeUntil = now + FREE_TURNS.ms;
     if (now - since >= LONG_SLICE_MS) this.#yieldsUntil = now + (now - since) / 2;
     this.#requestsSince = undefined;
-    if (this.#hasWaiters) this.#planTurn();
+    if (this.#hasWaiters()) this.#planTurn();
   }
 
   #yieldToUrgentWrite(now: number): void {
@@ -318,24 +318,24 @@ export class Scheduler {
     void write.ended.then(resume);
   }
 
-  get #hasWaiters(): boolean {
+  #hasWaiters(): boolean {
     const requests = this.#areRequestsHeld ? 0 : this.#requests.size;
-    const slices = this.#yieldTimer === undefined ? this.#longRequests + this.#upkeep.size : 0;
+    const slices = this.#yieldTimer === undefined ? this.#longRequests() + this.#upkeep.size : 0;
     return requests + slices > 0;
   }
 
-  get #longRequests(): number {
+  #longRequests(): number {
     return this.#young.size + this.#long.size + this.#serial.size;
   }
 
-  get #mustRequestsWait(): boolean {
+  #mustRequestsWait(): boolean {
     if (this.#areRequestsHeld) return true;
-    return this.#longRequests >= WAITING_IN_SHORTAGE_MAX && this.#memory?.isShort === true;
+    return this.#longRequests() >= WAITING_IN_SHORTAGE_MAX && this.#memory?.isShort === true;
   }
 
   /** Moves the waiting long requests to the queues that the state of the memory calls for. */
   #sortWaiters(): void {
-    const count = this.#longRequests;
+    const count = this.#longRequests();
     const isCrowded = count > ROTATING_UNDER_PRESSURE_MAX && this.#memory?.isHigh === true;
     const isShort = isCrowded || (count > 0 && this.#memory?.isShort === true);
     for (const queue of isShort ? [this.#young, this.#long] : [this.#serial]) {

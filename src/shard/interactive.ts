@@ -513,7 +513,7 @@ export class InteractiveTransaction implements Transaction {
       });
     };
     const { stager } = this.#host;
-    const stage = () => (this.#isStaged ? stager.run(this.#rows.stage(), finish) : finish());
+    const stage = () => (this.#isStaged() ? stager.run(this.#rows.stage(), finish) : finish());
     try {
       const prepared = this.holdsWrites ? undefined : this.#hooks.prepare(through !== undefined);
       return await (prepared === undefined ? stage() : stager.after(prepared, stage));
@@ -576,7 +576,7 @@ export class InteractiveTransaction implements Transaction {
     }
   }
 
-  get #isStaged(): boolean {
+  #isStaged(): boolean {
     return this.#rows.writeCount >= this.#stagedWritesMin && this.mayPause;
   }
 

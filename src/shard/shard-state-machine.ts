@@ -54,14 +54,14 @@ export class ShardStateMachine {
 
   /** Whether operations that write nothing can run. */
   get canRunReads(): boolean {
-    return !this.#isClosingOrClosed && !this.#derivedIsStale;
+    return !this.#isClosingOrClosed() && !this.#derivedIsStale;
   }
 
   get isClosed(): boolean {
     return this.#state === "closed";
   }
 
-  get #isClosingOrClosed(): boolean {
+  #isClosingOrClosed(): boolean {
     return this.#state === "closing" || this.#state === "closed";
   }
 
@@ -73,12 +73,12 @@ export class ShardStateMachine {
    * Throws CLOSED after close(). A read-only shard counts as open, because it can still be read.
    */
   checkOpen(): void {
-    if (this.#isClosingOrClosed) this.refuse();
+    if (this.#isClosingOrClosed()) this.refuse();
   }
 
   /** Throws the error that explains why the shard rejects an operation. */
   refuse(cause = this.cause): never {
-    if (cause === undefined || this.#isClosingOrClosed) {
+    if (cause === undefined || this.#isClosingOrClosed()) {
       throw closedError();
     }
     this.#options.onRefused?.();

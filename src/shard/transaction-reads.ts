@@ -191,7 +191,7 @@ export class TransactionReadTracker implements ReadSet {
   assume(key: Key, assumption: RowPrecondition): number {
     this.#addToGroup(key, assumption);
     this.#comparison?.add(key);
-    return this.#assumptionCount - 1;
+    return this.#assumptionCount() - 1;
   }
 
   /**
@@ -204,7 +204,7 @@ export class TransactionReadTracker implements ReadSet {
     conditions[index % GROUP_ASSUMPTIONS] = { holds: (row) => !isChecked || condition.holds(row) };
   }
 
-  get #assumptionCount(): number {
+  #assumptionCount(): number {
     const groups = this.#assumptionGroups;
     return Math.max(0, groups.length - 1) * GROUP_ASSUMPTIONS + (groups.at(-1)?.keys.length ?? 0);
   }
@@ -235,7 +235,7 @@ export class TransactionReadTracker implements ReadSet {
 
   /** Leaves out the rows that nobody has written, because reading many again takes long. */
   #doubtfulAssumptions(): readonly (readonly [Key, RowPrecondition])[] {
-    const isAll = !this.#hasFullHistory || this.#assumptionCount <= FEW_ASSUMPTIONS;
+    const isAll = !this.#hasFullHistory || this.#assumptionCount() <= FEW_ASSUMPTIONS;
     const doubtful: (readonly [Key, RowPrecondition])[] = [];
     for (const group of this.#assumptionGroups) {
       const written = isAll ? undefined : this.#writtenKeys(group);

@@ -48,13 +48,13 @@ export class CacheWriterQueue implements CacheWriters {
   }
 
   get delaysWriters(): boolean {
-    return this.#count > 0 || this.#isServing || this.#isOverrun;
+    return this.#count > 0 || this.#isServing || this.#isOverrun();
   }
 
   admit(namespace: string | undefined): Promise<void> | undefined {
     const { shard, hasCaches } = this.#deps;
     let room: Promise<void> | undefined;
-    const isOpen = !this.#isServing && this.#queue.size === 0 && !this.#isOverrun;
+    const isOpen = !this.#isServing && this.#queue.size === 0 && !this.#isOverrun();
     if (isOpen && this.#cacheToWaitFor(namespace) === undefined) {
       room = shard.roomWithoutCaches();
       if (room === undefined || !hasCaches()) return room;
@@ -97,13 +97,13 @@ export class CacheWriterQueue implements CacheWriters {
   }
 
   get #canServe(): boolean {
-    if (this.#isOverrun) return false;
+    if (this.#isOverrun()) return false;
     return this.#queue.size > 0 || [...this.#parked.keys()].some((it) => !this.#isBehind(it));
   }
 
   /** Returns the oldest writer that may write now. */
   #take(): Writer | undefined {
-    if (this.#isOverrun) return undefined;
+    if (this.#isOverrun()) return undefined;
     for (const [cache, writers] of this.#parked) {
       if (this.#isBehind(cache)) continue;
       if (writers.size === 1) this.#parked.delete(cache);
@@ -126,7 +126,7 @@ export class CacheWriterQueue implements CacheWriters {
     return cache && (this.#isBehind(cache) || this.#parked.has(cache)) ? cache : undefined;
   }
 
-  get #isOverrun(): boolean {
+  #isOverrun(): boolean {
     if (this.#overrun.size === 0) return false;
     for (const cache of this.#overrun) if (!this.#isBehind(cache)) this.#overrun.delete(cache);
     return this.#overrun.size > 0;

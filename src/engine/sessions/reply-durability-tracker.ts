@@ -36,15 +36,15 @@ export class ReplyDurabilityTracker {
 
   /** The state that the session sees. It is valid only in this tick of the event loop. */
   view(): ReadView {
-    return this.#seesTip ? this.newestView() : this.#shard.current;
+    return this.#seesTip() ? this.newestView() : this.#shard.current;
   }
 
   /** Returns a snapshot of the state that view() has returned in this tick. */
   snapshot(): Snapshot {
-    return this.#seesTip ? this.#shard.tipSnapshot() : this.#shard.snapshot();
+    return this.#seesTip() ? this.#shard.tipSnapshot() : this.#shard.snapshot();
   }
 
-  get #seesTip(): boolean {
+  #seesTip(): boolean {
     return this.#awaited?.state === "pending" || this.#revealed?.state === "pending";
   }
 
@@ -58,7 +58,7 @@ export class ReplyDurabilityTracker {
   seeNewest(): void {
     const newest = this.#shard.pending;
     // A failed write is kept until it is reported, because later replies depend on it.
-    if (newest === this.#awaited || this.#hasUnreportedLoss) return;
+    if (newest === this.#awaited || this.#hasUnreportedLoss()) return;
     this.#awaited = newest;
     this.#isReported = false;
   }
@@ -87,7 +87,9 @@ export class ReplyDurabilityTracker {
   /** Whether a reply must wait for writes to become durable, or report that one failed. */
   get pending(): boolean {
     return (
-      this.#awaited?.state === "pending" || this.#hasUnreportedLoss || this.#confirmed !== undefined
+      this.#awaited?.state === "pending" ||
+      this.#hasUnreportedLoss() ||
+      this.#confirmed !== undefined
     );
   }
 
@@ -114,7 +116,7 @@ export class ReplyDurabilityTracker {
     return confirmed === undefined ? awaited.settled : awaited.settled.then(() => confirmed);
   }
 
-  get #hasUnreportedLoss(): boolean {
+  #hasUnreportedLoss(): boolean {
     return this.#awaited?.state === "lost" && !this.#isReported;
   }
 }
