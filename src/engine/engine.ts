@@ -11,8 +11,10 @@ import type { Shard } from "../shard/shard.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { DocumentService } from "./documents/document-service.ts";
-import { localPublishesOf } from "./library/local-publishes.ts";
-import type { QueuedPublish } from "./library/local-publishes.ts";
+import type { TopicName } from "../models/events/topic-holds.ts";
+import { DeferredCommands } from "./library/deferred-commands.ts";
+import { SlicedCalls } from "./library/sliced-calls.ts";
+import type { SlicedCall } from "./library/sliced-calls.ts";
 import { AtomicEventChange } from "./events/atomic-event-change.ts";
 import type { AtomicEventChangeRequest } from "./events/atomic-event-change.ts";
 import type { NamespaceEventsApi } from "./events/events-service.ts";
@@ -329,14 +331,23 @@ export class Engine implements SliceableDatabase, StatsSource {
     return new AtomicEventChange(this.#model, request, () => this.#deps.clock.now());
   }
 
-  queuePublish(transaction: InteractiveTransaction, publish: QueuedPublish): void {
-    const publishes = localPublishesOf(
-      { model: this.#model, clock: this.#deps.clock },
-      transaction,
-    );
-    // Any Redis command may defer a change of events to the commit.
-    publishes.endGroupsAfterOtherWrite();
-    publishes.add(publish);
+  /** Returns an operation that may throw LongCommitError, for a command outside of a transaction. */
+  slicedEventCall<T>(topic: TopicName, call: SlicedCall<T>): (tx: Transaction) => T {
+    const sliced = new SlicedCalls<T>({
+      model: this.#model,
+      clock: this.#deps.clock,
+      topics: () => [topic],
+      // This waits for exclusive transactions and the disk. A "request" would wait for itself.
+      beforeCommit: () => this.#shard.backpressure("due"),
+    });
+    sliced.add(call);
+    return (tx) => sliced.apply(tx, 0);
+  }
+
+  deferredCommands(transaction: InteractiveTransaction): DeferredCommands {
+    // With several shards, BEGIN uses the coordinator. What remains is EXEC, which must not pause.
+    const deps = { model: this.#model, clock: this.#deps.clock, mayPause: !this.shards };
+    return DeferredCommands.of(deps, transaction);
   }
 
   /** Throws INVALID_ARGUMENT unless the event can be published. */

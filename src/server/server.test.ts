@@ -71,7 +71,11 @@ class FakeEngine implements ServerEngine {
     throw new Error("Not used");
   }
 
-  queuePublish(): never {
+  slicedEventCall(): never {
+    throw new Error("Not used");
+  }
+
+  deferredCommands(): never {
     throw new Error("Not used");
   }
 

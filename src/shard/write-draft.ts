@@ -91,6 +91,10 @@ export class WriteDraft implements ReadView {
     return this.#valid.has(this);
   }
 
+  get droppedParts(): number {
+    return this.#dropped.length;
+  }
+
   /** The error of an operation with the same writes, if they exceed its limit. */
   get sizeError(): CronosError | undefined {
     const { bytesMax } = this.#deps;

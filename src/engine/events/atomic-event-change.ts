@@ -93,31 +93,47 @@ export class AtomicEventChange implements CommitPreparation {
     return at === undefined ? events.cancel(selector) : events.reschedule(selector, at);
   }
 
+  /** Works like apply(), in steps between which a sliced commit can pause. */
+  *steps(tx: Transaction): Steps<number> {
+    const isWhole = this.#topic?.isWhole === true;
+    return (isWhole ? yield* this.applyInSteps(tx) : undefined) ?? this.apply(tx);
+  }
+
   /**
    * Applies a large change that has no useful draft, usually because earlier calls of the commit have
-   * changed the same events. Otherwise, or if it fails, it returns undefined and changes nothing.
+   * changed the same events, or whose draft a full disk may refuse. Otherwise, or if it fails, it
+   * returns undefined and changes nothing.
    */
   *applyInSteps(tx: Transaction): Steps<number | undefined> {
     const { changes } = this.#model;
-    if (this.#sizeError !== undefined || !this.isNeeded) return undefined;
+    // If others have cancelled the events, the change is small by now, but its draft is not.
+    const isLarge = this.#prepared !== undefined || this.isNeeded;
+    if (this.#sizeError !== undefined || !isLarge) return undefined;
     const isMostlyKnown = this.#publishedEvents - this.#publishedAtDraft <= UNDRAFTED_EVENTS_MAX;
-    if (isMostlyKnown && this.#prepared && changes.preparer.isUseful(tx, this.#prepared))
-      return undefined;
+    const isUseful =
+      isMostlyKnown &&
+      this.#prepared !== undefined &&
+      changes.preparer.isUseful(tx, this.#prepared);
+    if (isUseful && !changes.preparer.isDiskFull) return undefined;
     const result = { count: 0 };
     const isApplied = yield* tryToApply(
       tx,
       { bytesMax: Infinity },
-      this.#changeInSteps(tx, result),
+      this.#changeInSteps(tx, result, isUseful),
     );
     return isApplied ? result.count : undefined;
   }
 
-  *#changeInSteps(tx: Transaction, result: { count: number }): Steps<boolean> {
+  *#changeInSteps(tx: Transaction, result: { count: number }, triesDraft: boolean): Steps<boolean> {
     const { at } = this.#request;
     const change =
       at === undefined ? ({ kind: "cancel" } as const) : createRescheduleChange(at, tx.now);
     this.#model.catalog.findOpen(this.#selector.topic);
-    result.count = yield* this.#model.changes.changeInSteps(tx, this.#selector, change);
+    const drafted = triesDraft ? this.applyPrepared(tx) : undefined;
+    // The commit may run several times, and should not try a refused draft again.
+    if (triesDraft && drafted === undefined) this.release();
+    result.count =
+      drafted ?? (yield* this.#model.changes.changeInSteps(tx, this.#selector, change));
     return true;
   }
 
@@ -139,8 +155,11 @@ export class AtomicEventChange implements CommitPreparation {
 
   /** The number of events that the topic has ever got. */
   get #publishedEvents(): number {
-    const topic = tryOrUndefined(() => this.#model.catalog.find(this.#selector.topic));
-    return topic?.partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0) ?? 0;
+    return this.#topic?.partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0) ?? 0;
+  }
+
+  get #topic() {
+    return tryOrUndefined(() => this.#model.catalog.find(this.#selector.topic));
   }
 
   get #selector() {

@@ -32,7 +32,7 @@ export class LocalEventChanges {
   readonly #checks: ((tx: Transaction) => void)[] = [];
   #interleaved: InterleavedCalls | undefined;
   readonly #topics: TopicName[] = [];
-  readonly #sliced: SlicedCalls;
+  readonly #sliced: SlicedCalls<unknown>;
 
   constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
     this.#deps = deps;
@@ -60,7 +60,7 @@ export class LocalEventChanges {
     if (change.kind === "publish") this.#groups.addOtherPublish(change.event);
     if ("selector" in change) {
       const atomic = new AtomicEventChange(model, { ...change, namespaceId }, () => clock.now());
-      this.#atCommit((tx) => applyChange(tx, atomic), heldBytes);
+      this.#atCommit((tx) => atomic.steps(tx), heldBytes);
       return transaction.prepareCommit(atomic);
     }
     const apply = (tx: Transaction): void => {
@@ -83,7 +83,11 @@ export class LocalEventChanges {
     this.#atCommit((tx) => asOneStep(() => void batches.start(tx, batch)), heldBytes);
   }
 
-  readonly #atCommit = (call: SlicedCall, heldBytes: number, deliveryId?: string): void => {
+  readonly #atCommit = (
+    call: SlicedCall<unknown>,
+    heldBytes: number,
+    deliveryId?: string,
+  ): void => {
     const transaction = this.#transaction;
     const sliced = this.#sliced;
     const at = sliced.length;
@@ -150,8 +154,4 @@ function* applyWithOthers(
 ): Steps<boolean> {
   if (group.calls[0] === call) yield* group.apply(tx);
   return group.isApplied;
-}
-
-function* applyChange(tx: Transaction, change: AtomicEventChange): Steps<void> {
-  if ((yield* change.applyInSteps(tx)) === undefined) change.apply(tx);
 }

@@ -1,5 +1,4 @@
 /** Queues the publishes of an interactive transaction in groups, for its commit on this shard. */
-import { finishSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
@@ -53,8 +52,7 @@ export class LocalPublishes implements CommitPreparation {
   constructor(
     deps: ReplacementDraftDependencies,
     transaction: InteractiveTransaction,
-    atCommit: AtCommit = (call, bytes) =>
-      transaction.atCommit((tx) => finishSteps(call(tx)), bytes),
+    atCommit: AtCommit,
   ) {
     this.#atCommit = atCommit;
     this.#deps = deps;
@@ -160,16 +158,4 @@ export class LocalPublishes implements CommitPreparation {
       yield;
     }
   }
-}
-
-const byTransaction = new WeakMap<InteractiveTransaction, LocalPublishes>();
-
-export function localPublishesOf(
-  deps: ReplacementDraftDependencies,
-  transaction: InteractiveTransaction,
-): LocalPublishes {
-  let publishes = byTransaction.get(transaction);
-  if (publishes === undefined)
-    byTransaction.set(transaction, (publishes = new LocalPublishes(deps, transaction)));
-  return publishes;
 }

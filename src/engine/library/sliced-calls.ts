@@ -32,8 +32,10 @@ export interface SlicedCallsOptions {
   readonly clock: Clock;
   /** The topics that the calls name. */
   readonly topics: () => Iterable<TopicName>;
-  /** The transaction, unless it is already decided. */
+  /** The transaction, unless it is already decided or the call commits by itself. */
   readonly transaction?: InteractiveTransaction | undefined;
+  /** Without a transaction, this repeats the waits that precede the commit. */
+  readonly beforeCommit?: (() => Promise<void> | undefined) | undefined;
   /** Runs each step of the calls. */
   readonly aroundStep?: (<R>(step: () => R) => R) | undefined;
   /** Called before the first slice. */
@@ -143,7 +145,7 @@ export class SlicedCalls<T = void> {
         transaction?.keepPriority();
         return holds.during(tx, run);
       },
-      beforeCommit: () => transaction?.resumeCommit(),
+      beforeCommit: () => transaction?.resumeCommit() ?? this.#options.beforeCommit?.(),
       release: () => {
         this.#adopt = undefined;
         holds.release();

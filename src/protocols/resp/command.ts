@@ -13,7 +13,9 @@ import type {
   AtomicEventChange,
   AtomicEventChangeRequest,
 } from "../../engine/events/atomic-event-change.ts";
-import type { QueuedPublish } from "../../engine/library/local-publishes.ts";
+import type { DeferredCommands } from "../../engine/library/deferred-commands.ts";
+import type { SlicedCall } from "../../engine/library/sliced-calls.ts";
+import type { TopicName } from "../../models/events/topic-holds.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
@@ -292,8 +294,8 @@ export interface RespEngine extends CommandItemLimitOptions {
   /** Returns the event operations that run inside the transaction `tx`. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope;
   atomicEventChange(request: AtomicEventChangeRequest): AtomicEventChange;
-  /** Publishes the event when the transaction commits, together with its neighbours. */
-  queuePublish(transaction: InteractiveTransaction, publish: QueuedPublish): void;
+  slicedEventCall<T>(topic: TopicName, call: SlicedCall<T>): (tx: Transaction) => T;
+  deferredCommands(transaction: InteractiveTransaction): DeferredCommands;
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** Whether an event with this id would be a duplicate now. */

@@ -75,6 +75,8 @@ export const PREPARED_RUNS_MIN = 100;
 const PLANS_MAX = 3;
 /** The operation does the work of these parts in one step. */
 const OVERWRITTEN_PARTS_MAX = 32;
+/** Concurrent writes mostly drop the parts of single events. So many take about 100 ms. */
+export const DROPPED_PARTS_MAX = 10_000;
 
 export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   readonly shard: Shard;
@@ -177,9 +179,15 @@ export class ChangePreparer {
     }
   }
 
+  /** Whether apply() may refuse even a useful draft. */
+  get isDiskFull(): boolean {
+    return this.#deps.shard.cause?.code === "DISK_FULL";
+  }
+
   /** Returns whether the draft still saves the running operation most of its work. */
   isUseful(tx: Transaction, { draft, result: plan }: PreparedChange): boolean {
     if (this.#isRefusing || !this.#isCurrent(plan)) return false;
+    if (draft.droppedParts > DROPPED_PARTS_MAX) return false;
     return draft.isValidAfter(tx) && draft.overwrittenParts <= OVERWRITTEN_PARTS_MAX;
   }
 

@@ -32,7 +32,9 @@ import { ClientEventSubscriptions } from "../event-feeds.ts";
 import { errorReplyText, ReplyError, syntaxError, TransactionAbortError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
 import { defineCommands, isKeyword } from "./arguments.ts";
+import { writeEvents } from "./events.ts";
 
 /** The deliveries that the slow path ends between two pauses. */
 const SLICE_DELIVERIES = 1_000;
@@ -246,21 +248,35 @@ async function applyOutcomeAndWait(
  * longer in progress, because another consumer may repeat its work.
  */
 function applyOutcomeInTransaction(
-  { server, session }: RespClient,
+  client: RespClient,
   { ids, outcome }: DeliveryOutcomeRequest,
   reply: ReplyWriter,
 ): void {
-  const count = session.writeAtCommit((tx) => {
-    const events = server.engine.eventsIn(tx, globalNamespace.id);
+  const { server, session } = client;
+  const end = (tx: Transaction, id: string): void =>
+    endDeliveryInTransaction(server.engine.eventsIn(tx, globalNamespace.id), id, outcome);
+  if (session.transaction !== undefined) {
+    session.transaction.savepoint(() => {
+      for (const [at, deliveryId] of ids.entries()) {
+        // The whole command counts as one small write toward the transaction's size.
+        const options = { deliveryId, mapError: abortError, heldBytes: at === 0 ? undefined : 0 };
+        writeEvents(client, options, (tx) => end(tx, deliveryId));
+      }
+    });
+    return reply.queued();
+  }
+  session.write((tx) => {
     try {
-      for (const id of ids) endDeliveryInTransaction(events, id, outcome);
+      for (const id of ids) end(tx, id);
     } catch (error) {
-      throw new TransactionAbortError(errorReplyText(error));
+      throw abortError(error);
     }
-    return ids.length;
   });
-  if (count === undefined) reply.queued();
-  else reply.integer(count);
+  reply.integer(ids.length);
+}
+
+function abortError(error: unknown): Error {
+  return new TransactionAbortError(errorReplyText(error));
 }
 
 /** Converts the NOT_FOUND error of an unknown delivery to undefined. Rethrows other errors. */

@@ -16,6 +16,8 @@
  * the session's namespace.
  */
 import { CronosError } from "../../../base/errors.ts";
+import { asOneStep } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import {
   checkDuplicatePrediction,
@@ -34,7 +36,10 @@ import type {
   StoredEvent,
 } from "../../../engine/events/events-api.ts";
 import { connectionClosedError } from "../../../engine/sessions/call-context.ts";
-import type { CommitPreparation } from "../../../shard/commit-preparation.ts";
+import type { AtomicEventChange } from "../../../engine/events/atomic-event-change.ts";
+import type { DeferredCommandOptions } from "../../../engine/library/deferred-commands.ts";
+import { commitOrSlice } from "../../../shard/sliced-operations.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { mayJoinGroup } from "../../../engine/events/publish-group.ts";
@@ -106,17 +111,31 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const { transaction } = client.session;
   const heldBytes = estimateEventBytes(args);
   if (transaction !== undefined && mayJoinGroup(event)) {
-    engine.queuePublish(transaction, { namespaceId, event, options, expected, heldBytes });
+    engine
+      .deferredCommands(transaction)
+      .publish({ namespaceId, event, options, expected, heldBytes });
     return expected === "known" && !replace ? reply.simple("DUPLICATE") : reply.queued();
   }
-  const receipt = client.session.writeAtCommit((tx) => {
+  const receipt = writeEvents(client, { topic: [namespaceId, topic], heldBytes }, (tx) => {
     const published = engine.eventsIn(tx, namespaceId).publish(event, options);
     if (expected !== undefined && !replace)
       checkDuplicatePrediction(expected, published.duplicate, event);
     return published;
-  }, heldBytes);
+  });
   if (receipt !== undefined) return writePublishReceipt(reply, receipt, replace);
   return expected === "known" && !replace ? reply.simple("DUPLICATE") : reply.queued();
+}
+
+/** Runs an operation on events. In a transaction it runs at the commit, and undefined is returned. */
+export function writeEvents<T>(
+  { server, session }: RespClient,
+  options: DeferredCommandOptions,
+  operation: (tx: Transaction) => T,
+): T | undefined {
+  const { transaction } = session;
+  if (transaction === undefined) return session.write(operation);
+  server.engine.deferredCommands(transaction).add((tx) => asOneStep(() => operation(tx)), options);
+  return undefined;
 }
 
 function replaceOptions(words: ArgumentReader): PublishOptions {
@@ -219,7 +238,16 @@ function change(
     if (entry !== false) void engine.users.changes.record(account, { ...entry, namespace });
   };
   const atomic = engine.atomicEventChange({ namespaceId: id, selector, at });
-  const apply = (): Done => {
+  const topic = [id, selector.topic] as const;
+  const call = (tx: Transaction) => changeAndNote(tx, atomic, note);
+  const { transaction } = session;
+  if (transaction !== undefined) {
+    expectChange(client, selector);
+    engine.deferredCommands(transaction).add(call, { topic });
+    transaction.prepareCommit(atomic);
+    return reply.queued();
+  }
+  const apply = (operation: ChangeOperation): Done => {
     const remote = remoteEvents(client, selector.topic);
     if (remote !== undefined) {
       const changed = at === undefined ? remote.cancel(selector) : remote.reschedule(selector, at);
@@ -228,37 +256,59 @@ function change(
         reply.integer(count);
       });
     }
-    expectChange(client, selector);
-    const count = session.writeAtCommit((tx) => {
-      const changed = atomic.apply(tx);
-      tx.onDurable(() => note(changed));
-      return changed;
-    });
-    session.transaction?.prepareCommit(atomic);
-    return count === undefined ? reply.queued() : reply.integer(count);
+    return reply.integer(session.write(operation));
   };
   const mayPause = session.context.isAutocommit && client.isInForwardedExec !== true;
-  if (!mayPause || !atomic.isNeeded) return apply();
-  return whenPrepared(client, atomic, apply).finally(() => atomic.release());
+  if (mayPause && atomic.isNeeded) {
+    const newOperation = () => engine.slicedEventCall(topic, call);
+    return changeInSlices(client, atomic, { newOperation, apply }).finally(() => atomic.release());
+  }
+  return apply((tx) => {
+    const count = atomic.apply(tx);
+    tx.onDurable(() => note(count));
+    return count;
+  });
 }
 
-/** Repeats the checks that came before the command, because its preparation pauses. */
-async function whenPrepared(
+type ChangeOperation = (tx: Transaction) => number;
+
+function* changeAndNote(
+  tx: Transaction,
+  atomic: AtomicEventChange,
+  note: (count: number) => void,
+): Steps<number> {
+  const count = yield* atomic.steps(tx);
+  tx.onDurable(() => note(count));
+  return count;
+}
+
+/** Drafts the change, or else slices it. Each pause repeats the checks that came before the command. */
+async function changeInSlices(
   { server, session }: RespClient,
-  preparation: CommitPreparation,
-  apply: () => Done,
+  atomic: AtomicEventChange,
+  {
+    newOperation,
+    apply,
+  }: { newOperation(): ChangeOperation; apply(operation: ChangeOperation): Done },
 ): Promise<void> {
   const { context } = session;
   const { id, name } = context.namespace;
-  await preparation.prepare();
   const { pause } = server.clients;
-  for (let held = pause.holds(true); held !== undefined; held = pause.holds(true)) await held;
-  const room = context.roomForEvents();
-  if (room !== undefined) await room;
-  if (context.isAbandoned) throw connectionClosedError();
-  if (context.namespace.id !== id)
-    throw new CronosError("NOT_FOUND", `Namespace ${name} was moved or removed`);
-  return apply();
+  await atomic.prepare();
+  for (let isApplied = false; !isApplied;) {
+    for (let held = pause.holds(true); held !== undefined; held = pause.holds(true)) await held;
+    const room = context.roomForEvents();
+    if (room !== undefined) await room;
+    const operation = newOperation();
+    isApplied = await commitOrSlice(() => {
+      if (context.isAbandoned) throw connectionClosedError();
+      if (context.namespace.id !== id)
+        throw new CronosError("NOT_FOUND", `Namespace ${name} was moved or removed`);
+      // The slices are discarded, because the topic must not be held during a CLIENT PAUSE.
+      if (pause.holds(true) !== undefined) return Promise.resolve(false);
+      return Promise.resolve(apply(operation)).then(() => true);
+    });
+  }
 }
 
 async function pending(

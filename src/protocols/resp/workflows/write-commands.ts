@@ -11,7 +11,7 @@ import type {
 import { isLargeSave } from "../../../models/events/runs/drafted-steps.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { isInTransaction } from "../commands/consumers.ts";
-import { estimateEventBytes, remoteEvents } from "../commands/events.ts";
+import { estimateEventBytes, remoteEvents, writeEvents } from "../commands/events.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   documentRunError,
@@ -97,9 +97,10 @@ function run(client: RespClient, call: Call, reply: ReplyWriter): void | Promise
     return runRouted(client, command).then((result) => writeRunReply(reply, result));
   }
   const { id } = session.namespace;
-  const result = session.writeAtCommit(
+  const result = writeEvents(
+    client,
+    { topic: [id, command.request.topic], heldBytes: estimateEventBytes(call.args) },
     (tx) => server.engine.eventsIn(tx, id).changeRun(command),
-    estimateEventBytes(call.args),
   );
   return result === undefined ? reply.queued() : writeRunReply(reply, result);
 }
