@@ -94,18 +94,25 @@ const meanwhile: Record<string, [keepsStarts: boolean, (events: Events) => Promi
 for (const [name, [keepsStarts, interfere]] of Object.entries(meanwhile)) {
   test(`a drafted save starts the same children if ${name} meanwhile`, async (t) => {
     const outcomes = [];
-    for (const isDrafted of [true, false]) {
+    for (const drafts of ["none", "outdated", "afterwards", "repeated"]) {
       const { engine, events, save } = await claimedRun(t);
       const { shard, topics } = engine.shardParts;
-      const build = shard.drafts.build.bind(shard.drafts);
-      t.mock.method(shard.drafts, "build", async (...args: Parameters<typeof build>) => {
-        const drafted = isDrafted ? await build(...args) : undefined;
-        await interfere(events);
-        return drafted;
-      });
+      const { runs } = topics.model;
+      const thenInterfere =
+        <Args extends unknown[], T>(draft: (...args: Args) => Promise<T>) =>
+        async (...args: Args) => {
+          const drafted = drafts === "none" ? undefined : await draft(...args);
+          await interfere(events);
+          return drafted;
+        };
+      const build = thenInterfere(shard.drafts.build.bind(shard.drafts));
+      if (drafts === "repeated") t.mock.method(shard.drafts, "build", build, { times: 1 });
+      else if (drafts === "afterwards") await interfere(events);
+      else t.mock.method(runs, "draftSteps", thenInterfere(runs.draftSteps.bind(runs)));
       const publishAll = t.mock.method(RunEventAdapter.prototype, "publishAll");
       await events.saveRun({ ...save, steps: children });
-      assert.equal(publishAll.mock.callCount(), isDrafted && keepsStarts ? 3 : 0);
+      const usesDraft = drafts === "outdated" ? keepsStarts : drafts !== "none";
+      assert.equal(publishAll.mock.callCount(), usesDraft ? 3 : 0);
       publishAll.mock.restore();
       const stored = [];
       for (const topic of ["jobs", "workflow.child", run.topic]) {
@@ -124,6 +131,8 @@ for (const [name, [keepsStarts, interfere]] of Object.entries(meanwhile)) {
       outcomes.push(stored);
     }
     assert.deepEqual(outcomes[0], outcomes[1]);
+    // A draft that knows of a taken id starts that child after the others.
+    assert.deepEqual(outcomes[2], outcomes[3]);
   });
 }
 

@@ -61,6 +61,10 @@ export class DraftedChildStarts {
     this.#part = draft.beginPart();
   }
 
+  get isOutdated(): boolean {
+    return this.#part.isDropped || !this.#isCurrent(this.#deps.tip);
+  }
+
   /** Drafts the messages that do not depend on an existing run or event. */
   *write(messages: readonly RunMessage[]): Steps<void> {
     const meter = new StepMeter();

@@ -23,6 +23,8 @@ import { changeStep } from "./run-steps.ts";
 const DRAFTED_STEPS_MIN = 1500;
 /** A step that starts a child counts as this many. The saves of the library's workers stay smaller. */
 const CHILD_STEPS = 5;
+/** After this many drafts with outdated children, the operation starts the children itself. */
+export const SAVE_DRAFTS_MAX = 3;
 
 /** The request need not be valid. */
 export function isLargeSave(request: SaveRunRequest | undefined): boolean {

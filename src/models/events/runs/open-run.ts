@@ -44,7 +44,11 @@ export type DraftedSteps = Drafted<{
   readonly row: RunRow;
   readonly count: number;
   /** See DraftedChildStarts. */
-  readonly starts: { check(tx: Transaction): readonly RunMessage[]; finish(tx: Transaction): void };
+  readonly starts: {
+    readonly isOutdated: boolean;
+    check(tx: Transaction): readonly RunMessage[];
+    finish(tx: Transaction): void;
+  };
 }>;
 
 export class RunOperation {

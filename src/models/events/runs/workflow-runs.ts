@@ -24,7 +24,7 @@ import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
 import { DraftedRunCommands } from "./drafted-commands.ts";
 import type { DraftedCommandsDependencies, StartOrSignal } from "./drafted-commands.ts";
-import { writeSteps } from "./drafted-steps.ts";
+import { SAVE_DRAFTS_MAX, writeSteps } from "./drafted-steps.ts";
 import type { Drafted, DraftRegistry } from "../../../shard/write-draft.ts";
 import type { DraftedSteps } from "./open-run.ts";
 import { RunOperation } from "./open-run.ts";
@@ -191,14 +191,23 @@ export class WorkflowRuns {
   }
 
   /** Writes the steps of a large save in time slices. The caller must release the result's draft. */
-  draftSteps(namespaceId: number, request: SaveRunRequest): Promise<DraftedSteps | undefined> {
+  async draftSteps(
+    namespaceId: number,
+    request: SaveRunRequest,
+  ): Promise<DraftedSteps | undefined> {
     const { events } = this.#deps;
     const topic = this.#catalog.find(topicRef(namespaceId, request.topic));
     const id = topic && (request.id ?? events.delivered(topic, request.deliveryId)?.id);
-    if (topic === undefined || id === undefined) return Promise.resolve(undefined);
-    return this.#drafts.build((draft) =>
-      writeSteps(draft, request, { topic, id, deps: this.#childStarts }),
-    );
+    if (topic === undefined || id === undefined) return undefined;
+    const deps = this.#childStarts;
+    const build = () =>
+      this.#drafts.build((draft) => writeSteps(draft, request, { topic, id, deps }));
+    // A new draft knows the ids and keys that others have taken meanwhile.
+    for (let attempt = 1; ; attempt++) {
+      const drafted = await build();
+      if (attempt === SAVE_DRAFTS_MAX || drafted?.result.starts.isOutdated !== true) return drafted;
+      drafted.draft.release();
+    }
   }
 
   /** Returns undefined for a reschedule of jobs, which their batches and steps do not notice. */
