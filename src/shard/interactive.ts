@@ -88,6 +88,8 @@ export class InteractiveTransaction implements Transaction {
   hasReadConflict = false;
   /** Whether its priority cannot expire in a pause (protected-pauses.ts). */
   hasProtectedPauses = false;
+  /** Whether the commit goes ahead of retries that have no snapshot yet, and so will see it. */
+  overtakesStartingRetries = false;
   /** Completes a write that has paused. It is called before any other use of the transaction. */
   completePausedWrite: (() => void) | undefined;
   readonly #stagedWritesMin: number;
@@ -229,7 +231,11 @@ export class InteractiveTransaction implements Transaction {
    * anyway.
    */
   get blockingRetry(): RetryPriority | undefined {
-    const turn = this.#host.turns.findBlocking(() => this.#written(), this.#priority);
+    const turn = this.#host.turns.findBlocking(
+      () => this.#written(),
+      this.#priority,
+      this.overtakesStartingRetries,
+    );
     return turn === undefined || this.#reads.hasConflict ? undefined : turn;
   }
 

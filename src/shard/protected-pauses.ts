@@ -48,6 +48,7 @@ interface Member {
 }
 
 interface Hold {
+  readonly begunAt: number;
   readonly ended: Promise<void>;
   readonly end: () => void;
   hasClientWrites: boolean;
@@ -71,6 +72,8 @@ export class ProtectedPauses {
   readonly #members = new Map<ProtectedAttempt, Member>();
   readonly #waiting = new Fifo<() => void>();
   #isAdmitting = false;
+  /** The total duration of the holds that have ended. */
+  #heldMs = 0;
   #hold: Hold | undefined;
   /** It is set while the members run, until their promises have settled. */
   #runningSince: number | undefined;
@@ -105,6 +108,8 @@ export class ProtectedPauses {
   /**
    * Starts the time limit of a handler, which neither begins nor expires in a hold. Without pauses,
    * no handler would have started then, and no timer would have interrupted the transaction.
+   * Holds extend the limit once, to at most twice its length, because a hold may be the retry of the
+   * handler's own transaction, which pauses have caused.
    */
   timeLimit(after: Clock["after"], ms: number, expire: () => void): Timer {
     let timer: Timer | undefined;
@@ -112,12 +117,21 @@ export class ProtectedPauses {
     const start = (delayMs: number, fire: () => void): void => {
       if (!isCancelled) timer = after(delayMs, fire);
     };
+    const outsideHold = (run: () => void): void => {
+      if (this.#hold === undefined) run();
+      else void this.#hold.ended.then(run);
+    };
     const elapsed = (): void => {
       if (this.#hold === undefined) expire();
-      else void this.#hold.ended.then(() => start(0, expire));
+      else outsideHold(() => start(0, expire));
     };
-    if (this.#hold === undefined) start(ms, elapsed);
-    else void this.#hold.ended.then(() => start(ms, elapsed));
+    outsideHold(() => {
+      const heldBefore = this.#heldMs;
+      start(ms, () => {
+        if (this.#hold === undefined && this.#heldMs === heldBefore) expire();
+        else outsideHold(() => start(Math.min(ms, Math.ceil(this.#heldMs - heldBefore)), elapsed));
+      });
+    });
     return {
       cancel: () => {
         isCancelled = true;
@@ -189,6 +203,7 @@ export class ProtectedPauses {
     if (this.#members.size > 0) return void this.#run();
     this.#endWait();
     this.#hold = undefined;
+    this.#heldMs += this.#deps.clock.monotonic() - hold.begunAt;
     hold.end();
     if (!this.#isAdmitting) void this.#admitWaiting();
   }
@@ -245,7 +260,15 @@ export class ProtectedPauses {
     const ended = new Promise<void>((resolve) => (end = resolve));
     const alive = realClock.keepAlive();
     void ended.then(() => alive.cancel());
-    return (this.#hold = { ended, end, hasClientWrites: false, pausedMs: 0, outsideWaitsMs: 0 });
+    const begunAt = this.#deps.clock.monotonic();
+    return (this.#hold = {
+      begunAt,
+      ended,
+      end,
+      hasClientWrites: false,
+      pausedMs: 0,
+      outsideWaitsMs: 0,
+    });
   }
 
   #beginWait(hold: Hold): void {

@@ -152,6 +152,8 @@ export class RetryPriority {
   readonly ended: Promise<void>;
   readonly footprint: ReadWriteSet;
   hasBegun = false;
+  /** Whether its transaction has yet to take a snapshot. */
+  isStarting = false;
   /** Called when the priority expires, with the time for which it was held. */
   onOverdue: ((heldMs: number) => void) | undefined;
   readonly #priorities: RetryPriorityRegistry;
@@ -241,11 +243,13 @@ export class RetryPriorityRegistry {
   findBlocking(
     writes: () => KeyRangeSet,
     own: RetryPriority | undefined,
+    skipsStarting = false,
   ): RetryPriority | undefined {
     if (this.#priorities.size === 0) return undefined;
     const area = writes();
     for (const priority of this.#priorities.keys()) {
       if (priority === own) return undefined;
+      if (skipsStarting && priority.isStarting) continue;
       if (priority.hasBegun && priority.footprint.reads.overlaps(area)) return priority;
     }
     return undefined;

@@ -85,6 +85,8 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
   readonly #limit: CommandItemLimitOptions;
   #lastCall: Promise<unknown> = Promise.resolve();
   #protected: LibraryProtectedAttempt | undefined;
+  #isRetry = false;
+  #isShortRetry = false;
 
   constructor(session: LibrarySession, clock: Clock, limit: CommandItemLimitOptions) {
     this.#session = session;
@@ -99,15 +101,23 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
     const calls = tracksCalls ? new TransactionCallTracker() : undefined;
     let isOver = false;
     let count = 0;
-    const attempt = pauses === "protected" ? this.#session.protect() : undefined;
+    // Open pauses would cause the same conflict again, and make the commits that wait for the
+    // retry's priority conflict too. A short retry does not pause, and needs no protection.
+    const isProtected = pauses === "protected" || (pauses === "open" && this.#isRetry);
+    const attempt = isProtected ? this.#session.protect() : undefined;
+    this.#isRetry = true;
     this.#protected = attempt;
-    const pacer = pauses === "open" ? pacerOf(this.#clock) : attempt;
+    this.#isShortRetry = pauses === "open";
+    const pacer = attempt ?? (pauses === "open" ? pacerOf(this.#clock) : undefined);
     const enqueue: Target["enqueue"] = (name, call) => {
       if (isOver) return Promise.reject(transactionEndedError(name));
-      if (pacer !== undefined && ++count > UNPACED_CALLS)
+      if (pacer !== undefined && ++count > UNPACED_CALLS) {
+        this.#isShortRetry = false;
         this.#lastCall = this.#lastCall.then(() => pacer.pause());
+      }
       return this.#enqueue(() => {
-        const result = attempt === undefined ? call() : attempt.call(call);
+        const active = this.#protection;
+        const result = active === undefined ? call() : active.call(call);
         const mayHaveRead = result instanceof Promise && !isDeferredOperation(name);
         return mayHaveRead ? this.#session.consistent(result) : result;
       });
@@ -144,7 +154,7 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
    */
   commit(): Promise<void> {
     const commit = () => this.#session.commit();
-    const committed = this.#enqueue(() => this.#protected?.commit(commit) ?? commit());
+    const committed = this.#enqueue(() => this.#protection?.commit(commit) ?? commit());
     return pacerOf(this.#clock).paced(committed);
   }
 
@@ -154,6 +164,12 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
       return this.#session.rollback();
     });
     return true;
+  }
+
+  /** A retry with few calls can still have paused in its calls outside of `tx`. */
+  get #protection(): LibraryProtectedAttempt | undefined {
+    const attempt = this.#protected;
+    return this.#isShortRetry && attempt?.delaysWriters !== true ? undefined : attempt;
   }
 
   #enqueue<T>(call: () => T | Promise<T>): Promise<T> {

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { latch, openLibrary } from "../../../test/support/library-database.ts";
+import {
+  busyFor,
+  ignoreFailures,
+  latch,
+  openLibrary,
+} from "../../../test/support/library-database.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
@@ -184,4 +189,37 @@ test("writers continue while the function awaits its own writes outside of tx", 
     assert.equal(String(await db.keys.get("other")), "1");
   }, once);
   await write;
+});
+
+test("a long transaction runs twice at most, and small ones with one try do not fail beside it", async (t) => {
+  const { db, work, inPause, value } = await start(t);
+  const state = { attempts: 0, isDone: false };
+  const small: Promise<unknown>[] = [];
+  const writing = inPause(async () => {
+    for (; !state.isDone; await nextTurn()) small.push(db.transact(add, once));
+  });
+  await db
+    .transact(async (tx) => (state.attempts++, work(tx)))
+    .finally(() => (state.isDone = true));
+  await Promise.all([writing, ...small]);
+  assert.deepEqual([state.attempts, await value()], [2, ROUNDS + small.length]);
+});
+
+test("the retry of a long transaction does not use up its handler's time limit", async (t) => {
+  const { db, work, inPause } = await start(t);
+  const write = inPause(() => db.keys.increment("k"));
+  await db.events.configureTopic("t", { maxAttempts: 1 });
+  const aborted: boolean[] = [];
+  db.events.work(
+    { topic: "t", group: "g", timeoutMs: 1_000, ...ignoreFailures },
+    async (_, { signal }) => {
+      await db.transact(async (tx) => work(tx));
+      for (const ms of [1_001, 1_000])
+        aborted.push(await busyFor(db, ms).then(() => signal.aborted));
+    },
+  );
+  await db.events.publish({ topic: "t", id: "a", payload: "1" });
+  await write;
+  await db.clock.advance(3_000);
+  assert.deepEqual(aborted, [false, true]);
 });

@@ -24,6 +24,7 @@ export class LibraryProtectedAttempt implements ProtectedAttempt {
   constructor(pauses: ProtectedPauses, transaction: InteractiveTransaction) {
     this.#pauses = pauses;
     this.transaction = transaction;
+    transaction.overtakesStartingRetries = true;
   }
 
   get isCaller(): boolean {

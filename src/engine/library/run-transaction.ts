@@ -81,7 +81,10 @@ export interface TransactionAttempt<Tx> {
   onCommitted?(): void;
 }
 
-/** Whether others may write while an attempt pauses, or wait (shard/protected-pauses.ts). */
+/**
+ * Whether others may write while an attempt pauses, or must wait (shard/protected-pauses.ts). A
+ * single shard also protects an open attempt if it is a long retry.
+ */
 export type AttemptPauses = "open" | "protected";
 
 /** A connection that runs one transaction at a time. It does not reconnect once it is lost. */

@@ -106,9 +106,11 @@ export class SessionTransactionManager {
 
   async #beginWithPriority(priority: RetryPriority): Promise<void> {
     const { context } = this.#session;
+    priority.isStarting = true;
     await priority.begun;
     // Yield to the event loop, so that writers that were delayed by backpressure run first.
     await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
+    priority.isStarting = false;
     try {
       // Do not begin if the client has disconnected meanwhile, or its transaction would stay open.
       if (context.isAbandoned) return priority.end();
