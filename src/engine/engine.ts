@@ -89,6 +89,8 @@ export type {
   FollowerEngineDependencies,
 } from "./parts/engine-dependencies.ts";
 import { nextSlice } from "../ports/scheduler.ts";
+import { aheadOfDueWork } from "./events/timely-changes.ts";
+import type { EventCall } from "./events/timely-changes.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
 export type FollowerRefreshScope = "keys" | "logins" | "all";
@@ -297,6 +299,13 @@ export class Engine implements SliceableDatabase, StatsSource {
   /** Returns access to a namespace's documents for one remote library client. */
   documentsIn(namespace: string, gate?: CallGate): BucketCallExecutor {
     return this.#services.buckets.sourceIn(namespace, gate);
+  }
+
+  /** Announces a call that waits before it reaches the events service. See aheadOfDueWork(). */
+  announceEventCall(namespace: string, call: EventCall, result: Promise<unknown>): void {
+    const { namespaces, keysShard } = this.#services;
+    const namespaceId = () => namespaces.find(keysShard.tip, namespace).id;
+    void aheadOfDueWork({ model: this.#model, namespaceId }, call, result);
   }
 
   /** Returns the events service of a namespace. */

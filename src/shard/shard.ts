@@ -462,6 +462,12 @@ export class Shard {
     return this.#delayedWriters.wait(writer) ?? this.#storageBackpressure(writer);
   }
 
+  /** Whether a transaction delays the writes of all clients. */
+  get areWritersDelayed(): boolean {
+    const { pauses, retryPriorities, sliced } = this;
+    return (pauses.holdEnded ?? retryPriorities.exclusive ?? sliced.writersResume) !== undefined;
+  }
+
   /** Returns a promise to await before a further slice of a long write, in addition to room(). */
   roomForBulk(): Promise<void> | undefined {
     return this.#storageBackpressure("bulk");

@@ -153,14 +153,18 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async publish(event: AnyEventInput, options: PublishOptions = {}): Promise<PublishReceipt> {
     const { publishing } = this.#parts;
-    return runInPublishSpan(event, () => publishing.publish(event, options, this.#namespaceId));
+    const result = runInPublishSpan(event, () =>
+      publishing.publish(event, options, this.#namespaceId),
+    );
+    return this.timely(["publish", event, options], result);
   }
 
   async publishEncoded(
     event: Uint8Array,
     options: EncodedPublishOptions = {},
   ): Promise<PublishReceipt> {
-    return this.#parts.publishing.publishEncoded(event, options, this.#namespaceId);
+    const result = this.#parts.publishing.publishEncoded(event, options, this.#namespaceId);
+    return this.timely(["publishEncoded", event, options], result);
   }
 
   async publishBatch(
@@ -168,16 +172,18 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     options: PublishOptions = {},
   ): Promise<BatchReceipt> {
     const { publishing } = this.#parts;
-    return runInPublishSpan(events, () =>
+    const result = runInPublishSpan(events, () =>
       publishing.publishBatch(events, options, this.#namespaceId),
     );
+    return this.timely(["publishBatch", events, options], result);
   }
 
   async publishBatchEncoded(
     batch: Uint8Array,
     options?: EncodedBatchOptions,
   ): Promise<EncodedBatchReceipt> {
-    return this.#parts.publishing.publishBatchEncoded(batch, this.#namespaceId, options);
+    const result = this.#parts.publishing.publishBatchEncoded(batch, this.#namespaceId, options);
+    return this.timely(["publishBatchEncoded", batch], result);
   }
 
   async cancel(selector: EventSelector): Promise<number> {
@@ -186,7 +192,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async cancelEvents(selector: EventSelector): Promise<ChangedEvents> {
     this.#parts.topics.refuseMistyped(this.#topic(selector.topic), this.#isVisible);
-    return this.#parts.queries.cancel(this.#within(selector));
+    const result = this.#parts.queries.cancel(this.#within(selector));
+    return this.timely(["cancelEvents", selector], result);
   }
 
   async reschedule(selector: EventSelector, at: number): Promise<number> {
@@ -195,7 +202,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async rescheduleEvents(selector: EventSelector, at: number): Promise<ChangedEvents> {
     this.#parts.topics.refuseMistyped(this.#topic(selector.topic), this.#isVisible);
-    return this.#parts.queries.reschedule(this.#within(selector), at);
+    const result = this.#parts.queries.reschedule(this.#within(selector), at);
+    return this.timely(["rescheduleEvents", selector], result);
   }
 
   async eventState(topic: string, id: string): Promise<EventState | undefined> {
@@ -300,7 +308,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async pauseTopic(topic: string, paused: boolean): Promise<TopicInfo> {
     this.#parts.topics.refuseMistyped(this.#topic(topic), this.#isVisible);
-    return this.#parts.topics.pause(this.#topic(topic), paused);
+    const result = this.#parts.topics.pause(this.#topic(topic), paused);
+    return this.timely(["pauseTopic", topic], result);
   }
 
   async listTopics(): Promise<readonly TopicInfo[]> {
@@ -308,7 +317,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   }
 
   async deleteTopic(topic: string): Promise<boolean> {
-    return this.#parts.topics.remove(this.#topic(topic));
+    const result = this.#parts.topics.remove(this.#topic(topic));
+    return this.timely(["deleteTopic", topic], result);
   }
 
   async createGroup(group: string, topic: string): Promise<GroupInfo> {
@@ -330,7 +340,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async pauseGroup(group: string, topic: string, paused: boolean): Promise<GroupInfo> {
     this.#parts.topics.refuseMistyped(this.#topic(topic), this.#isVisible);
-    return this.#parts.groups.pause(group, this.#topic(topic), paused);
+    const result = this.#parts.groups.pause(group, this.#topic(topic), paused);
+    return this.timely(["pauseGroup", group, topic], result);
   }
 
   async limitGroup(group: string, topic: string, limits: GroupLimits): Promise<GroupInfo> {
@@ -379,7 +390,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   }
 
   async schedule(input: ScheduleInput): Promise<Schedule> {
-    return this.#parts.schedules.schedule(input, this.#topic(input.topic));
+    const result = this.#parts.schedules.schedule(input, this.#topic(input.topic));
+    return this.timely(["schedule", input], result);
   }
 
   async listSchedules(topic?: string): Promise<readonly Schedule[]> {
@@ -388,7 +400,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   }
 
   async pauseSchedule(topic: string, name: string, paused: boolean): Promise<Schedule> {
-    return this.#parts.schedules.pause(this.#topic(topic), name, paused);
+    const result = this.#parts.schedules.pause(this.#topic(topic), name, paused);
+    return this.timely(["pauseSchedule", topic], result);
   }
 
   async runSchedule(topic: string, name: string): Promise<RunReceipt> {
@@ -396,7 +409,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   }
 
   async deleteSchedule(topic: string, name: string): Promise<boolean> {
-    return this.#parts.schedules.delete(this.#topic(topic), name);
+    const result = this.#parts.schedules.delete(this.#topic(topic), name);
+    return this.timely(["deleteSchedule", topic], result);
   }
 
   previewSchedule(

@@ -19,6 +19,8 @@ import { formatRunLabel } from "../../models/events/runs/run-errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { WorkflowRuns } from "../../models/events/runs/workflow-runs.ts";
 import { must } from "../../base/assert.ts";
+import { aheadOfDueWork } from "./timely-changes.ts";
+import type { EventCall } from "./timely-changes.ts";
 
 type RequestOf<Name extends keyof RunsApi> = Parameters<RunsApi[Name]>[0];
 
@@ -32,16 +34,21 @@ export class RunsService implements RunsApi {
     this.#namespaceId = namespaceId;
   }
 
+  protected timely<T>(call: EventCall, result: Promise<T>): Promise<T> {
+    const { model } = this.#parts.options;
+    return aheadOfDueWork({ model, namespaceId: this.#namespaceId }, call, result);
+  }
+
   startRun(request: RequestOf<"startRun">) {
     return this.#write("startRun", request);
   }
 
   signalRun(request: RequestOf<"signalRun">) {
-    return this.#write("signalRun", request);
+    return this.timely(["signalRun", request], this.#write("signalRun", request));
   }
 
   cancelRun(request: RequestOf<"cancelRun">) {
-    return this.#write("cancelRun", request);
+    return this.timely(["cancelRun", request], this.#write("cancelRun", request));
   }
 
   retryRun(request: RequestOf<"retryRun">) {
@@ -141,11 +148,20 @@ export class RunsService implements RunsApi {
     const { shard } = this.#parts.options;
     // The compiler cannot relate the request and the reply to a generic operation name.
     const command = withCallerTrace({ operation, request } as RunCommand);
+    const signalled = command.operation === "saveRun" && this.#delayedSignal(command.request);
+    if (signalled) await signalled;
     const reply = await shard.execute(
       (tx) => this.#apply(tx, command),
       "deliveryId" in request ? "due" : "request",
     );
     return reply as ReturnType<RunWrites[Name]>;
+  }
+
+  /** A wait does not end before a delayed signal, so its worker would keep asking. */
+  #delayedSignal({ topic, id, waits = [] }: SaveRunRequest): Promise<void> | undefined {
+    if (id === undefined || waits.length === 0) return undefined;
+    const { catalog } = this.#parts.options.model;
+    return catalog.find(topicRef(this.#namespaceId(), topic))?.delayedChanges?.signalTo(id)?.ended;
   }
 
   #apply(tx: Transaction, command: Parameters<WorkflowRuns["apply"]>[2]): RunReply {

@@ -30,10 +30,12 @@ import type {
   SyncTransactionWithoutJobs,
 } from "./database-api.ts";
 import type { LibraryCallGate } from "./library-call-gate.ts";
+import type { EventCall } from "../events/timely-changes.ts";
 
 /** A database whose long calls pause only if they are given a gate to hold. */
 export interface SliceableDatabase extends EmbeddedDatabase {
   createGate(): LibraryCallGate;
+  announceEventCall(namespace: string, call: EventCall, result: Promise<unknown>): void;
   namespace(name: string, gate?: CallGate): NamespaceWithoutJobs;
   namespacesFor: NamespacesService["apiFor"];
   bucket<T extends object>(name: string, gate?: CallGate): BucketApi<T>;
@@ -44,14 +46,18 @@ export interface SliceableDatabase extends EmbeddedDatabase {
 interface Target {
   readonly gate: LibraryCallGate;
   readonly api: object;
+  /** Called for a call that waits behind others. */
+  readonly onQueued?: (call: EventCall, result: Promise<unknown>) => void;
 }
 
 function inTurn(name: string): OperationRunner<Target> {
   const call = createMethodInvoker(name);
-  return ({ gate, api }, args) => {
+  return ({ gate, api, onQueued }, args) => {
     if (gate.isOpen) return gate.paced(call(api, args));
     const copied = copyArguments(args);
-    return gate.pass(async () => timeStep(`${name}()`, () => call(api, copied)));
+    const result = gate.pass(async () => timeStep(`${name}()`, () => call(api, copied)));
+    onQueued?.([name, ...copied], result);
+    return result;
   };
 }
 
@@ -62,7 +68,9 @@ function afterWrites(name: string): OperationRunner<Target> {
     const delayed = target.gate.delayedCalls();
     if (delayed === undefined) return target.gate.notingDelay(() => run(target, args));
     const copied = copyArguments(args);
-    return delayed.then(() => run(target, copied));
+    const result = delayed.then(() => run(target, copied));
+    target.onQueued?.([name, ...copied], result);
+    return result;
   };
 }
 
@@ -145,7 +153,9 @@ const seriesCalls = {
 
 export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
   const gate = db.createGate();
-  const eventsOf = memoized((api) => orderedEvents({ gate, api }));
+  const eventsIn = (namespace: string, api: object): EventsApi =>
+    orderedEvents({ gate, api, onQueued: (...call) => db.announceEventCall(namespace, ...call) });
+  const eventsOf = memoized((api) => eventsIn(globalNamespace.name, api));
   const treeOf = memoized(() => orderedTree({ gate, api: db.namespacesFor(undefined, gate) }));
   const keysOf = memoized(() => {
     return orderedKeys({ gate, api: db.namespace(globalNamespace.name, gate).keys });
@@ -170,7 +180,7 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
       const { events, keys, zmap, bucket } = db.namespace(name, gate);
       return {
         name,
-        events: orderedEvents({ gate, api: events }),
+        events: eventsIn(name, events),
         keys: orderedKeys({ gate, api: keys }),
         zmap: orderedZMap({ gate, api: zmap }),
         bucket,

@@ -72,6 +72,8 @@ import { WorkflowRuns } from "./runs/workflow-runs.ts";
 import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
 import { LargeBatches } from "./results/large-batches.ts";
 import { isRunStored } from "./runs/run-keys.ts";
+import { DelayedChanges } from "./topics/delayed-changes.ts";
+import type { DelayedChange } from "./topics/delayed-changes.ts";
 
 export interface EventsModelOptions {
   readonly shard: Shard;
@@ -360,7 +362,12 @@ export class EventsModel implements DerivedState {
       execute: (operation) => shard.execute(operation, "due"),
       publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
-      whenFree: (topicId) => (this.catalog.byId(topicId)?.isHeld ? shard.sliced.ended : undefined),
+      whenFree: (topicId, dueAt) => {
+        const topic = this.catalog.byId(topicId);
+        const delayed = topic?.delayedChanges?.oldest;
+        if (delayed !== undefined && delayed.calledAt < dueAt) return delayed.ended;
+        return topic?.isHeld ? shard.sliced.ended : undefined;
+      },
       isClosed: (topicId) => this.catalog.byId(topicId)?.away !== undefined,
       onPublished: (runs) => listener.scheduleRuns(runs),
       onRefused: (topicId, { name, error }) => {
@@ -525,6 +532,25 @@ export class EventsModel implements DerivedState {
 
   get sliced(): Shard["sliced"] {
     return this.#shard.sliced;
+  }
+
+  get areWritersDelayed(): boolean {
+    return this.#shard.areWritersDelayed;
+  }
+
+  /** Makes what becomes due in a topic from now on wait for a call (topics/delayed-changes.ts). */
+  delayDueWork(ref: TopicRef, call: Promise<unknown>, signal?: DelayedChange["signal"]): void {
+    const topic = this.catalog.find(ref);
+    if (topic === undefined) return;
+    const changes = (topic.delayedChanges ??= new DelayedChanges());
+    const end = (): void => {
+      changes.remove(change);
+      const { oldest } = changes;
+      if (oldest === undefined) topic.delayedChanges = undefined;
+      if (oldest?.calledAt !== change.calledAt) this.resume(topic);
+    };
+    const change = { calledAt: this.#shard.now, ended: call.then(end, end), signal };
+    changes.add(change);
   }
 
   /** Continues to fire and deliver the events of a topic that was held (topic-holds.ts). */

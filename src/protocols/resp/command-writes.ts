@@ -1,6 +1,7 @@
 /** Determines whether a command writes, and whether it must wait before it starts. */
 import type { RespClient, ParsedCommand } from "./command.ts";
 import { resolveSubcommand } from "./subcommands.ts";
+import { roomForEventCommand } from "./delayed-event-commands.ts";
 
 type Command = Omit<ParsedCommand, "name">;
 
@@ -44,8 +45,10 @@ export function waitUntilCommandMayStart(
   return isSubjectToWriteBackpressure(command) ? roomForCommand(client, command) : undefined;
 }
 
-function roomForCommand({ session }: RespClient, { spec }: Command): Promise<void> | undefined {
-  return spec.group === "event" ? session.context.roomForEvents() : session.room();
+function roomForCommand(client: RespClient, command: Command): Promise<void> | undefined {
+  return command.spec.group === "event"
+    ? roomForEventCommand(client, command)
+    : client.session.room();
 }
 
 /** Whether the command must wait for exclusive transactions and for capacity in the log. */

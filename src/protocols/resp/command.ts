@@ -46,6 +46,7 @@ import type { CommandItemLimitOptions } from "../../engine/operations/item-limit
 import type { AsyncTransact } from "../../engine/library/async-transaction.ts";
 import type { NamespaceWithoutJobs } from "../../engine/library/database-api.ts";
 import type { MemoryBudgetStatus } from "../memory-budget-status.ts";
+import type { EventCall } from "../../engine/events/timely-changes.ts";
 
 /**
  * Runs a command. A handler writes exactly one reply or throws. A thrown ReplyError or CronosError
@@ -284,6 +285,7 @@ export interface RespEngine extends CommandItemLimitOptions {
   readonly encoded: EncodedEventsApi;
   /** Returns the events API of a namespace. */
   eventsOf(namespace: string): EventsApi & EncodedEventsApi & EventPollingApi;
+  announceEventCall?(namespace: string, call: EventCall, result: Promise<unknown>): void;
   openSession(): Session;
   /** These two work outside of any session, and check no permissions. */
   namespace(name: string): Pick<NamespaceWithoutJobs, "bucket">;

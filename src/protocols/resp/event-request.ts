@@ -8,6 +8,7 @@ import {
 import type { OperationScope } from "../../engine/operations/operation.ts";
 import { schedulePermissions } from "./schedule-permissions.ts";
 import { workflowPermissions } from "./workflows/workflow-permissions.ts";
+import { isReplacing } from "./delayed-event-commands.ts";
 
 type Needs = (args: readonly Buffer[], place: OperationScope) => readonly AccessRequest[];
 
@@ -48,9 +49,3 @@ export const permissionsByCommand: ReadonlyMap<string, Needs> = new Map([
   ...schedulePermissions,
   ...workflowPermissions,
 ]);
-
-/** Whether EVENT.PUBLISH has REPLACE, which follows the five fixed arguments and any PRIORITY n. */
-function isReplacing(args: readonly Buffer[]): boolean {
-  const [first, , third] = args.slice(5).map((word) => word.toString("latin1").toUpperCase());
-  return first === "REPLACE" || (first === "PRIORITY" && third === "REPLACE");
-}

@@ -13,6 +13,7 @@
  */
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, Group, GroupMember } from "../groups/group.ts";
+import { dueTimeLimit } from "../topics/delayed-changes.ts";
 
 /**
  * How many urgent events a member may receive beyond its prefetch limit, and from which partitions.
@@ -96,7 +97,8 @@ function urgentPriority(member: GroupMember, now: number): number | undefined {
   for (const at of member.partitions) {
     const { priority } = at.partition;
     if (priority <= member.lowestPriority) return undefined;
-    if (at.hasWork || at.retries.nextAt <= now) return priority;
+    const dueUntil = Math.min(now, dueTimeLimit(at.partition.topic));
+    if (at.hasWork || at.retries.nextAt <= dueUntil) return priority;
   }
   return undefined;
 }

@@ -26,6 +26,7 @@ import {
 } from "./priority-overtaking.ts";
 import { deferSendUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
 import type { DeliverySender } from "./start-records.ts";
+import { dueTimeLimit } from "../topics/delayed-changes.ts";
 
 /**
  * The delay before a group's deliveries are tried again after a failed write, or while this node is
@@ -268,7 +269,7 @@ export class DeliveryPump {
 
   #readRetries(groupPartition: GroupPartition, now: number): void {
     const { retries } = groupPartition;
-    retries.readDue(this.#shard.tip, now);
+    retries.readDue(this.#shard.tip, Math.min(now, dueTimeLimit(groupPartition.partition.topic)));
     if (retries.nextAt > now && retries.nextAt < Number.POSITIVE_INFINITY) {
       this.#alarm.set(groupPartition, retries.nextAt);
     }

@@ -16,6 +16,7 @@ import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import { appendFiredLog } from "../topics/fired-log.ts";
 import { deleteEarliestDueSpans, decodeDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
+import { dueTimeLimit } from "../topics/delayed-changes.ts";
 
 /**
  * The maximum numbers of event ranges and of events that one operation fires. The rest fire in the
@@ -64,11 +65,12 @@ export class DueEventScheduler {
 
   /** Fires the partition's due events, and sets its alarm for the remaining events. */
   fire(partition: Partition): void {
-    if (partition.topic.isHeld === true) return;
+    const limit = dueTimeLimit(partition.topic);
+    if (partition.topic.isHeld === true || partition.nextDue > limit) return;
     const now = this.#clock.now();
     if (partition.nextDue <= now) {
       try {
-        this.#shard.run((tx) => this.#fireDue(tx, partition, now));
+        this.#shard.run((tx) => this.#fireDue(tx, partition, Math.min(now, limit)));
         schedulerOf(this.#clock).expedite(this.#shard.tipDurable(), this.#clock);
       } catch (error) {
         if (!isCronosError(error)) throw error;

@@ -94,6 +94,8 @@ export function endWaits(run: OpenRun, waits: readonly StepRow[]): StepRow[] {
       budget.spend(must(received.step.result).length);
       ended.push(received);
     } else if (step.until !== undefined && step.until <= run.op.now) {
+      const delayed = run.op.topic.delayedChanges?.signalTo(run.id, step.signals ?? []);
+      if (delayed !== undefined && delayed.calledAt <= step.until) continue;
       timers.push({ step: { ...step, state: "done" }, at: step.until });
     }
   }

@@ -23,6 +23,7 @@ import { rowsUnder, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import { DEPLOYMENT_TIMER_ID } from "./deployment.ts";
 import { applyDeployedLimit, RUNS_PER_OPERATION } from "./key-slots.ts";
+import { dueTimeLimit } from "../topics/delayed-changes.ts";
 
 const TIMERS_PER_OPERATION = 64;
 const WRITE_AGAIN_MS = 1000;
@@ -73,6 +74,8 @@ export class RunTimers {
       return topic?.isWhole === true ? topic : undefined;
     };
     try {
+      const delayed = topicHere()?.delayedChanges?.oldest;
+      if (delayed !== undefined) await delayed.ended;
       await this.#writeDue(topicHere, RUNS_PER_OPERATION);
       this.#timers.delete(topicId);
       const topic = topicHere();
@@ -109,7 +112,7 @@ export class RunTimers {
 
   #runDue(tx: Transaction, topic: Topic, runsMax: number): void {
     for (const { id, at } of firstTimers(tx, topic, TIMERS_PER_OPERATION)) {
-      if (at > this.#deps.clock.now()) return;
+      if (at > Math.min(this.#deps.clock.now(), dueTimeLimit(topic))) return;
       this.#deps.operate(tx, topic, (op) => {
         const run = op.find(id);
         if (run?.row.copying === undefined) tx.useReserve();

@@ -414,7 +414,8 @@ function signal(op: RunOperation, request: SignalRunRequest): boolean {
   if (isSignalKnown(run, id)) return true;
   if (!acceptsSignals(run.row)) return false;
   checkInboxSpace(run);
-  addSignal(run, { name, data, at: op.now, id });
+  const at = op.topic.delayedChanges?.signalTo(run.id, [name])?.calledAt ?? op.now;
+  addSignal(run, { name, data, at, id });
   return true;
 }
 

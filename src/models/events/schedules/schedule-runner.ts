@@ -84,7 +84,7 @@ export interface ScheduleRunnerOptions {
    */
   readonly isClosed?: (topicId: number) => boolean;
   /** Returns a promise while a sliced commit holds the topic. */
-  readonly whenFree?: (topicId: number) => Promise<void> | undefined;
+  readonly whenFree?: (topicId: number, dueAt: number) => Promise<void> | undefined;
   /** Called with the number of published occurrences once they are durable. */
   readonly onPublished: (runs: number) => void;
   /**
@@ -292,7 +292,7 @@ export class ScheduleRunner {
       if (this.#running >= RUNNING_MAX) return;
       this.#waiting.delete(entry);
       // It would occupy the place of a schedule that can run.
-      const held = this.#options.whenFree?.(topicIdFromScheduleKey(entry.key));
+      const held = this.#options.whenFree?.(topicIdFromScheduleKey(entry.key), entry.nextAt ?? 0);
       if (held !== undefined) {
         void held.then(() => this.#entries.get(entry.key) === entry && this.#onWake(entry));
         continue;

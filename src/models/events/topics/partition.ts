@@ -11,6 +11,7 @@ import {
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { DueTimeHistogram, DueSpan } from "./due-span.ts";
 import type { IncrementalRowAggregator } from "./incremental-row-aggregator.ts";
+import type { DelayedChanges } from "./delayed-changes.ts";
 
 /** The fields of a topic that its partitions use. */
 export interface TopicInfoForPartition {
@@ -19,6 +20,7 @@ export interface TopicInfoForPartition {
   readonly ref: TopicRef;
   readonly settings: { readonly dedupTtlMs: number };
   readonly isHeld?: boolean;
+  readonly delayedChanges?: DelayedChanges | undefined;
 }
 
 export class Partition implements AlarmTarget {

@@ -12,6 +12,7 @@ import { Partition } from "./partition.ts";
 import { topicRefName, topicRefNamespaceId, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { ChildSet } from "./child-set.ts";
+import type { DelayedChanges } from "./delayed-changes.ts";
 
 /** The settings of a topic. TopicSettings in engine/events/events-api.ts describes the fields. */
 export interface TopicSettings {
@@ -173,6 +174,7 @@ export class Topic {
   isLeaving = false;
   /** Whether a commit that runs in time slices uses the topic. See topic-holds.ts. */
   isHeld = false;
+  delayedChanges: DelayedChanges | undefined;
   /** The committed children of large batches that are not published yet, oldest first. */
   backlog: readonly ChildSet[] = [];
 

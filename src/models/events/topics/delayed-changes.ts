@@ -1,0 +1,53 @@
+/**
+ * The cancels, reschedules, replacements and signals of a topic that wait for a transaction which
+ * delays all writers. Due work does not wait for such a transaction, and would overtake them.
+ *
+ * So the topic's time stops at the oldest of these calls: what becomes due later waits for it.
+ * That time advances as calls end, so a steady flow of them cannot stop the topic for good.
+ */
+import { getOrCreate } from "../../../base/maps.ts";
+
+export interface DelayedChange {
+  readonly calledAt: number;
+  /** Resolves after the change has been removed. */
+  readonly ended: Promise<void>;
+  readonly signal?: { readonly id: string; readonly name: string } | undefined;
+}
+
+export class DelayedChanges {
+  /** Sets keep the order of the calls. */
+  readonly #changes = new Set<DelayedChange>();
+  readonly #signalsByRun = new Map<string, Set<DelayedChange>>();
+
+  get oldest(): DelayedChange | undefined {
+    return this.#changes.values().next().value;
+  }
+
+  add(change: DelayedChange): void {
+    this.#changes.add(change);
+    if (change.signal !== undefined)
+      getOrCreate(this.#signalsByRun, change.signal.id, () => new Set()).add(change);
+  }
+
+  remove(change: DelayedChange): void {
+    this.#changes.delete(change);
+    if (change.signal === undefined) return;
+    const signals = this.#signalsByRun.get(change.signal.id);
+    signals?.delete(change);
+    if (signals?.size === 0) this.#signalsByRun.delete(change.signal.id);
+  }
+
+  /** Returns the oldest signal to a run, optionally with one of these names. */
+  signalTo(runId: string, names?: readonly string[]): DelayedChange | undefined {
+    for (const change of this.#signalsByRun.get(runId) ?? [])
+      if (names?.some((name) => name === change.signal?.name) !== false) return change;
+    return undefined;
+  }
+}
+
+/** Returns the latest due time of work that may start now. EventsModel.resume() starts the rest. */
+export function dueTimeLimit(topic: {
+  readonly delayedChanges?: DelayedChanges | undefined;
+}): number {
+  return topic.delayedChanges?.oldest?.calledAt ?? Number.POSITIVE_INFINITY;
+}
