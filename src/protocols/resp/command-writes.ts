@@ -2,6 +2,7 @@
 import type { RespClient, ParsedCommand } from "./command.ts";
 import { resolveSubcommand } from "./subcommands.ts";
 import { roomForEventCommand } from "./delayed-event-commands.ts";
+import type { RejectionCheck } from "./delayed-event-commands.ts";
 
 type Command = Omit<ParsedCommand, "name">;
 
@@ -27,11 +28,12 @@ export function isUndeclaredWrite(command: Command, isQueued: boolean): boolean 
 
 /**
  * Waits until CLIENT PAUSE has ended and the log has capacity. Returns undefined if the command can
- * start now.
+ * start now. `willBeRejected` is required unless the command has already passed its checks.
  */
 export function waitUntilCommandMayStart(
   client: RespClient,
   command: Command,
+  willBeRejected?: RejectionCheck,
 ): Promise<void> | undefined {
   const { spec } = command;
   const { pause } = client.server.clients;
@@ -40,14 +42,12 @@ export function waitUntilCommandMayStart(
     const writes =
       spec.name === "exec" ? client.queue?.mayWrite === true : mayWriteOrPublish(command);
     const held = pause.holds(writes);
-    if (held !== undefined) return held.then(() => waitUntilCommandMayStart(client, command));
+    if (held !== undefined)
+      return held.then(() => waitUntilCommandMayStart(client, command, willBeRejected));
   }
-  return isSubjectToWriteBackpressure(command) ? roomForCommand(client, command) : undefined;
-}
-
-function roomForCommand(client: RespClient, command: Command): Promise<void> | undefined {
-  return command.spec.group === "event"
-    ? roomForEventCommand(client, command)
+  if (!isSubjectToWriteBackpressure(command)) return undefined;
+  return spec.group === "event"
+    ? roomForEventCommand(client, command, willBeRejected)
     : client.session.room();
 }
 

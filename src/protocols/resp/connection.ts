@@ -380,7 +380,7 @@ export class RespServerConnection implements ClientConnection {
   /** Runs a command, once no pause, exclusive transaction or backpressure delays it. */
   #runWhenAllowed(request: RespRequest): void {
     const { spec, args } = request;
-    const admission = spec && admissionOf(this.client, { spec, args });
+    const admission = spec && admissionOf(this.client, { spec, args }, willCommandBeRejected);
     if (admission === undefined || willCommandBeRejected(this.client, request)) {
       const done = this.#runTimed(request, this.#timer.start(spec));
       if (done !== undefined) this.#wait(done);
@@ -422,7 +422,7 @@ export class RespServerConnection implements ClientConnection {
     this.#flush();
     this.#held = true;
     await postponed;
-    await (spec && admissionOf(this.client, { spec, args }));
+    await (spec && admissionOf(this.client, { spec, args }, willCommandBeRejected));
     await this.#turns.admit(spec, -1);
     this.#held = false;
     if (this.#isClosed) return;

@@ -11,7 +11,7 @@ import { allowedCommands } from "./allowed-commands.ts";
 import { ConnectedClient } from "./client.ts";
 import { waitUntilCommandMayStart } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec } from "./command.ts";
-import { dispatchRespCommand } from "./dispatch.ts";
+import { dispatchRespCommand, willCommandBeRejected } from "./dispatch.ts";
 import type { RespRequest } from "./dispatch.ts";
 import { respReplyToJsonText } from "./json-reply.ts";
 import { ReplyError } from "./reply-error.ts";
@@ -123,7 +123,8 @@ export class ConnectionlessCommandRunner {
     const spec = table.find(name);
     const reply = new ReplyWriter();
     reply.version = 3;
-    if (spec !== undefined) await waitUntilCommandMayStart(client, { spec, args });
+    if (spec !== undefined)
+      await waitUntilCommandMayStart(client, { spec, args }, willCommandBeRejected);
     const since = clock.monotonic();
     const request: RespRequest = { name, spec, args };
     const running = dispatchRespCommand(client, request, reply);

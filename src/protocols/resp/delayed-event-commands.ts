@@ -5,15 +5,19 @@ import { nextSlice } from "../../ports/scheduler.ts";
 import type { ParsedCommand, RespClient } from "./command.ts";
 
 type Command = Omit<ParsedCommand, "name">;
+export type RejectionCheck = (client: RespClient, command: Command) => boolean;
 
 export function roomForEventCommand(
   client: RespClient,
   command: Command,
+  willBeRejected: RejectionCheck | undefined,
 ): Promise<void> | undefined {
   const { session, server } = client;
   const room = session.context.roomForEvents();
   const call = room && eventCallOf(command);
   if (room === undefined || call === undefined) return room;
+  // A client that may not change the topic must not delay it either.
+  if (willBeRejected?.(client, command) === true) return room;
   const started = room.then(() => nextSlice(session.sliceClock));
   // The connection reports a failure of `room`.
   server.engine.announceEventCall?.(

@@ -168,7 +168,10 @@ function checkRequest(client: RespClient, request: RespRequest): CommandSpec {
 }
 
 /** Whether the command will be rejected anyway, so that it need not wait for admission. */
-export function willCommandBeRejected(client: RespClient, { spec, args }: RespRequest): boolean {
+export function willCommandBeRejected(
+  client: RespClient,
+  { spec, args }: Pick<RespRequest, "spec" | "args">,
+): boolean {
   if (spec === undefined || refusalOf(client, spec, args.length + 1) !== undefined) return true;
   try {
     checkSubcommand(spec, args);
