@@ -9,6 +9,7 @@ import { connect, defineJob, defineWorkflow, open } from "../../src/index.ts";
 import { EventsModel } from "../../src/models/events/events-model.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { ignoreFailures, latch } from "../support/library-database.ts";
+import { sliceCommits } from "../support/sliced-commits.ts";
 import { until } from "../support/until.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 
@@ -145,6 +146,30 @@ test("the timeout of a run does not overtake a delayed cancel", async (t) => {
   await inTime(() => db.workflows.cancel(limited, "r"));
   await assert.rejects(db.workflows.handle(limited, "r").result(), /cancelled/);
 });
+
+for (const reads of [true, false]) {
+  test(`calls during a sliced commit ${reads ? "with" : "without"} reads count from their start`, async (t) => {
+    const { db, ran, passDueTime, result } = await start(t);
+    const calls = sliceCommits(t).afterSlice(8, async () => {
+      const waiting = [cancel(db), db.workflows.signal(flow, "r", "go", "paid")];
+      await passDueTime();
+      return waiting;
+    });
+    await db.transact(
+      async (tx) => {
+        if (reads) await tx.keys().increment("k");
+        for (let n = 0; n < 10; n++) {
+          await tx.workflows.start(flow, `r${n}`, null);
+          await tx.jobs.add(job, "later", { in: 60_000 });
+        }
+      },
+      { tries: 1 },
+    );
+    await Promise.all(await calls);
+    await db.clock.advance(1);
+    assert.deepEqual([ran, await result()], [[], "paid"]);
+  });
+}
 
 test("the delayed calls of clients of listen count from their arrival", async (t) => {
   const hourMs = 3_600_000;
