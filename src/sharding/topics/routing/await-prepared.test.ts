@@ -88,3 +88,9 @@ test("overviews and listings of other topics do not wait", async (t) => {
   assert.equal(await world.all.isPending(reads), false);
   await end();
 });
+
+test("topics can be listed while a commit is stuck", async (t) => {
+  const { world, end } = await halfVisible(t, [1]);
+  assert.equal((await world.done(world.events.listTopics())).length, 2);
+  await end();
+});

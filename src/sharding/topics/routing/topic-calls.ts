@@ -8,6 +8,7 @@ import { createMethodInvoker } from "../../../engine/operations/operation.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { EventsService, NamespaceEventsApi } from "../../../engine/events/events-service.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
 import { awaitPrepared } from "./await-prepared.ts";
 import type { TopicRoutingDependencies } from "./topic-dependencies.ts";
@@ -40,7 +41,9 @@ interface Calls {
   counts(): ReturnType<EventsService["counts"]>;
 }
 
-/** The calls that report events of all topics if they name none. Statistics never wait. */
+/** A listing then shows the counts as they are, because operators need it while a commit is stuck. */
+const LISTING_WAIT_MS_MAX = 1_000;
+/** The calls that count the events of all topics if they name none. */
 const listings = new Set<TopicCallName>([
   "listTopics",
   "listGroups",
@@ -120,7 +123,8 @@ export class TopicCallDispatcher {
       const shown = Array.from(model.catalog.topicsIn(namespaceId))
         .filter((topic) => events.scope.isVisible?.(topic.name) !== false)
         .map(({ id }) => id);
-      return awaitPrepared(this.#deps, shown)?.then(run) ?? run();
+      const finished = Promise.resolve(awaitPrepared(this.#deps, shown));
+      return awaitWithTimeout(this.#deps.clock, LISTING_WAIT_MS_MAX, finished).then(run);
     }
     const ids = answered ? [answered.topicId] : named.flatMap(idOf);
     return heldTopics.whenFree(ids, run);
