@@ -99,6 +99,32 @@ for (const [name, change] of Object.entries(changes)) {
   });
 }
 
+for (const ordered of [false, true]) {
+  test(`a delayed cancel keeps the order of its topic (ordered group: ${ordered})`, async (t) => {
+    const { db, inHold, passDueTime } = await start(t);
+    const event = { topic: "t", payload: "1", meta: { key: "k" } };
+    const ids: string[] = [];
+    await db.events.configureTopic("t", { partitions: 1 });
+    if (ordered) await db.events.limitGroup("g", "t", { perKey: { tag: "key", ordered } });
+    db.events.work({ topic: "t", group: "g" }, ({ id }) => void ids.push(id));
+    for (const id of ["cancelled", "first"]) await db.events.publish({ ...event, id, in: DUE_MS });
+    await db.clock.advance(0);
+    await inHold(async () => {
+      const cancelled = db.events.cancel({ topic: "t", ids: ["cancelled"] });
+      await passDueTime();
+      return [cancelled, db.events.publish({ ...event, id: "second" })];
+    });
+    assert.deepEqual(ids, ["first", "second"]);
+  });
+}
+
+test("an urgent job does not overtake its delayed cancel", async (t) => {
+  const { db, ran, inTime } = await start(t);
+  const handle = await db.jobs.add(job, "urgent", { in: DUE_MS, priority: 5 });
+  await inTime(() => handle.cancel());
+  assert.deepEqual(ran, ["x"]);
+});
+
 test("a retry does not overtake a delayed cancel", async (t) => {
   const { db, ran, inTime } = await start(t);
   const handle = await db.jobs.add(job, "failing");

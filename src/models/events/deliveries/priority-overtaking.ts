@@ -98,7 +98,7 @@ function urgentPriority(member: GroupMember, now: number): number | undefined {
     const { priority } = at.partition;
     if (priority <= member.lowestPriority) return undefined;
     const dueUntil = Math.min(now, dueTimeLimit(at.partition.topic));
-    if (at.hasWork || at.retries.nextAt <= dueUntil) return priority;
+    if ((at.hasWork && !at.isDelayed) || at.retries.nextAt <= dueUntil) return priority;
   }
   return undefined;
 }

@@ -125,7 +125,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
   addSpans(groupPartitions: readonly GroupPartition[]): void {
     while (this.hasCapacity && this.#canPark) {
       const at = earliestOf(groupPartitions);
-      if (at === undefined) return;
+      if (at === undefined || at.isDelayed) return;
       const wanted = this.#countMax - this.events.length;
       const span = at.take(this.#limiter?.mayPark === true ? 1 : wanted);
       if (span === undefined) return;

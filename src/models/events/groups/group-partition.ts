@@ -20,6 +20,7 @@ import type {
   FiredEventLocation,
   GroupEventState,
 } from "../topics/group-partition-state.ts";
+import { dueTimeLimit } from "../topics/delayed-changes.ts";
 import type { Partition } from "../topics/partition.ts";
 import { decodeGroupPosition } from "../topics/position.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
@@ -221,6 +222,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   /** The due time of the first queued event, or Infinity if the queue is empty. */
   get nextDue(): number {
     return this.#spans.firstQueued()?.due ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether the first queued event waits for an earlier call (topics/delayed-changes.ts). */
+  get isDelayed(): boolean {
+    return this.#spans.queuedEvents > 0 && this.nextDue > dueTimeLimit(this.partition.topic);
   }
 
   /** The offset of the first queued event, or Infinity if the queue is empty. */

@@ -78,6 +78,7 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
       }
       if (parked === undefined && !own.some((at) => at.hasWork)) return;
       const queued = this.#nextQueued();
+      if (queued?.at.isDelayed === true) return;
       this.awaited = all.find((at) => at.mayStillQueue(Math.min(queued?.due ?? now, now)));
       if (queued === undefined || this.awaited !== undefined || !this.#addQueued(queued)) return;
     }

@@ -16,7 +16,6 @@ import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import { appendFiredLog } from "../topics/fired-log.ts";
 import { deleteEarliestDueSpans, decodeDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
-import { dueTimeLimit } from "../topics/delayed-changes.ts";
 
 /**
  * The maximum numbers of event ranges and of events that one operation fires. The rest fire in the
@@ -65,12 +64,11 @@ export class DueEventScheduler {
 
   /** Fires the partition's due events, and sets its alarm for the remaining events. */
   fire(partition: Partition): void {
-    const limit = dueTimeLimit(partition.topic);
-    if (partition.topic.isHeld === true || partition.nextDue > limit) return;
+    if (partition.topic.isHeld === true) return;
     const now = this.#clock.now();
     if (partition.nextDue <= now) {
       try {
-        this.#shard.run((tx) => this.#fireDue(tx, partition, Math.min(now, limit)));
+        this.#shard.run((tx) => this.#fireDue(tx, partition, now));
         schedulerOf(this.#clock).expedite(this.#shard.tipDurable(), this.#clock);
       } catch (error) {
         if (!isCronosError(error)) throw error;

@@ -4,6 +4,7 @@
  *
  * So the topic's time stops at the oldest of these calls: what becomes due later waits for it.
  * That time advances as calls end, so a steady flow of them cannot stop the topic for good.
+ * Events still fire, and wait in their queues, so that later publishes do not get ahead of them.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 
