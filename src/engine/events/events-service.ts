@@ -84,6 +84,8 @@ import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-
 import { SharedEventServices } from "./shared-event-services.ts";
 import type { EventsServiceOptions } from "./shared-event-services.ts";
 import { RunsService } from "./runs-service.ts";
+import { aheadOfDueWork } from "./timely-changes.ts";
+import type { EventCall } from "./timely-changes.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
 export interface NamespaceEventsOptions {
@@ -156,7 +158,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     const result = runInPublishSpan(event, () =>
       publishing.publish(event, options, this.#namespaceId),
     );
-    return this.timely(["publish", event, options], result);
+    return this.#timely(["publish", event, options], result);
   }
 
   async publishEncoded(
@@ -164,7 +166,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     options: EncodedPublishOptions = {},
   ): Promise<PublishReceipt> {
     const result = this.#parts.publishing.publishEncoded(event, options, this.#namespaceId);
-    return this.timely(["publishEncoded", event, options], result);
+    return this.#timely(["publishEncoded", event, options], result);
   }
 
   async publishBatch(
@@ -175,7 +177,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     const result = runInPublishSpan(events, () =>
       publishing.publishBatch(events, options, this.#namespaceId),
     );
-    return this.timely(["publishBatch", events, options], result);
+    return this.#timely(["publishBatch", events, options], result);
   }
 
   async publishBatchEncoded(
@@ -183,7 +185,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     options?: EncodedBatchOptions,
   ): Promise<EncodedBatchReceipt> {
     const result = this.#parts.publishing.publishBatchEncoded(batch, this.#namespaceId, options);
-    return this.timely(["publishBatchEncoded", batch], result);
+    return this.#timely(["publishBatchEncoded", batch], result);
   }
 
   async cancel(selector: EventSelector): Promise<number> {
@@ -193,7 +195,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   async cancelEvents(selector: EventSelector): Promise<ChangedEvents> {
     this.#parts.topics.refuseMistyped(this.#topic(selector.topic), this.#isVisible);
     const result = this.#parts.queries.cancel(this.#within(selector));
-    return this.timely(["cancelEvents", selector], result);
+    return this.#timely(["cancelEvents", selector], result);
   }
 
   async reschedule(selector: EventSelector, at: number): Promise<number> {
@@ -203,7 +205,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   async rescheduleEvents(selector: EventSelector, at: number): Promise<ChangedEvents> {
     this.#parts.topics.refuseMistyped(this.#topic(selector.topic), this.#isVisible);
     const result = this.#parts.queries.reschedule(this.#within(selector), at);
-    return this.timely(["rescheduleEvents", selector], result);
+    return this.#timely(["rescheduleEvents", selector], result);
   }
 
   async eventState(topic: string, id: string): Promise<EventState | undefined> {
@@ -309,7 +311,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   async pauseTopic(topic: string, paused: boolean): Promise<TopicInfo> {
     this.#parts.topics.refuseMistyped(this.#topic(topic), this.#isVisible);
     const result = this.#parts.topics.pause(this.#topic(topic), paused);
-    return this.timely(["pauseTopic", topic], result);
+    return this.#timely(["pauseTopic", topic], result);
   }
 
   async listTopics(): Promise<readonly TopicInfo[]> {
@@ -318,7 +320,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async deleteTopic(topic: string): Promise<boolean> {
     const result = this.#parts.topics.remove(this.#topic(topic));
-    return this.timely(["deleteTopic", topic], result);
+    return this.#timely(["deleteTopic", topic], result);
   }
 
   async createGroup(group: string, topic: string): Promise<GroupInfo> {
@@ -341,7 +343,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   async pauseGroup(group: string, topic: string, paused: boolean): Promise<GroupInfo> {
     this.#parts.topics.refuseMistyped(this.#topic(topic), this.#isVisible);
     const result = this.#parts.groups.pause(group, this.#topic(topic), paused);
-    return this.timely(["pauseGroup", group, topic], result);
+    return this.#timely(["pauseGroup", group, topic], result);
   }
 
   async limitGroup(group: string, topic: string, limits: GroupLimits): Promise<GroupInfo> {
@@ -391,7 +393,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async schedule(input: ScheduleInput): Promise<Schedule> {
     const result = this.#parts.schedules.schedule(input, this.#topic(input.topic));
-    return this.timely(["schedule", input], result);
+    return this.#timely(["schedule", input], result);
   }
 
   async listSchedules(topic?: string): Promise<readonly Schedule[]> {
@@ -401,7 +403,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async pauseSchedule(topic: string, name: string, paused: boolean): Promise<Schedule> {
     const result = this.#parts.schedules.pause(this.#topic(topic), name, paused);
-    return this.timely(["pauseSchedule", topic], result);
+    return this.#timely(["pauseSchedule", topic], result);
   }
 
   async runSchedule(topic: string, name: string): Promise<RunReceipt> {
@@ -410,7 +412,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async deleteSchedule(topic: string, name: string): Promise<boolean> {
     const result = this.#parts.schedules.delete(this.#topic(topic), name);
-    return this.timely(["deleteSchedule", topic], result);
+    return this.#timely(["deleteSchedule", topic], result);
   }
 
   previewSchedule(
@@ -489,6 +491,10 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   /** Returns a copy of the request with its topic name qualified by the namespace. */
   #within<Request extends { readonly topic: string }>(request: Request): WithTopicRef<Request> {
     return { ...request, topic: this.#topic(request.topic) };
+  }
+
+  #timely<T>(call: EventCall, result: Promise<T>): Promise<T> {
+    return aheadOfDueWork({ model: this.#model, namespaceId: this.#namespaceId }, call, result);
   }
 
   #topic(name: string): TopicRef {

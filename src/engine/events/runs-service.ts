@@ -34,7 +34,7 @@ export class RunsService implements RunsApi {
     this.#namespaceId = namespaceId;
   }
 
-  protected timely<T>(call: EventCall, result: Promise<T>): Promise<T> {
+  #timely<T>(call: EventCall, result: Promise<T>): Promise<T> {
     const { model } = this.#parts.options;
     return aheadOfDueWork({ model, namespaceId: this.#namespaceId }, call, result);
   }
@@ -44,11 +44,11 @@ export class RunsService implements RunsApi {
   }
 
   signalRun(request: RequestOf<"signalRun">) {
-    return this.timely(["signalRun", request], this.#write("signalRun", request));
+    return this.#timely(["signalRun", request], this.#write("signalRun", request));
   }
 
   cancelRun(request: RequestOf<"cancelRun">) {
-    return this.timely(["cancelRun", request], this.#write("cancelRun", request));
+    return this.#timely(["cancelRun", request], this.#write("cancelRun", request));
   }
 
   retryRun(request: RequestOf<"retryRun">) {
