@@ -397,7 +397,9 @@ export class DeliveryDispatcher {
   /** Applies the group's limits after they were changed or loaded. */
   applyLimits(group: Group): void {
     const parked = Array.from(group.partitions.values()).flatMap((at) => [...at.parked.keys]);
-    const isNeeded = group.isLimited || parked.length > 0;
+    // Only a group with a limiter delivers parked events, and one that is out may still come back.
+    const isOut = Array.from(group.partitions.values()).some((at) => at.parked.out > 0);
+    const isNeeded = group.isLimited || parked.length > 0 || isOut;
     if (group.limiter?.limits.perKey?.tag !== group.limits.perKey?.tag) group.order?.invalidate();
     group.limiter = isNeeded ? (group.limiter ?? this.#newLimiter(group)) : undefined;
     group.limiter?.change(group.limits);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
+import { must } from "../../../base/assert.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
 
 test("the pump continues in later ticks, and serves the highest priority first", async (t) => {
@@ -47,5 +48,22 @@ for (const limit of [{ concurrency: 1 }, { ordered: true }]) {
     for (const resume of waiting) resume();
     await db.waitForIdle();
     assert.deepEqual(inbox.ids, ["e0", "e600", "e1200", "e1800", "e2400", "e3000"]);
+  });
+}
+
+for (const limit of [{ concurrency: 1 }, { ordered: true }]) {
+  test(`a parked event is delivered again after ${JSON.stringify(limit)} was removed`, async (t) => {
+    const db = await EngineFixture.start(t, { topic: { partitions: 1 } });
+    const { dispatcher } = db.engine.shardParts.topics.model;
+    await db.events.limitGroup("g", "t", { perKey: { tag: "user", ...limit } });
+    for (const id of ["a", "b"]) await db.publish(id, db.now, { meta: { user: "ann" } });
+    const inbox = await db.subscribe();
+    const open = () => must([...dispatcher.open][0]);
+    await db.events.settleEncoded(open().deliveryId, { ok: true });
+    await db.waitForIdle();
+    await db.events.limitGroup("g", "t", {});
+    dispatcher.giveBack(open());
+    await db.waitForIdle();
+    assert.deepEqual(inbox.ids, ["a", "b", "b"]);
   });
 }
