@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Redis } from "ioredis";
-import type { Database } from "../../src/engine/library/database-api.ts";
+import type { Database, TransactionScope } from "../../src/engine/library/database-api.ts";
 import { connect, defineJob, defineWorkflow, open } from "../../src/index.ts";
 import { EventsModel } from "../../src/models/events/events-model.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -44,7 +44,10 @@ async function start(t: TestContext) {
     for (let n = 0; n < 30; n++) await nextTurn();
   };
   /** Runs `during` while a transaction delays all writers, and then awaits the calls that it returns. */
-  const inHold = async (during: () => Promise<Promise<unknown>[]>): Promise<void> => {
+  const inHold = async (
+    during: () => Promise<Promise<unknown>[]>,
+    beforeCommit?: (tx: TransactionScope) => unknown,
+  ): Promise<void> => {
     const begun = latch();
     const state = { isDone: false };
     const calls = begun.opened
@@ -54,6 +57,7 @@ async function start(t: TestContext) {
     await db.transact(
       async (tx) => {
         for (begun.open(); !state.isDone; workedMs++) await tx.keys().increment("k");
+        await beforeCommit?.(tx);
       },
       { tries: 1 },
     );
@@ -159,6 +163,40 @@ test("a late signal does not benefit from an earlier delayed call", async (t) =>
     return [other, db.workflows.signal(flow, "r", "go", "paid")];
   });
   assert.equal(await result(), "timeout");
+});
+
+for (const isQueued of [false, true]) {
+  test(`delayed signals of one name keep their own times (behind a publish: ${isQueued})`, async (t) => {
+    const { db, inHold, passDueTime } = await start(t);
+    const twice = defineWorkflow("twice", async (run, _: null) => {
+      const wait = async (name: string) =>
+        (await run.waitFor("go", { name, timeoutMs: DUE_MS })) ?? "timeout";
+      return Promise.all([wait("first"), wait("second")]);
+    });
+    db.workflows.work(twice, {});
+    await db.workflows.start(twice, "r", null);
+    await db.clock.advance(0);
+    await inHold(async () => {
+      const before = isQueued ? [db.jobs.add(job, "y")] : [];
+      const timely = db.workflows.signal(twice, "r", "go", "paid");
+      await passDueTime();
+      return [...before, timely, db.workflows.signal(twice, "r", "go", "paid")];
+    });
+    assert.deepEqual(await db.workflows.handle(twice, "r").result(), ["paid", "timeout"]);
+  });
+}
+
+test("a late signal of the paused transaction does not hide a delayed one", async (t) => {
+  const { db, inHold, passDueTime, result } = await start(t);
+  await inHold(
+    async () => {
+      const timely = db.workflows.signal(flow, "r", "go", "paid");
+      await passDueTime();
+      return [timely];
+    },
+    (tx) => tx.workflows.signal(flow, "r", "go", "late"),
+  );
+  assert.equal(await result(), "paid");
 });
 
 test("the timeout of a run does not overtake a delayed cancel", async (t) => {

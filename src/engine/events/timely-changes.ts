@@ -74,7 +74,9 @@ function replacedTopics(bytes: Uint8Array, options: unknown, isBatch: boolean): 
 function signalOf([operation, request]: EventCall): DelayedChange["signal"] {
   const [id, name] = [field(request, "id"), field(request, "name")];
   const isValid = typeof id === "string" && typeof name === "string";
-  return operation === "signalRun" && isValid ? { id, name } : undefined;
+  return operation === "signalRun" && isValid
+    ? { id, name, request: request as object }
+    : undefined;
 }
 
 function replaces(options: unknown): boolean {

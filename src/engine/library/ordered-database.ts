@@ -50,11 +50,12 @@ interface Target {
   readonly onQueued?: (call: EventCall, result: Promise<unknown>) => void;
 }
 
-function inTurn(name: string): OperationRunner<Target> {
+function inTurn(name: string) {
   const call = createMethodInvoker(name);
-  return ({ gate, api, onQueued }, args) => {
+  return ({ gate, api, onQueued }: Target, args: OperationArguments, isCopy = false): unknown => {
     if (gate.isOpen) return gate.paced(call(api, args));
-    const copied = copyArguments(args);
+    // A delayed signal is recognized by its request, so that is copied only once.
+    const copied = isCopy ? args : copyArguments(args);
     const result = gate.pass(async () => timeStep(`${name}()`, () => call(api, copied)));
     onQueued?.([name, ...copied], result);
     return result;
@@ -68,7 +69,7 @@ function afterWrites(name: string): OperationRunner<Target> {
     const delayed = target.gate.delayedCalls();
     if (delayed === undefined) return target.gate.notingDelay(() => run(target, args));
     const copied = copyArguments(args);
-    const result = delayed.then(() => run(target, copied));
+    const result = delayed.then(() => run(target, copied, true));
     target.onQueued?.([name, ...copied], result);
     return result;
   };

@@ -1,11 +1,17 @@
 /** Keeps due work from overtaking a command on events that waits for a transaction. */
+import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
 import type { EventCall } from "../../engine/events/timely-changes.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import type { ParsedCommand, RespClient } from "./command.ts";
+import { parseRunCommand } from "./workflows/parse-run-command.ts";
 
 type Command = Omit<ParsedCommand, "name">;
 export type RejectionCheck = (client: RespClient, command: Command) => boolean;
+
+/** The signals that have waited, by their arguments. Only the announced request keeps its time. */
+export const announcedSignals = new WeakMap<readonly Buffer[], RunCommand>();
 
 export function roomForEventCommand(
   client: RespClient,
@@ -14,10 +20,10 @@ export function roomForEventCommand(
 ): Promise<void> | undefined {
   const { session, server } = client;
   const room = session.context.roomForEvents();
-  const call = room && eventCallOf(command);
-  if (room === undefined || call === undefined) return room;
   // A client that may not change the topic must not delay it either.
-  if (willBeRejected?.(client, command) === true) return room;
+  if (room === undefined || willBeRejected?.(client, command) === true) return room;
+  const call = eventCallOf(client, command);
+  if (call === undefined) return room;
   const started = room.then(() => nextSlice(session.sliceClock));
   // The connection reports a failure of `room`.
   server.engine.announceEventCall?.(
@@ -28,8 +34,8 @@ export function roomForEventCommand(
   return room;
 }
 
-function eventCallOf({ spec, args }: Command): EventCall | undefined {
-  const [topic = "", id, name] = args.slice(0, 3).map(String);
+function eventCallOf(client: RespClient, { spec, args }: Command): EventCall | undefined {
+  const topic = String(args[0] ?? "");
   switch (spec.name) {
     case "EVENT.CANCEL":
       return ["cancel", { topic }];
@@ -37,8 +43,12 @@ function eventCallOf({ spec, args }: Command): EventCall | undefined {
       return ["reschedule", { topic }];
     case "EVENT.PUBLISH":
       return isReplacing(args) ? ["publish", { topic }, { replace: true }] : undefined;
-    case "WORKFLOW.SIGNAL":
-      return ["signalRun", { topic: WORKFLOW_TOPIC_PREFIX + topic, id, name }];
+    case "WORKFLOW.SIGNAL": {
+      const parse = () => parseRunCommand(client, { name: spec.name, args }, false);
+      const signal = announcedSignals.get(args) ?? tryOrUndefined(parse);
+      if (signal !== undefined) announcedSignals.set(args, signal);
+      return signal && ["signalRun", signal.request];
+    }
     case "WORKFLOW.CANCEL":
       return ["cancelRun", { topic: WORKFLOW_TOPIC_PREFIX + topic }];
     case "SCHEDULE.SET":

@@ -109,13 +109,20 @@ function oldestSignal({ tx, keys, row }: OpenRun, { signals = [], until = Infini
   let oldest: { key: Key; number: number; signal: StoredSignal } | undefined;
   if (!row.unreadSignals) return undefined;
   for (const name of signals) {
-    for (const [key, value] of rowsUnder(tx, keys.named("unreadSignal", name), { limit: 1 })) {
+    const budget = new RowBudget();
+    for (const [key, value] of rowsUnder(tx, keys.named("unreadSignal", name))) {
       const number = eventOffsetFromKeySuffix(key);
-      if (oldest !== undefined && oldest.number < number) continue;
-      oldest = { key, number, signal: decodeJsonRowValue(value) };
+      if (budget.isSpent || (oldest !== undefined && oldest.number < number)) break;
+      const signal = decodeJsonRowValue<StoredSignal>(value);
+      if (signal.at <= until) {
+        oldest = { key, number, signal };
+        break;
+      }
+      // A late signal may have been stored before a timely one that a transaction delayed.
+      budget.spend(value.length);
     }
   }
-  return oldest !== undefined && oldest.signal.at <= until ? oldest : undefined;
+  return oldest;
 }
 
 function takeSignal(run: OpenRun, step: StepRow): EndedWait | undefined {

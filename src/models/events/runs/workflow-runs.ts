@@ -414,7 +414,7 @@ function signal(op: RunOperation, request: SignalRunRequest): boolean {
   if (isSignalKnown(run, id)) return true;
   if (!acceptsSignals(run.row)) return false;
   checkInboxSpace(run);
-  const at = op.topic.delayedChanges?.signalTo(run.id, [name])?.calledAt ?? op.now;
+  const at = op.topic.delayedChanges?.timeOf(request) ?? op.now;
   addSignal(run, { name, data, at, id });
   return true;
 }

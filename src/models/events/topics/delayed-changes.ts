@@ -8,17 +8,25 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 
+interface DelayedSignal {
+  readonly id: string;
+  readonly name: string;
+  /** The identity of the request distinguishes the signal from an equal, later one. */
+  readonly request: object;
+}
+
 export interface DelayedChange {
   readonly calledAt: number;
   /** Resolves after the change has been removed. */
   readonly ended: Promise<void>;
-  readonly signal?: { readonly id: string; readonly name: string } | undefined;
+  readonly signal?: DelayedSignal | undefined;
 }
 
 export class DelayedChanges {
   /** Sets keep the order of the calls. */
   readonly #changes = new Set<DelayedChange>();
   readonly #signalsByRun = new Map<string, Set<DelayedChange>>();
+  readonly #signalTimes = new WeakMap<object, number>();
 
   get oldest(): DelayedChange | undefined {
     return this.#changes.values().next().value;
@@ -26,8 +34,11 @@ export class DelayedChanges {
 
   add(change: DelayedChange): void {
     this.#changes.add(change);
-    if (change.signal !== undefined)
-      getOrCreate(this.#signalsByRun, change.signal.id, () => new Set()).add(change);
+    const { signal, calledAt } = change;
+    if (signal === undefined) return;
+    getOrCreate(this.#signalsByRun, signal.id, () => new Set()).add(change);
+    // A call is added again at each place where it waits.
+    if (!this.#signalTimes.has(signal.request)) this.#signalTimes.set(signal.request, calledAt);
   }
 
   remove(change: DelayedChange): void {
@@ -36,6 +47,11 @@ export class DelayedChanges {
     const signals = this.#signalsByRun.get(change.signal.id);
     signals?.delete(change);
     if (signals?.size === 0) this.#signalsByRun.delete(change.signal.id);
+  }
+
+  /** Returns when a signal was sent, if it has been delayed. */
+  timeOf(request: object): number | undefined {
+    return this.#signalTimes.get(request);
   }
 
   /** Returns the oldest signal to a run, optionally with one of these names. */

@@ -12,6 +12,7 @@ import { isLargeSave } from "../../../models/events/runs/drafted-steps.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { isInTransaction } from "../commands/consumers.ts";
 import { estimateEventBytes, remoteEvents, writeEvents } from "../commands/events.ts";
+import { announcedSignals } from "../delayed-event-commands.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   documentRunError,
@@ -92,7 +93,8 @@ function refuseDocumentInTransaction(client: RespClient, call: Call): Promise<vo
 function run(client: RespClient, call: Call, reply: ReplyWriter): void | Promise<void> {
   const { session, server } = client;
   const isInside = isInTransaction(client);
-  const command = parseRunCommand(client, call, isInside);
+  const announced = isInside ? undefined : announcedSignals.get(call.args);
+  const command = announced ?? parseRunCommand(client, call, isInside);
   if (!isInside && mustWait(client, command)) {
     return runRouted(client, command).then((result) => writeRunReply(reply, result));
   }
