@@ -38,4 +38,11 @@ export interface CrossShardTopicsApi {
   readonly events: NamespaceEventsApi;
   counts(): Promise<EventCounts>;
   isAway(topic: TopicRef): boolean;
+  /** Whether the topic is wholly on this shard, and a transaction has locks on it. */
+  isLocked?(topic: TopicRef): boolean;
+  /**
+   * Runs a change of a locked topic when it is free, ahead of further transactions and of due work.
+   * Returns undefined, and runs nothing, unless the topic is locked.
+   */
+  afterLocks?<T>(topic: TopicRef, change: () => Promise<T>): Promise<T> | undefined;
 }

@@ -1,17 +1,33 @@
 /** Keeps due work from overtaking a command on events that waits for a transaction. */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
-import type { EventCall } from "../../engine/events/timely-changes.ts";
+import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import type { ParsedCommand, RespClient } from "./command.ts";
 import { parseRunCommand } from "./workflows/parse-run-command.ts";
 
 type Command = Omit<ParsedCommand, "name">;
+type TopicCall = readonly [
+  operation: string,
+  request: { readonly topic: string },
+  options?: object,
+];
 export type RejectionCheck = (client: RespClient, command: Command) => boolean;
 
 /** The signals that have waited, by their arguments. Only the announced request keeps its time. */
 export const announcedSignals = new WeakMap<readonly Buffer[], RunCommand>();
+
+const runningCommands = new WeakMap<readonly Buffer[], Promise<void>>();
+
+/** If due work has waited for the start of this command, it also waits for its time slices. */
+export function keepDueWorkWaiting(
+  args: readonly Buffer[],
+  done: void | Promise<void>,
+): void | Promise<void> {
+  if (done !== undefined) runningCommands.set(args, done);
+  return done;
+}
 
 export function roomForEventCommand(
   client: RespClient,
@@ -24,7 +40,16 @@ export function roomForEventCommand(
   if (room === undefined || willBeRejected?.(client, command) === true) return room;
   const call = eventCallOf(client, command);
   if (call === undefined) return room;
-  const started = room.then(() => nextSlice(session.sliceClock));
+  const topics = server.engine.shards?.topics;
+  const ref = tryOrUndefined(() => topicRef(session.namespace.id, call[1].topic));
+  if (ref === undefined) return room;
+  // The command waits on the shard of its topic, because only that shard can delay the due work.
+  if (topics?.isAway(ref) === true) return undefined;
+  const pause = () => nextSlice(session.sliceClock);
+  // The transaction may have locked the topic meanwhile.
+  const started = room
+    .then(pause)
+    .then(() => runningCommands.get(command.args) ?? topics?.afterLocks?.(ref, pause));
   // The connection reports a failure of `room`.
   server.engine.announceEventCall?.(
     session.namespaceName,
@@ -34,7 +59,7 @@ export function roomForEventCommand(
   return room;
 }
 
-function eventCallOf(client: RespClient, { spec, args }: Command): EventCall | undefined {
+function eventCallOf(client: RespClient, { spec, args }: Command): TopicCall | undefined {
   const topic = String(args[0] ?? "");
   switch (spec.name) {
     case "EVENT.CANCEL":

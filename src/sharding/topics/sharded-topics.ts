@@ -168,6 +168,20 @@ export class ShardedTopicService {
     return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
   }
 
+  isLocked(ref: TopicRef): boolean {
+    const { model, heldTopics } = this.#deps;
+    const topic = model.catalog.find(ref);
+    return topic?.isWhole === true && heldTopics?.isFree(topic.id) === false;
+  }
+
+  afterLocks<T>(ref: TopicRef, change: () => Promise<T>): Promise<T> | undefined {
+    const { model, heldTopics } = this.#deps;
+    if (heldTopics === undefined || !this.isLocked(ref)) return undefined;
+    const result = heldTopics.whileFree(model.catalog.get(ref).id, change);
+    model.delayDueWork(ref, result);
+    return result;
+  }
+
   /**
    * Returns whether a call on this delivery must use the routed `events` API, as isAway() decides
    * for its topic.

@@ -15,9 +15,7 @@
  * already exists, and the event is not stored. Inside MULTI, writes run at EXEC. Topics belong to
  * the session's namespace.
  */
-import { CronosError } from "../../../base/errors.ts";
 import { asOneStep } from "../../../base/steps.ts";
-import type { Steps } from "../../../base/steps.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import {
   checkDuplicatePrediction,
@@ -27,18 +25,13 @@ import type { DuplicatePrediction } from "../../../engine/events/duplicate-predi
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
 import { checkPublishOptions, hasReplaceOption } from "../../../engine/events/publish-options.ts";
 import { withEventPermissionChecks } from "../../../engine/operations/guarded-events.ts";
-import { eventsAuditEntry } from "../../../engine/operations/audit-texts.ts";
-import type { AuditedEventChange } from "../../../engine/operations/audit-texts.ts";
 import type {
   EventsApi,
   EventSelector,
   PublishReceipt,
   StoredEvent,
 } from "../../../engine/events/events-api.ts";
-import { connectionClosedError } from "../../../engine/sessions/call-context.ts";
-import type { AtomicEventChange } from "../../../engine/events/atomic-event-change.ts";
 import type { DeferredCommandOptions } from "../../../engine/library/deferred-commands.ts";
-import { commitOrSlice } from "../../../shard/sliced-operations.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
@@ -46,6 +39,8 @@ import { mayJoinGroup } from "../../../engine/events/publish-group.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
+import { keepDueWorkWaiting } from "../delayed-event-commands.ts";
+import { EventChangeCommand } from "./event-change-command.ts";
 import { writeIntegerMapEntry, writeEventReply } from "../write-event.ts";
 
 /** The approximate storage overhead of one event. */
@@ -192,14 +187,6 @@ function expectedOf(
   return DuplicatePredictor.of(transaction).published(`${namespaceId} ${topic}`, id, isKnown);
 }
 
-/** Records, inside BEGIN, that the selected events will be cancelled or rescheduled at COMMIT. */
-function expectChange({ session }: RespClient, selector: EventSelector): void {
-  const { transaction, namespace } = session;
-  if (transaction === undefined) return;
-  const topic = `${namespace.id} ${selector.topic}`;
-  DuplicatePredictor.of(transaction).changed({ ...selector, topic });
-}
-
 export function parseCancelArguments(args: readonly Buffer[]) {
   const words = new ArgumentReader(args);
   return { kind: "cancel", selector: selectorOf(words.text(), words) } as const;
@@ -213,102 +200,15 @@ export function parseRescheduleArguments(client: RespClient, args: readonly Buff
 }
 
 function cancel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
-  return change(client, parseCancelArguments(args), reply);
+  return keepDueWorkWaiting(
+    args,
+    new EventChangeCommand(client, parseCancelArguments(args), reply).run(),
+  );
 }
 
 function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Done {
-  return change(client, parseRescheduleArguments(client, args), reply);
-}
-
-/**
- * Cancels events, or reschedules them if a time is given. A bulk change is added to the audit log
- * once it is durable.
- */
-function change(
-  client: RespClient,
-  wanted: Omit<AuditedEventChange, "count">,
-  reply: ReplyWriter,
-): Done {
-  const { account, server, session } = client;
-  const { engine } = server;
-  const { id, name: namespace } = session.namespace;
-  const { selector, at } = wanted;
-  const note = (count: number): void => {
-    const entry = eventsAuditEntry({ ...wanted, count }, account);
-    if (entry !== false) void engine.users.changes.record(account, { ...entry, namespace });
-  };
-  const atomic = engine.atomicEventChange({ namespaceId: id, selector, at });
-  const topic = [id, selector.topic] as const;
-  const call = (tx: Transaction) => changeAndNote(tx, atomic, note);
-  const { transaction } = session;
-  if (transaction !== undefined) {
-    expectChange(client, selector);
-    engine.deferredCommands(transaction).add(call, { topic });
-    transaction.prepareCommit(atomic);
-    return reply.queued();
-  }
-  const apply = (operation: ChangeOperation): Done => {
-    const remote = remoteEvents(client, selector.topic);
-    if (remote !== undefined) {
-      const changed = at === undefined ? remote.cancel(selector) : remote.reschedule(selector, at);
-      return changed.then((count) => {
-        note(count);
-        reply.integer(count);
-      });
-    }
-    return reply.integer(session.write(operation));
-  };
-  const mayPause = session.context.isAutocommit && client.isInForwardedExec !== true;
-  if (mayPause && atomic.isNeeded) {
-    const newOperation = () => engine.slicedEventCall(topic, call);
-    return changeInSlices(client, atomic, { newOperation, apply }).finally(() => atomic.release());
-  }
-  return apply((tx) => {
-    const count = atomic.apply(tx);
-    tx.onDurable(() => note(count));
-    return count;
-  });
-}
-
-type ChangeOperation = (tx: Transaction) => number;
-
-function* changeAndNote(
-  tx: Transaction,
-  atomic: AtomicEventChange,
-  note: (count: number) => void,
-): Steps<number> {
-  const count = yield* atomic.steps(tx);
-  tx.onDurable(() => note(count));
-  return count;
-}
-
-/** Drafts the change, or else slices it. Each pause repeats the checks that came before the command. */
-async function changeInSlices(
-  { server, session }: RespClient,
-  atomic: AtomicEventChange,
-  {
-    newOperation,
-    apply,
-  }: { newOperation(): ChangeOperation; apply(operation: ChangeOperation): Done },
-): Promise<void> {
-  const { context } = session;
-  const { id, name } = context.namespace;
-  const { pause } = server.clients;
-  await atomic.prepare();
-  for (let isApplied = false; !isApplied;) {
-    for (let held = pause.holds(true); held !== undefined; held = pause.holds(true)) await held;
-    const room = context.roomForEvents();
-    if (room !== undefined) await room;
-    const operation = newOperation();
-    isApplied = await commitOrSlice(() => {
-      if (context.isAbandoned) throw connectionClosedError();
-      if (context.namespace.id !== id)
-        throw new CronosError("NOT_FOUND", `Namespace ${name} was moved or removed`);
-      // The slices are discarded, because the topic must not be held during a CLIENT PAUSE.
-      if (pause.holds(true) !== undefined) return Promise.resolve(false);
-      return Promise.resolve(apply(operation)).then(() => true);
-    });
-  }
+  const change = parseRescheduleArguments(client, args);
+  return keepDueWorkWaiting(args, new EventChangeCommand(client, change, reply).run());
 }
 
 async function pending(

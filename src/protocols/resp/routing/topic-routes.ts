@@ -34,8 +34,9 @@ export function shardOfTopic(
 ): number | undefined {
   const { shards, coordinator, client } = routingContext;
   // Workflow commands may have to use the buckets in which release 0.2.0 keeps runs.
-  if (coordinator.isOpen || !spec.name.startsWith("EVENT.") || mayBeAudited({ spec, args }))
-    return undefined;
+  if (coordinator.isOpen || !spec.name.startsWith("EVENT.")) return undefined;
+  // In release 0.2.0, only the meta shard has an audit log.
+  if (mayBeAudited({ spec, args }) && !shards.links.supports("eventCallsAtHome")) return undefined;
   const row = rowOf(spec);
   // Release 0.2.0 reads events only through the meta shard.
   if (!row || (spec.flags.includes("readonly") && !shards.links.supports("directCalls")))
@@ -43,7 +44,7 @@ export function shardOfTopic(
   return shards.map.route(row, client.session.namespaceName, String(args[0])).shard;
 }
 
-/** The commands that a transaction can contain have an owner, unless mayBeAudited() is true. */
+/** The commands that a transaction can contain have an owner. */
 function rowOf({ name, changes }: CommandSpec): Pick<OperationDefinition, "owner"> | undefined {
   if (changes === undefined) return ownedOperationsByCommand.get(name);
   return { owner: changes === "delivery" ? changes : "topic" };
@@ -60,7 +61,7 @@ export function isLocalConsumerCommand(
   return consumes !== undefined;
 }
 
-/** Whether the command may change several events, which the meta shard records in the audit log. */
+/** Whether the command may change several events, which is recorded in the audit log. */
 function mayBeAudited({ spec: { name }, args }: Omit<ParsedCommand, "name">): boolean {
   return args.length > (name === "EVENT.CANCEL" ? 2 : name === "EVENT.RESCHEDULE" ? 4 : Infinity);
 }

@@ -9,7 +9,7 @@ import type { Key } from "../../../base/key.ts";
 import { eventsPrefix } from "../../../models/events/topics/rows.ts";
 import type { ReadWriteSet } from "../../../shard/retry-priorities.ts";
 import { readWriteSetsConflict } from "../../locks/row-locks.ts";
-import type { RowLockTable } from "../../locks/row-locks.ts";
+import type { QueuedRowLock, RowLockTable } from "../../locks/row-locks.ts";
 import { DocumentReadWriteSet } from "../../locks/document-read-write-set.ts";
 
 export function topicLockRange(topicId: number): readonly [start: Key, end: Key] {
@@ -76,10 +76,29 @@ export class TopicLocks {
 
   /**
    * Calls `begin` when no transaction has locks on the topics. Calls on the same topic begin in
-   * their order of arrival.
+   * their order of arrival. `onWait` is called at once if the call has to wait.
    */
-  async whenFree<T>(topicIds: readonly number[], begin: () => T): Promise<T> {
-    const { granted, release } = this.#held.claim(readWriteSetOf(topicIds));
+  whenFree<T>(
+    topicIds: readonly number[],
+    begin: () => T,
+    onWait?: (result: Promise<T>) => void,
+  ): Promise<T> {
+    const claim = this.#held.claim(readWriteSetOf(topicIds));
+    const result = this.#whenGranted(claim, begin);
+    if (claim.granted !== undefined) onWait?.(result);
+    return result;
+  }
+
+  /** Works like whenFree(), but no transaction can lock the topic until `work` has ended. */
+  async whileFree<T>(topicId: number, work: () => Promise<T>): Promise<T> {
+    const { granted, release } = this.#held.claim(readWriteSetOf([topicId]));
+    return this.#whenGranted({ granted, release: () => {} }, work).finally(release);
+  }
+
+  async #whenGranted<T>(
+    { granted, release }: Omit<QueuedRowLock, "footprint">,
+    begin: () => T,
+  ): Promise<T> {
     this.#waiting++;
     try {
       await granted;
