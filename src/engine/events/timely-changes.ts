@@ -16,11 +16,20 @@ export interface TimelyChangeScope {
 
 /** If the call waits for a transaction now, due work on its topics waits for `result`. */
 export function aheadOfDueWork<T>(
-  { model, namespaceId }: TimelyChangeScope,
+  scope: TimelyChangeScope,
   call: EventCall,
   result: Promise<T>,
 ): Promise<T> {
-  if (!model.areWritersDelayed) return result;
+  if (scope.model.areWritersDelayed) delayDueWorkFor(scope, call, result);
+  return result;
+}
+
+/** Works like aheadOfDueWork(), for a call that is known to wait. */
+export function delayDueWorkFor(
+  { model, namespaceId }: TimelyChangeScope,
+  call: EventCall,
+  result: Promise<unknown>,
+): void {
   try {
     for (const name of new Set(topicsChangedBy(call)))
       if (typeof name === "string")
@@ -29,7 +38,6 @@ export function aheadOfDueWork<T>(
     // The call itself reports a missing namespace or a malformed event.
     if (!isCronosError(error)) throw error;
   }
-  return result;
 }
 
 function topicsChangedBy([operation, first, second]: EventCall): readonly unknown[] {

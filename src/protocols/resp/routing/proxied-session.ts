@@ -25,7 +25,8 @@ import type {
   RespClient,
   SingleShardScript,
 } from "../command.ts";
-import { dispatchRespCommand } from "../dispatch.ts";
+import { roomForEventCommand } from "../delayed-event-commands.ts";
+import { dispatchRespCommand, willCommandBeRejected } from "../dispatch.ts";
 import { commandBehaviorInTransaction } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { ARGUMENTS_AT_ONCE_MAX, RequestParser, defaultRequestLimits } from "../parser.ts";
@@ -349,7 +350,8 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
     const { clients } = this.#dependencies.server;
     const spec = must(this.#known);
     const isWrite = isSubjectToWriteBackpressure({ spec, args });
-    const backpressure = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
+    const backpressure =
+      isWrite && this.#kind !== "queued" ? this.#roomFor({ spec, args }) : undefined;
     if (this.#kind === "commands" && backpressure === undefined) {
       return this.#answer(this.#dispatch({ name, spec, args, counts: client.counts }));
     }
@@ -369,6 +371,12 @@ export class ProxiedSession implements ClientConnection, LocalShardSession {
         ? () => this.#dispatch(command)
         : () => this.#runShardPortion(command);
     return this.#answer(backpressure === undefined ? run() : backpressure.then(run));
+  }
+
+  #roomFor(command: Pick<CommandWithStats, "spec" | "args">): Promise<void> | undefined {
+    return command.spec.group === "event" && this.#kind === "commands"
+      ? roomForEventCommand(this.client, command, willCommandBeRejected)
+      : this.client.session.room();
   }
 
   #dispatch(command: CommandWithStats): void | Promise<void> {

@@ -8,6 +8,7 @@ import { createMethodInvoker } from "../../../engine/operations/operation.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
 import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { EventsService, NamespaceEventsApi } from "../../../engine/events/events-service.ts";
+import { delayDueWorkFor } from "../../../engine/events/timely-changes.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { RowsLockedError } from "../../../shard/cross-shard-hooks.ts";
 import { awaitPrepared } from "./await-prepared.ts";
@@ -127,7 +128,9 @@ export class TopicCallDispatcher {
       return awaitWithTimeout(this.#deps.clock, LISTING_WAIT_MS_MAX, finished).then(run);
     }
     const ids = answered ? [answered.topicId] : named.flatMap(idOf);
-    return heldTopics.whenFree(ids, run);
+    return heldTopics.whenFree(ids, run, (result) =>
+      delayDueWorkFor({ model, namespaceId: () => namespaceId }, [name, ...args], result),
+    );
   }
 
   /** Sends a call to the meta shard, which routes it to the topic. */
