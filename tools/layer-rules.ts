@@ -160,7 +160,10 @@ export const subfolderOrders: readonly SubfolderOrder[] = [
       "monitor",
     ],
   },
-  { folder: "src/models/series/", names: ["columns", "catalog", "index", "lines", "points"] },
+  {
+    folder: "src/models/series/",
+    names: ["columns", "catalog", "index", "lines", "points", "drafts"],
+  },
   {
     folder: "src/engine/",
     names: [

@@ -379,6 +379,7 @@ export class ShardingRuntime implements CrossShardServices {
       validateReads: () => coordinator.validateReads(),
       keysOf: (namespace) => createRoutedKeysApi((work) => work(coordinator), namespace),
       zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
+      prolongCommit: () => coordinator.branch.prolongEverywhere(),
       useOwn: () => coordinator.use(this.links.own, false),
       changeEvents: (namespaceId, change) => {
         const changes = this.topics.changesOf(coordinator);

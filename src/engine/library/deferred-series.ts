@@ -1,20 +1,32 @@
 /**
- * Writes points in an interactive transaction. Their lines are parsed and stored at commit. Small
- * writes to a database are joined there, because each body costs as much as dozens of points.
+ * Writes points in an interactive transaction. Their lines are parsed and stored at commit, or are
+ * drafted just before it if they are many. Small writes to a database are joined, because each body
+ * costs as much as dozens of points.
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
+import type { LineIngestInput } from "../../models/series/lines/line-ingest-input.ts";
 import { asciiCodes, endOfLine } from "../../models/series/lines/line-scan.ts";
 import { normalizeEncodingAndNewlines } from "../../models/series/lines/normalize-lines.ts";
+import type { CommitPreparation } from "../../shard/commit-preparation.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Session } from "../sessions/session.ts";
-import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
+import type { DraftedWrites } from "../series/results/drafted-writes.ts";
+import type {
+  PreparedLineWrite,
+  SeriesWriteService,
+  LineWriteRequest,
+} from "../series/results/write-service.ts";
 import { throwIfPointsRejected } from "../series/statements/series-api.ts";
+import { isPauseUnsafe } from "./protected-attempt.ts";
 
 /** The approximate memory overhead of a queued write, excluding its lines. */
 const WRITE_BYTES = 256;
 const JOINED_BODY_BYTES_MAX = 16 * 1024;
 const GROUP_BODIES_MAX = 500;
+/** Fewer bytes are stored within about 25 ms, even if each line begins a series. */
+const DRAFTED_BYTES_MIN = 128 * 1024;
 const newline = Buffer.from("\n");
 /** endOfLine() ignores a backslash in the last two bytes. */
 const padding = Buffer.from("\n\n\n");
@@ -22,36 +34,102 @@ const padding = Buffer.from("\n\n\n");
 interface WriteGroup {
   readonly options: string;
   readonly bodies: Buffer[];
-  readonly write: ReturnType<SeriesWriteService["prepare"]>;
+  readonly write: PreparedLineWrite;
 }
 
-/** Only a database's newest group may grow, because the order of its writes matters. */
-const openGroups = new WeakMap<Transaction, Map<string, WriteGroup>>();
+interface Dependencies {
+  readonly series: SeriesWriteService;
+  readonly beforeDraft: (() => void) | undefined;
+}
+
+const byTransaction = new WeakMap<Transaction, DeferredSeries>();
 
 export function writeSeriesAtCommit(
   session: Session,
-  series: SeriesWriteService,
+  deps: Dependencies,
   request: LineWriteRequest,
 ): void {
   const transaction = must(session.transaction);
-  const { database, lines, ...rest } = request;
-  const write = series.prepare(request);
-  const body = normalizeEncodingAndNewlines(lines);
-  const options = JSON.stringify(rest);
-  const open = openGroups.get(transaction) ?? new Map<string, WriteGroup>();
-  const mayJoin = body.length <= JOINED_BODY_BYTES_MAX && endsOutsideOfLine(body);
-  const last = mayJoin ? open.get(database) : undefined;
-  const group: WriteGroup = last?.options === options ? last : { options, bodies: [], write };
-  // Each write has a callback, which counts toward the transaction's size.
-  const atCommit = group === last ? () => {} : (tx: Transaction) => writeGroup(tx, group);
-  transaction.atCommit(atCommit, WRITE_BYTES + lines.length);
-  if (group.bodies.push(body) < GROUP_BODIES_MAX && mayJoin) open.set(database, group);
-  else open.delete(database);
-  openGroups.set(transaction, open);
-  transaction.onUndone(() => {
-    group.bodies.pop();
-    open.delete(database);
-  });
+  let deferred = byTransaction.get(transaction);
+  if (deferred === undefined)
+    byTransaction.set(transaction, (deferred = new DeferredSeries(transaction, deps)));
+  deferred.add(request);
+}
+
+class DeferredSeries implements CommitPreparation {
+  readonly mayHoldLocks = true;
+  readonly #transaction: InteractiveTransaction;
+  readonly #deps: Dependencies;
+  readonly #groups: WriteGroup[] = [];
+  /** Only a database's newest group may grow, because the order of its writes matters. */
+  readonly #open = new Map<string, WriteGroup>();
+  #bytes = 0;
+  #draft: DraftedWrites | undefined;
+  #isDraftApplied = false;
+
+  constructor(transaction: InteractiveTransaction, deps: Dependencies) {
+    this.#transaction = transaction;
+    this.#deps = deps;
+  }
+
+  add(request: LineWriteRequest): void {
+    const transaction = this.#transaction;
+    const open = this.#open;
+    const { database, lines, ...rest } = request;
+    const write = this.#deps.series.prepare(request);
+    const body = normalizeEncodingAndNewlines(lines);
+    const options = JSON.stringify(rest);
+    const mayJoin = body.length <= JOINED_BODY_BYTES_MAX && endsOutsideOfLine(body);
+    const last = mayJoin ? open.get(database) : undefined;
+    const group: WriteGroup = last?.options === options ? last : { options, bodies: [], write };
+    // Each write has a callback, which counts toward the transaction's size.
+    const atCommit = group === last ? () => {} : (tx: Transaction) => this.#apply(tx, group);
+    transaction.atCommit(atCommit, WRITE_BYTES + lines.length);
+    if (group !== last && this.#groups.push(group) === 1) transaction.prepareCommit(this);
+    if (group.bodies.push(body) < GROUP_BODIES_MAX && mayJoin) open.set(database, group);
+    else open.delete(database);
+    this.#bytes += body.length;
+    transaction.onUndone(() => {
+      this.#bytes -= body.length;
+      if (group !== last) this.#groups.pop();
+      group.bodies.pop();
+      open.delete(database);
+    });
+  }
+
+  get isNeeded(): boolean {
+    if (isPauseUnsafe(this.#transaction)) return false;
+    return this.#bytes + this.#groups.length * WRITE_BYTES >= DRAFTED_BYTES_MIN;
+  }
+
+  prepare(): Promise<void> {
+    this.#deps.beforeDraft?.();
+    this.#draft = this.#deps.series.newDraft();
+    return this.#draft.build(
+      () => sourcesOf(this.#groups),
+      () => this.#transaction.keepPriority(),
+    );
+  }
+
+  release(): void {
+    this.#draft?.release();
+    byTransaction.delete(this.#transaction);
+  }
+
+  /** The draft has the points of all groups. No other write of a transaction depends on them. */
+  #apply(tx: Transaction, group: WriteGroup): void {
+    if (group === this.#groups[0]) this.#isDraftApplied = this.#draft?.applyTo(tx) === true;
+    if (!this.#isDraftApplied) writeGroup(tx, group);
+  }
+}
+
+function* sourcesOf(groups: readonly WriteGroup[]): Iterable<LineIngestInput> {
+  for (const { bodies, write } of groups) yield write.sourceOf(joinBodies(bodies));
+}
+
+function joinBodies(bodies: readonly Buffer[]): Buffer {
+  if (bodies.length === 1) return must(bodies[0]);
+  return Buffer.concat(bodies.flatMap((body) => [body, newline]));
 }
 
 /** Returns false if an open quote or a backslash would make the next body a part of the last line. */
@@ -65,13 +143,12 @@ function endsOutsideOfLine(body: Buffer): boolean {
 
 function writeGroup(tx: Transaction, { bodies, write }: WriteGroup): void {
   if (bodies.length > 1) {
-    const joined = Buffer.concat(bodies.flatMap((body) => [body, newline]));
     try {
-      return tx.savepoint(() => throwIfPointsRejected(write(tx, joined)));
+      return tx.savepoint(() => throwIfPointsRejected(write.writeIn(tx, joinBodies(bodies))));
     } catch (error) {
       // The message and the counts must be those of the first call that is rejected.
       if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
     }
   }
-  for (const body of bodies) throwIfPointsRejected(write(tx, body));
+  for (const body of bodies) throwIfPointsRejected(write.writeIn(tx, body));
 }

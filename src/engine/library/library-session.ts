@@ -61,6 +61,8 @@ export interface CrossShardSession {
   zmapOf(namespace: string): ZMapApi;
   /** Must be called before the transaction uses local data other than keys and ordered maps. */
   useOwn(): void;
+  /** Makes the other shards wait for a commit that pauses here. It is absent on a follower. */
+  readonly prolongCommit?: () => void;
   /** Queues a change to be applied at commit on the topic's shard. It is absent on a follower. */
   readonly changeEvents?: (
     namespaceId: number,
@@ -347,7 +349,7 @@ export class LibrarySession {
     const { session, spread, series } = this.#deps;
     this.#checkBegun();
     spread?.useOwn();
-    writeSeriesAtCommit(session, series, request);
+    writeSeriesAtCommit(session, { series, beforeDraft: spread?.prolongCommit }, request);
   }
 
   #checkBegun(): void {

@@ -5,10 +5,16 @@ import { currentTransactionObject } from "./transaction-limiter.ts";
 
 const attempts = new WeakMap<object, LibraryProtectedAttempt>();
 const dependingOnRuns = new WeakSet<InteractiveTransaction>();
+const unprotectedCommits = new WeakSet<InteractiveTransaction>();
 
 /** Workflows continue in a pause, and would change the status. So the transaction stops pausing. */
 export function noteRunStatusRead(transaction: InteractiveTransaction): void {
   dependingOnRuns.add(transaction);
+}
+
+/** Returns whether a commit that must not conflict could do so because of a pause. */
+export function isPauseUnsafe(transaction: InteractiveTransaction): boolean {
+  return unprotectedCommits.has(transaction);
 }
 
 /** Returns the attempt to whose function the running code belongs. */
@@ -62,7 +68,11 @@ export class LibraryProtectedAttempt implements ProtectedAttempt {
     }
     transaction.onApplied(() => this.end());
     try {
-      await this.call(run);
+      await this.call(() => {
+        if (!transaction.hasProtectedPauses || dependingOnRuns.has(transaction))
+          unprotectedCommits.add(transaction);
+        return run();
+      });
     } finally {
       this.end();
     }

@@ -10,13 +10,11 @@
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
 import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
-import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { WriteBatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineIngestInput } from "../../../models/series/lines/line-ingest-input.ts";
 import { LineProtocolIngester } from "../../../models/series/lines/line-protocol-ingester.ts";
 import { normalizeEncodingAndNewlines } from "../../../models/series/lines/normalize-lines.ts";
 import { parsePrecisionName, pointTimeFromMs } from "../../../models/series/catalog/precision.ts";
-import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import { ensureShardGroup } from "../../../models/series/catalog/shard-groups.ts";
 import type {
@@ -24,13 +22,14 @@ import type {
   SeriesQuota,
 } from "../../../models/series/index/cardinality-limiter.ts";
 import { noCardinalityLimits } from "../../../models/series/index/cardinality-limiter.ts";
-import type { PointTime } from "../../../models/series/catalog/precision.ts";
 import { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { nextSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
+import { DraftedWrites } from "./drafted-writes.ts";
+import { retentionCutoff } from "./retention-cutoff.ts";
 
 /** The most line protocol that one shard operation writes: a few milliseconds of work. */
 const slice = { lines: 5000, bytes: 1024 * 1024 };
@@ -83,6 +82,11 @@ export type LineWriteWatcher = (
   lines: Uint8Array,
   at: { readonly databaseId: number; readonly policy: string },
 ) => void;
+
+export interface PreparedLineWrite {
+  writeIn(tx: Transaction, lines: Uint8Array): WriteReport;
+  sourceOf(lines: Uint8Array): LineIngestInput;
+}
 
 export class SeriesWriteService {
   /** Offloads bodies to other processes. It is set only if there are several shards. */
@@ -262,12 +266,21 @@ export class SeriesWriteService {
    * Like writeIn(), for a later operation. The database is looked up now, so the lines cannot reach
    * one that was created after the caller's permissions were checked.
    */
-  prepare(request: LineWriteRequest): (tx: Transaction, lines: Uint8Array) => WriteReport {
+  prepare(request: LineWriteRequest): PreparedLineWrite {
     const target = this.#source(request);
-    return (tx, lines) => {
+    const checked = (lines: Uint8Array): LineWriteRequest => {
       this.#checkStillExists(target);
-      return this.writeIn(tx, { ...request, lines });
+      return { ...request, lines };
     };
+    return {
+      writeIn: (tx, lines) => this.writeIn(tx, checked(lines)),
+      sourceOf: (lines) => this.#source(checked(lines)),
+    };
+  }
+
+  /** Returns an empty draft for the sources of prepared writes. */
+  newDraft(): DraftedWrites {
+    return new DraftedWrites({ shard: this.#shard, models: this.#models, writer: this.writer });
   }
 
   #writeSlice(
@@ -322,7 +335,7 @@ export class SeriesWriteService {
       policy,
       precision,
       now: pointTimeFromMs(now, precision),
-      oldest: oldestOf(policy, now),
+      oldest: retentionCutoff(policy, now),
       report: new WriteReport(),
     };
   }
@@ -344,11 +357,4 @@ interface OpenBody {
   /** Returns true when the slice has used up its time. */
   readonly isOver: () => boolean;
   readonly isStrict: boolean;
-}
-
-function oldestOf({ duration }: RetentionPolicy, now: number): PointTime | undefined {
-  if (duration === 0n) return undefined;
-  const ns = BigInt(now) * MILLISECOND_NS - duration;
-  const nanos = ((ns % SECOND_NS) + SECOND_NS) % SECOND_NS;
-  return { seconds: Number((ns - nanos) / SECOND_NS), nanos: Number(nanos) };
 }

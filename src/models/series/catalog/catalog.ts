@@ -577,12 +577,15 @@ function policyConflict(): Error {
   return seriesError("ALREADY_EXISTS", "retention policy conflicts with an existing policy");
 }
 
+/** Returns the ids that the next database, policy and measurement will get. */
+export function readIdCounters(view: ReadView): CatalogIdCounters {
+  const bytes = view.get(catalogIdCountersKey);
+  if (bytes === undefined) return { database: 1, policy: 1, measurement: 1 };
+  return decodeJsonBytes<CatalogIdCounters>(bytes);
+}
+
 function allocateId(tx: Transaction, what: "database" | "policy" | "measurement"): number {
-  const bytes = tx.get(catalogIdCountersKey);
-  const counters =
-    bytes === undefined
-      ? { database: 1, policy: 1, measurement: 1 }
-      : decodeJsonBytes<CatalogIdCounters>(bytes);
+  const counters = readIdCounters(tx);
   tx.put(catalogIdCountersKey, encodeJsonBytes({ ...counters, [what]: counters[what] + 1 }));
   return counters[what];
 }

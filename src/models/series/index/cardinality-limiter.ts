@@ -66,11 +66,24 @@ export class CardinalityLimiter {
   refusal(scope: LimitScope, series: SeriesToCreate): string | undefined {
     const { database } = scope;
     const count = this.#seriesIn(database);
-    const max = Math.min(this.#max.series || Infinity, this.quota?.seriesMax(database) ?? Infinity);
+    const max = this.#seriesMax(database);
     if (count >= max) return `max-series-per-database limit exceeded: (${max})`;
     const refusal = this.#max.valuesPerTag > 0 ? this.#valuesRefusal(scope, series) : undefined;
     if (refusal === undefined) this.#series.set(database.id, count + 1);
     return refusal;
+  }
+
+  /** Returns whether any `count` new series are allowed, whatever their tags are. */
+  allows(database: SeriesDatabase, count: number): boolean {
+    if (this.#max.valuesPerTag > 0) return false;
+    // The cached count may be from before a removal.
+    this.recountSeries();
+    return this.#seriesIn(database) + count <= this.#seriesMax(database);
+  }
+
+  /** Must be called when series were created without refusal(). */
+  recountSeries(): void {
+    this.#series.clear();
   }
 
   /** Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point. */
@@ -128,6 +141,10 @@ export class CardinalityLimiter {
       this.#values.set(name, count);
     }
     return count;
+  }
+
+  #seriesMax(database: SeriesDatabase): number {
+    return Math.min(this.#max.series || Infinity, this.quota?.seriesMax(database) ?? Infinity);
   }
 
   #seriesIn(database: SeriesDatabase): number {

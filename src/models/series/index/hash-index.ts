@@ -171,6 +171,25 @@ export class SeriesHashIndex {
     this.#table.add(series);
   }
 
+  /** Adds the series of an index that has never merged or removed any, and `shift` to their ids. */
+  addAll(other: SeriesHashIndex, shift: number): void {
+    this.#table.addAll(other.#table, shift);
+  }
+
+  /** Returns whether `isSame` accepts two series with equal hashes. Neither index may have merged. */
+  intersects(
+    other: SeriesHashIndex,
+    isSame: (measurementId: number, id: number, otherId: number) => boolean,
+  ): boolean {
+    const { words } = other.#table;
+    let at = 0;
+    const matches = (id: number) => isSame(words[at + 1] as number, id, words[at + 2] as number);
+    for (; at < words.length; at += WORDS_PER_HASH_ENTRY)
+      if (this.#table.find(words[at] as number, words[at + 1] as number, matches) !== 0)
+        return true;
+    return false;
+  }
+
   /** Marks a series as deleted, so that the next merge drops its entry. */
   remove({ hash, measurementId, seriesId }: HashedSeries): void {
     this.#table.add({ hash, measurementId: (measurementId | DELETED_FLAG) >>> 0, seriesId });

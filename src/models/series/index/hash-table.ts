@@ -45,6 +45,19 @@ export class SeriesHashTable {
     this.#put(this.#count++);
   }
 
+  /** Adds the entries of another table, and `shift` to their series ids. */
+  addAll({ words }: SeriesHashTable, shift: number): void {
+    const start = this.#count * WORDS_PER_HASH_ENTRY;
+    const end = start + words.length;
+    while (end > this.#entries.length) this.#grow();
+    const entries = this.#entries;
+    entries.set(words, start);
+    for (let at = start; at < end; at += WORDS_PER_HASH_ENTRY) {
+      entries[at + 2] = (entries[at + 2] as number) + shift;
+      this.#put(this.#count++);
+    }
+  }
+
   /** Returns the id of the series with this hash and measurement that `isSeries` accepts, or 0. */
   find(hash: number, measurementId: number, isSeries: SeriesMatcher): number {
     const entries = this.#entries;

@@ -39,9 +39,9 @@ const PART_BYTES_MAX = 800;
 
 export const indexCountersKey: Key = indexPrefix + encodeKeyU8(0);
 const bucketPrefix = indexPrefix + encodeKeyU8(1);
-const tagsPrefix = indexPrefix + encodeKeyU8(2);
-const segmentPrefix = indexPrefix + encodeKeyU8(3);
-const segmentBlockPrefix = indexPrefix + encodeKeyU8(4);
+export const tagsPrefix: Key = indexPrefix + encodeKeyU8(2);
+export const segmentPrefix: Key = indexPrefix + encodeKeyU8(3);
+export const segmentBlockPrefix: Key = indexPrefix + encodeKeyU8(4);
 export const seriesCountPrefix: Key = indexPrefix + encodeKeyU8(5);
 export const unmergedHashesPrefix: Key = indexPrefix + encodeKeyU8(6);
 export const hashIndexLayoutKey: Key = indexPrefix + encodeKeyU8(7);

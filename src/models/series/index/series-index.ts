@@ -12,10 +12,11 @@
  * Read methods take a view: a snapshot, the tip (the newest state) or a transaction. Names are
  * ordinary strings unless noted, and ids are returned as ascending arrays (series-ids.ts).
  */
+import { assert, must } from "../../../base/assert.ts";
 import { readKeyU32 } from "../../../base/key.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { deleteMeasurementRows } from "../catalog/delete-measurement-rows.ts";
 import {
   zeroSeriesCounts,
@@ -27,6 +28,7 @@ import type { LiveAndDeletedSeriesCounts } from "./series-tombstones.ts";
 import { SeriesHashIndex } from "./hash-index.ts";
 import {
   indexCountersKey,
+  segmentPrefix,
   seriesCountPrefix,
   measurementIndexPrefixes,
   prefixUpperBound,
@@ -36,6 +38,7 @@ import { TagValueCursor } from "./tag-value-cursor.ts";
 import type { SeriesToCreate } from "./new-series.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
+import { shiftSegmentInKey } from "./renumber-rows.ts";
 import { TagRenameMap } from "./tag-rename-map.ts";
 import { seriesError } from "../catalog/series-error.ts";
 import type { SeriesIds } from "./series-ids.ts";
@@ -92,7 +95,23 @@ export interface SeriesIndexOptions {
   readonly goneMin?: number;
 }
 
+/** Receives each change that may affect the result of lookUp(), even if it is undone later. */
+export interface SeriesIndexObserver {
+  onCreated(series: SeriesToCreate): void;
+  onAdopted(drafted: DraftedIndex): void;
+  /** Series of the measurement were removed, or a tag was renamed. */
+  onChanged(measurementId: number): void;
+  onRebuilt(): void;
+}
+
+/** An index that began empty and has only created series, and a view of its rows. */
+export interface DraftedIndex {
+  readonly index: SeriesIndex;
+  readonly view: ReadView;
+}
+
 export class SeriesIndex implements DerivedState {
+  readonly observers = new Set<SeriesIndexObserver>();
   readonly #counts = new Map<number, LiveAndDeletedSeriesCounts>();
   readonly #new = new NewSeriesBuffer();
   readonly #stored = new StoredTagReader();
@@ -136,6 +155,11 @@ export class SeriesIndex implements DerivedState {
   /** Changes whenever series are created or removed, a tag is renamed, or the tip rolls back. */
   get version(): number {
     return this.#version;
+  }
+
+  /** The id of the newest series, or 0 if none was ever created. */
+  get lastId(): number {
+    return this.#nextId - 1;
   }
 
   /** Returns the ids of all series of a measurement. */
@@ -252,12 +276,20 @@ export class SeriesIndex implements DerivedState {
    */
   lookUp(view: ReadView, measurementId: number, tags: readonly Tag[]): number | SeriesToCreate {
     const sorted = sortedTags(this.#renamed.storedTags(measurementId, tags));
-    const hash = this.#hasher.hash(measurementId, sorted);
-    const found = this.#hashes.find(view, { hash, measurementId }, (id) => {
-      const its = this.#new.tagsOf(id) ?? this.#stored.get(view, measurementId, id);
-      return its !== undefined && isSameTags(its, sorted);
+    const series = { measurementId, tags: sorted, hash: this.#hasher.hash(measurementId, sorted) };
+    return this.find(view, series) || series;
+  }
+
+  /** Works like lookUp() for a result of another index. Returns 0 if there is no such series. */
+  find(view: ReadView, series: SeriesToCreate): number {
+    return this.#hashes.find(view, series, (id) => {
+      const its = this.#storedTags(view, series.measurementId, id);
+      return its !== undefined && isSameTags(its, series.tags);
     });
-    return found === 0 ? { measurementId, tags: sorted, hash } : found;
+  }
+
+  #storedTags(view: ReadView, measurementId: number, id: number): readonly Tag[] | undefined {
+    return this.#new.tagsOf(id) ?? this.#stored.get(view, measurementId, id);
   }
 
   /**
@@ -272,7 +304,43 @@ export class SeriesIndex implements DerivedState {
     this.#new.add(series, seriesId, count > 0);
     this.#hashes.add({ hash, measurementId, seriesId });
     this.#setCounts(measurementId, { count: count + 1, gone });
+    for (const observer of this.observers) observer.onCreated(series);
     return seriesId;
+  }
+
+  /**
+   * Creates all series of a drafted index, none of which may exist here. `rows` must come from
+   * shiftIdsInRow() with the same `shift`.
+   */
+  adopt(
+    tx: Transaction,
+    drafted: DraftedIndex,
+    { rows, shift }: { readonly rows: Iterable<Row>; readonly shift: number },
+  ): void {
+    assert(shift >= this.lastId, "Adopted series must get unused ids");
+    const { index } = drafted;
+    this.#beginChange(tx);
+    for (const [key, value] of rows) {
+      tx.put(shiftSegmentInKey(key, this.#nextSegment - 1), value);
+      if (key.startsWith(segmentPrefix)) this.#merger.onSegment(key.slice(0, -4));
+    }
+    this.#hashes.addAll(index.#hashes, shift);
+    this.#nextId = shift + index.#nextId;
+    this.#nextSegment += index.#nextSegment - 1;
+    for (const [measurementId, added] of index.#counts) {
+      const { count, gone } = this.#countsOf(measurementId);
+      this.#setCounts(measurementId, { count: count + added.count, gone });
+    }
+    this.#endChange(tx);
+    for (const observer of this.observers) observer.onAdopted(drafted);
+  }
+
+  /** Returns whether this drafted index and another have a series in common. */
+  sharesSeries(view: ReadView, other: DraftedIndex): boolean {
+    return this.#hashes.intersects(other.index.#hashes, (measurementId, id, otherId) => {
+      const tags = must(other.index.#storedTags(other.view, measurementId, otherId));
+      return isSameTags(tags, must(this.#storedTags(view, measurementId, id)));
+    });
   }
 
   /** Writes the rows of the series that the current operation has created. */
@@ -286,7 +354,7 @@ export class SeriesIndex implements DerivedState {
   /** Removes series of a measurement, ignoring unknown ids, and returns the number removed. */
   removeSeries(tx: Transaction, measurementId: number, ids: SeriesIds): number {
     this.#beginChange(tx);
-    this.#invalidateCachedIds(tx);
+    this.#invalidateCachedIds(tx, [measurementId]);
     const removed = removeSeriesRows(tx, { measurementId, ids, hashes: this.#hashes });
     const { count, gone } = this.#countsOf(measurementId);
     const after = { count: count - removed, gone: gone + removed };
@@ -310,7 +378,7 @@ export class SeriesIndex implements DerivedState {
     if (isThere(to)) {
       throw seriesError("ALREADY_EXISTS", `tag already exists: ${names.to}`);
     }
-    this.#invalidateCachedIds(tx);
+    this.#invalidateCachedIds(tx, [measurementId]);
     this.#renamed.rename(tx, measurementId, { from, to });
   }
 
@@ -320,7 +388,7 @@ export class SeriesIndex implements DerivedState {
   }
 
   removeMeasurements(tx: Transaction, ids: readonly number[]): void {
-    this.#invalidateCachedIds(tx);
+    this.#invalidateCachedIds(tx, ids);
     deleteMeasurementRows(tx, ids, measurementIndexPrefixes);
     for (const id of ids) this.#forgetMeasurement(tx, id);
   }
@@ -341,6 +409,7 @@ export class SeriesIndex implements DerivedState {
   rebuild(view: ReadView): void {
     this.#before = undefined;
     this.#forgetIds();
+    for (const observer of this.observers) observer.onRebuilt();
     this.#merger.clear();
     this.#counts.clear();
     [this.#nextId, this.#nextSegment] = readCounters(view.get(indexCountersKey));
@@ -448,7 +517,8 @@ export class SeriesIndex implements DerivedState {
     return true;
   }
 
-  #invalidateCachedIds(tx: Transaction): void {
+  #invalidateCachedIds(tx: Transaction, measurementIds: readonly number[]): void {
+    for (const observer of this.observers) for (const id of measurementIds) observer.onChanged(id);
     this.#forgetIds();
     tx.onUndone(() => this.#forgetIds());
   }

@@ -8,7 +8,7 @@
  * Numbers are LEB128. A value with many ids has several consecutive entries.
  */
 import { commonPrefixLength } from "../../../base/key.ts";
-import { writeVarint } from "../../../base/protobuf.ts";
+import { varintSize, writeVarint } from "../../../base/protobuf.ts";
 import { IndexByteReader, IndexByteWriter, LEB128_BYTES_MAX } from "../columns/index-bytes.ts";
 import type { SeriesIds } from "./series-ids.ts";
 
@@ -163,4 +163,31 @@ export class TagValueBlockReader {
     this.#bytes.copy(grown);
     this.#bytes = grown;
   }
+}
+
+/** Returns a copy of `bytes` in which `shift` is added to the ids of the entries from `start` on. */
+export function shiftIdsInEntries(bytes: Uint8Array, start: number, shift: number): Buffer {
+  const reader = new IndexByteReader(bytes, start);
+  const writer = new IndexByteWriter();
+  writer.reserve(2 * bytes.length);
+  let copied = 0;
+  while (!reader.isDone) {
+    reader.leb();
+    const rest = reader.leb();
+    reader.at += rest;
+    const count = reader.leb();
+    writer.raw(bytes, copied, reader.at);
+    const listBytes = count === 1 ? 0 : reader.leb();
+    const listEnd = reader.at + listBytes;
+    const firstId = reader.leb() + shift;
+    copied = reader.at;
+    if (count > 1) {
+      // The deltas stay the same, but the first id may have become longer.
+      writer.leb(varintSize(firstId) + listEnd - copied);
+      reader.at = listEnd;
+    }
+    writer.leb(firstId);
+  }
+  writer.raw(bytes, copied, bytes.length);
+  return writer.written();
 }

@@ -17,8 +17,10 @@ import type { SeriesKeyResolver } from "./fast-line-parser.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import { fieldTypeCodes, fieldTypeName, isNumberType } from "../columns/field-type.ts";
 import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
-import type { HashedSeriesKey } from "./key-cache.ts";
+import type { CachedSeriesEntry, HashedSeriesKey } from "./key-cache.ts";
 import { invalidUtf8Message, appendLikelyCause } from "./parse-error-hints.ts";
+import { PROVISIONAL_ID_BASE } from "./ingest-models.ts";
+import type { IngestCatalog, IngestIndex } from "./ingest-models.ts";
 import type { LineIngestInput } from "./line-ingest-input.ts";
 import type { LineByteRanges, ByteSpan } from "./line-scan.ts";
 import {
@@ -77,6 +79,12 @@ export interface LineProtocolIngesterOptions {
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
   readonly max: CardinalityLimits;
+  /** The private models of a draft, and the shard's ingester, whose cache of keys it also uses. */
+  readonly draft?: {
+    readonly catalog: IngestCatalog;
+    readonly index: IngestIndex;
+    readonly shared: LineProtocolIngester;
+  };
 }
 
 interface OpenSlice {
@@ -87,8 +95,9 @@ interface OpenSlice {
 
 export class LineProtocolIngester implements SeriesKeyResolver {
   readonly limits: CardinalityLimiter;
-  readonly #catalog: Catalog;
-  readonly #index: SeriesIndex;
+  readonly #catalog: IngestCatalog;
+  readonly #index: IngestIndex;
+  readonly #shared: LineProtocolIngester | undefined;
   readonly #keys = new SeriesKeyCache<MeasurementFieldLayout>();
   readonly #shapes = new Map<number, MeasurementFieldLayout>();
   readonly #fast = new FastLineParser(this.#keys, this);
@@ -106,8 +115,9 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   readonly #changed = new Map<ShardGroupFieldLayout, Measurement>();
 
   constructor(options: LineProtocolIngesterOptions) {
-    this.#catalog = options.catalog;
-    this.#index = options.index;
+    this.#catalog = (options.draft ?? options).catalog;
+    this.#index = (options.draft ?? options).index;
+    this.#shared = options.draft?.shared;
     this.limits = new CardinalityLimiter(options);
   }
 
@@ -116,10 +126,17 @@ export class LineProtocolIngester implements SeriesKeyResolver {
    * Returns the start of the next slice, which is at or past the end of the body when done.
    */
   readSlice(slice: OpenSlice, from: number, limits: ParseTimeSliceLimits): number {
+    slice.batch.begin(slice.source.policy, slice.source.replacesPoints);
+    return this.appendSlice(slice, from, limits);
+  }
+
+  /** Works like readSlice() for a batch that has begun, and keeps its rows. */
+  appendSlice(slice: OpenSlice, from: number, limits: ParseTimeSliceLimits): number {
     this.#clearStaleCaches();
+    if (this.#shared !== undefined) this.#shared.#clearStaleCaches();
     const { source, batch, tx } = slice;
     const { bytes, report } = source;
-    batch.begin(source.policy, source.replacesPoints);
+    const earlierRows = batch.rows;
     this.#fast.begin(source, batch);
     this.#slice = slice;
     this.#newGroups = new Set();
@@ -134,7 +151,7 @@ export class LineProtocolIngester implements SeriesKeyResolver {
     this.#slice = undefined;
     this.#tags.forget();
     report.read += this.#fast.takeParsedCount();
-    report.stored += batch.rows;
+    report.stored += batch.rows - earlierRows;
     this.#index.flush(tx);
     for (const [{ group, ids }, measurement] of this.#changed) {
       putGroupFieldIds(tx, group, { measurement, ids });
@@ -152,6 +169,11 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   exportMetadata(source: LineIngestInput): LineParserMetadata {
     this.#clearStaleCaches();
     return exportParserMetadata(source, this.#keys);
+  }
+
+  /** Must be called when a draft has added fields to shard groups of the measurement. */
+  forgetGroups(measurementId: number): void {
+    this.#shapes.get(measurementId)?.forgetGroups();
   }
 
   #clearStaleCaches(): void {
@@ -246,7 +268,10 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   }
 
   #shapeOf({ tx, source }: OpenSlice, name: string): MeasurementFieldLayout {
-    const measurement = this.#catalog.ensureMeasurement(tx, source.database, name);
+    return this.#layoutOf(this.#catalog.ensureMeasurement(tx, source.database, name));
+  }
+
+  #layoutOf(measurement: Measurement): MeasurementFieldLayout {
     let shape = this.#shapes.get(measurement.id);
     if (shape === undefined) {
       this.#shapes.set(measurement.id, (shape = new MeasurementFieldLayout(measurement)));
@@ -350,12 +375,32 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   /** Implements `SeriesKeyResolver`: finds or creates the series of a key, or returns -1. */
   seriesOf(key: HashedSeriesKey, shape: MeasurementFieldLayout, tagsStart: number): number {
     const slice = this.#slice as OpenSlice;
+    const shared = this.#shared;
+    if (shared !== undefined && shared.#keys.find(key)?.measurement.id === shape.measurement.id) {
+      this.#keys.add(key, { measurement: shape, seriesId: shared.#keys.seriesId });
+      return shared.#keys.seriesId;
+    }
     const tags = this.#tags.read(slice.source.bytes, tagsStart, key.end);
     if (tags === undefined) return -1;
     const series = this.#ensure(slice, shape, tags);
     if (typeof series === "string") return -1;
-    this.#keys.add(key, { measurement: shape, seriesId: series });
+    const entry = { measurement: shape, seriesId: series };
+    this.#keys.add(key, entry);
+    if (shared !== undefined) shared.#cacheFromDraft(slice.source, key, entry);
     return series;
+  }
+
+  /** Caches an existing series that a draft has just found, unless its measurement is outdated. */
+  #cacheFromDraft(
+    { database }: LineIngestInput,
+    key: HashedSeriesKey,
+    { measurement: shape, seriesId }: CachedSeriesEntry<MeasurementFieldLayout>,
+  ): void {
+    if (seriesId > PROVISIONAL_ID_BASE) return;
+    const { id, name, pending } = shape.measurement;
+    const current = this.#catalog.measurement(database, name);
+    if (current?.id !== id || current.pending !== pending) return;
+    this.#keys.add(key, { measurement: this.#layoutOf(current), seriesId });
   }
 
   /** Returns the id of the series, or the reason why it cannot be created. */

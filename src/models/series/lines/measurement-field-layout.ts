@@ -96,6 +96,11 @@ export class MeasurementFieldLayout {
     this.current = shape;
   }
 
+  forgetGroups(): void {
+    this.#groups.length = 0;
+    this.current = undefined;
+  }
+
   /** Returns the index of the first group that starts after `second`. */
   #indexAfter(policyId: number, second: number): number {
     let low = 0;

@@ -27,4 +27,6 @@ export interface WriteBatch {
   readonly values: Float64Array;
   readonly texts: readonly string[];
   readonly bigs: ReadonlyMap<number, bigint>;
+  /** The result of encodeChunk(), if it was computed in advance. */
+  readonly chunk?: Uint8Array;
 }

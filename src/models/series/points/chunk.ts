@@ -23,6 +23,7 @@ import {
   putInteger,
   SeriesByteReader,
 } from "../columns/series-bytes.ts";
+import { RowSchemaInterner } from "../lines/row-schema.ts";
 import type { RowSchema, RowSchemaFields } from "../lines/row-schema.ts";
 import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
@@ -41,7 +42,7 @@ const ROW_BYTES_MIN = 2;
 export function encodeChunk(
   writer: SeriesByteWriter,
   batch: WriteBatch,
-  shapes: readonly RowSchema[],
+  shapes: readonly RowSchema[] = shapesOf(batch),
 ): Buffer {
   writer.at = 0;
   const numbers = writeHeader(writer, batch, shapes);
@@ -71,6 +72,13 @@ export function encodeChunk(
     writeValues(writer, batch, { shape, start: batch.fieldStart[row] as number });
   }
   return writer.written();
+}
+
+function shapesOf(batch: WriteBatch): RowSchema[] {
+  const table = new RowSchemaInterner();
+  const shapes: RowSchema[] = [];
+  for (let row = 0; row < batch.rows; row++) shapes.push(table.of(batch, row));
+  return shapes;
 }
 
 function writeHeader(

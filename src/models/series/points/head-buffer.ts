@@ -70,6 +70,7 @@ export interface HeadBufferUndoState {
   readonly values: number;
   readonly texts: number;
   readonly textBytes: number;
+  readonly windows: number;
 }
 
 export class HeadBuffer {
@@ -145,7 +146,12 @@ export class HeadBuffer {
 
   /** Captures the current state so that undoAppend() can restore it. */
   mark(): HeadBufferUndoState {
-    return { values: this.#valueCount, texts: this.#texts.length, textBytes: this.#textBytes };
+    return {
+      values: this.#valueCount,
+      texts: this.#texts.length,
+      textBytes: this.#textBytes,
+      windows: this.#windows.size,
+    };
   }
 
   /** Undoes the most recent append() of `batch`. `mark` must have been taken just before it. */
@@ -161,6 +167,8 @@ export class HeadBuffer {
       const window = this.#window(batch.policyId, start);
       window.series.exchange(batch.seriesIds[row] as number, before as number);
     }
+    if (this.#windows.size === mark.windows) return;
+    for (const key of [...this.#windows.keys()].slice(mark.windows)) this.#windows.delete(key);
   }
 
   offsetOf(row: number): number {

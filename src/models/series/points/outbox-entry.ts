@@ -12,7 +12,6 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { encodeJsonBytes, decodeJsonBytes } from "../catalog/catalog-rows.ts";
 import { forwardedChunkMarkerKey } from "../catalog/rows.ts";
 import { corruptPointsError, SeriesByteWriter } from "../columns/series-bytes.ts";
-import { RowSchemaInterner } from "../lines/row-schema.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import { decodeDropMarker, encodeDropMarker } from "./drop-markers.ts";
@@ -39,9 +38,7 @@ export function encodeOutboxEntry(entry: OutboxEntry): Buffer {
     return after(REMOVALS, encodeJsonBytes(entry.removals.map(toStoredPointRemoval)));
   }
   const { batch } = entry;
-  const table = new RowSchemaInterner();
-  const shapes = Array.from({ length: batch.rows }, (_, row) => table.of(batch, row));
-  return after(POINTS, encodeChunk(writer, batch, shapes));
+  return after(POINTS, batch.chunk ?? encodeChunk(writer, batch));
 }
 
 /** Decodes an outbox entry. Throws CORRUPTION if it is invalid. */

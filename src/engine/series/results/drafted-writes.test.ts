@@ -1,0 +1,201 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import {
+  afterNextDraft,
+  commitPoints,
+  linesOf,
+  padding,
+  watchDrafts,
+} from "../../../../test/support/drafted-points.ts";
+import { EngineFixture, T0, waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import { latch, openLibrary } from "../../../../test/support/library-database.ts";
+import { SeriesShards } from "../../../../test/support/sharded-series.ts";
+import { CronosError } from "../../../base/errors.ts";
+import { sleep } from "../../../ports/sleep.ts";
+import { LongWriteTracker } from "../../../shard/long-writes.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { DraftedWrites } from "./drafted-writes.ts";
+
+const hosts = (count: number, name = "h") =>
+  linesOf(count, (n) => `m,h=${name}${n},r=r${n % 3} v=${n} 1`);
+
+async function start(t: TestContext) {
+  const fixture = await EngineFixture.start(t);
+  const db = () => fixture.engine.series("db");
+  await db().createDatabase();
+  const value = async (text: string) =>
+    Number(Object.values((await db().query(text))[0]?.rows[0] ?? {}).at(-1));
+  return {
+    fixture,
+    db,
+    value,
+    count: (where = "") => value(`SELECT count(v) FROM m ${where}`),
+    commit: (lines: string) => commitPoints(fixture.engine, [{ lines }]),
+    state: () => db().query("SHOW MEASUREMENTS; SHOW SERIES; SHOW FIELD KEYS; SELECT * FROM m"),
+    applied: watchDrafts(t),
+  };
+}
+
+test("new series are renumbered if others create series before the commit", async (t) => {
+  const { fixture, db, value, count, commit, applied } = await start(t);
+  await db().write(hosts(10));
+  afterNextDraft(t, () => db().write(hosts(500, "other")));
+  await commit(hosts(6000));
+  assert.deepEqual(applied(), [true]);
+  for (let round = 0; round < 2; round++) {
+    assert.deepEqual([await count(), await count("WHERE r = 'r2'")], [6500, 2166]);
+    for (const n of [9, 10, 999, 2500, 5999])
+      assert.equal(await value(`SELECT v FROM m WHERE h = 'h${n}'`), n);
+    const lines = Buffer.from(hosts(6000).replaceAll(" v=", " w="));
+    assert.equal((await fixture.engine.seriesWrites.write({ database: "db", lines })).newSeries, 0);
+    await fixture.kill();
+  }
+});
+
+for (const [name, total] of [
+  ["h", 50],
+  ["other", 70],
+] as const) {
+  test(`two drafts never create a series twice: ${name}`, async (t) => {
+    const { db, count, commit, applied } = await start(t);
+    await db().write(hosts(1));
+    afterNextDraft(t, () => commit(hosts(20, name)));
+    await commit(hosts(50));
+    assert.deepEqual([await count(), ...applied()], [total, true, name === "other"]);
+  });
+}
+
+test("a measurement that is dropped between two slices causes a new draft", async (t) => {
+  const { fixture, db, count, commit, applied } = await start(t);
+  await db().write(hosts(20));
+  const committed = commit(linesOf(100_000, (n) => `m,h=h${n % 3},r=r${n % 3} v=1 ${n % 30}`));
+  await waitForIdle(2);
+  assert.equal(fixture.engine.seriesModels.index.observers.size, 1);
+  await Promise.all([db().query("DROP MEASUREMENT m"), committed]);
+  await db().write(hosts(3));
+  assert.deepEqual([await count(), ...applied()], [32, true]);
+});
+
+test("a draft can be applied again after its operation was undone", async (t) => {
+  const { count, commit, applied } = await start(t);
+  const { applyTo } = DraftedWrites.prototype;
+  function twice(this: DraftedWrites, tx: Transaction): boolean {
+    const undone = () => {
+      applyTo.call(this, tx);
+      throw new Error("undone");
+    };
+    assert.throws(() => tx.savepoint(undone), /undone/);
+    return applyTo.call(this, tx);
+  }
+  t.mock.method(DraftedWrites.prototype, "applyTo", twice, { times: 1 });
+  await commit(hosts(50));
+  assert.deepEqual([await count(), ...applied()], [50, true, true]);
+});
+
+const refusals: Record<string, readonly [RegExp, (fixture: EngineFixture) => unknown]> = {
+  "a quota": [
+    /max-series/,
+    ({ engine }) => engine.limits.set({ kind: "databases", name: "db" }, { series: 49 }),
+  ],
+  "a limit on tag values": [
+    /max-values/,
+    ({ engine }) => engine.seriesWrites.changeMaxima({ series: 0, valuesPerTag: 9 }),
+  ],
+  "a full disk": [
+    /full/i,
+    (fixture) => fixture.failAppend(new CronosError("DISK_FULL", "Disk is full")),
+  ],
+  retention: [/beyond retention/, (fixture) => fixture.advance(2000)],
+};
+
+for (const [name, [error, refuse]] of Object.entries(refusals)) {
+  test(`nothing of a draft is visible before or after its refusal by ${name}`, async (t) => {
+    const { fixture, db, commit, state } = await start(t);
+    await db().query("CREATE RETENTION POLICY p ON db DURATION 1h REPLICATION 1 DEFAULT");
+    const before = await state();
+    afterNextDraft(t, async () => {
+      assert.deepEqual(await state(), before);
+      await refuse(fixture);
+    });
+    await assert.rejects(commit(linesOf(50, (n) => `m,h=${n} v=1 ${T0 - 3_599_000}000000`)), error);
+    await fixture.advance(1000);
+    assert.deepEqual(await state(), before);
+    await fixture.kill();
+    assert.deepEqual(await state(), before);
+  });
+}
+
+test("drafted series count toward the limit of later writes", async (t) => {
+  const { fixture, db, commit, applied } = await start(t);
+  fixture.engine.seriesWrites.changeMaxima({ series: 50, valuesPerTag: 0 });
+  await db().write(hosts(1));
+  await commit(hosts(50));
+  assert.deepEqual(applied(), [true]);
+  await assert.rejects(db().write(hosts(51)), /max-series/);
+});
+
+test("a conflict leaves no field type, and the retry has its own draft", async (t) => {
+  const db = await openLibrary(t);
+  await db.series("db").createDatabase();
+  const applied = watchDrafts(t);
+  const drafted = latch();
+  const written = drafted.opened.then(() => db.keys.set("k", "true"));
+  afterNextDraft(t, async () => {
+    drafted.open();
+    await written;
+  });
+  await db.transact(async (tx) => {
+    await tx.series("db").write(`${padding}m v=${String((await tx.keys().get("k")) ?? 1)} 1`);
+  });
+  assert.match(JSON.stringify(await db.series("db").query("SHOW FIELD KEYS")), /boolean/);
+  assert.deepEqual(applied(), [true]);
+});
+
+for (const isProtected of [true, false]) {
+  test(`a draft does not make the last try conflict; protected: ${isProtected}`, async (t) => {
+    const db = await openLibrary(t);
+    await db.series("db").createDatabase();
+    const applied = watchDrafts(t);
+    if (!isProtected) t.mock.getter(LongWriteTracker.prototype, "isIdle", () => false);
+    const read = latch();
+    const written = read.opened.then(() => waitForIdle(1)).then(() => db.keys.set("k", 1));
+    const committed = db.transact(
+      async (tx) => {
+        await tx.keys().get("k");
+        read.open();
+        await tx.series("db").write("m v=1 1\n".repeat(40_000));
+      },
+      { tries: 1 },
+    );
+    await Promise.all([committed, written]);
+    assert.deepEqual(applied(), isProtected ? [true] : []);
+  });
+}
+
+test("drafted points reach their shards", async (t) => {
+  const series = await SeriesShards.start(t);
+  const applied = watchDrafts(t);
+  await series.write(hosts(5), "ns");
+  afterNextDraft(t, () => series.post(hosts(10, "other")));
+  await series.all.until(commitPoints(series.engine, [{ lines: hosts(100) }]));
+  assert.deepEqual(await series.ask("SELECT count(v), sum(v) FROM m"), ["0 110 4995"]);
+  assert.deepEqual(applied(), [true]);
+});
+
+test("shards that have prepared wait for a slow draft", async (t) => {
+  const series = await SeriesShards.start(t);
+  const { engine, all } = series;
+  const applied = watchDrafts(t);
+  afterNextDraft(t, () => sleep(engine.seriesModels.clock, 12_000));
+  const commit = async () => {
+    const session = engine.converse();
+    await session.begin();
+    for (const key of "abcdef") await session.namespace("global").keys.set(key, 1);
+    session.writeSeries({ database: "db", lines: Buffer.from(padding + hosts(10)) });
+    await session.commit().finally(() => session.close());
+  };
+  await all.until(commit(), 100);
+  assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 10"]);
+  assert.deepEqual(applied(), [true]);
+});

@@ -1,0 +1,168 @@
+/**
+ * The points of a large transaction, parsed and encoded in steps before its commit. The usual
+ * ingester runs against private measurements, shard groups and series, so others see nothing of them.
+ *
+ *   add() … ─▶ encode() ─▶ isValidIn() ─▶ applyTo() ─▶ release()
+ *
+ * Invariant: applying a valid draft has the effect of parsing its lines at that moment. It can be
+ * applied again if the operation is undone.
+ */
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { Catalog, SeriesDatabase } from "../catalog/catalog.ts";
+import { SeriesByteWriter } from "../columns/series-bytes.ts";
+import { noCardinalityLimits } from "../index/cardinality-limiter.ts";
+import type { SeriesIndex } from "../index/series-index.ts";
+import { WriteBatchBuilder } from "../lines/batch-builder.ts";
+import type { LineIngestInput } from "../lines/line-ingest-input.ts";
+import { LineProtocolIngester } from "../lines/line-protocol-ingester.ts";
+import type { WriteBatch } from "../lines/write-batch.ts";
+import { HeadBuffer } from "../points/head-buffer.ts";
+import { CatalogDraft } from "./catalog-draft.ts";
+import { encodeDraftedBatch } from "./encode-drafted-batch.ts";
+import { IndexDraft } from "./index-draft.ts";
+import { RecordedReads } from "./recorded-reads.ts";
+import { ScratchOperation } from "./scratch-operation.ts";
+
+const step = { lines: 256, bytes: 64 * 1024, isOver: () => false };
+/** A batch is full at the size of one operation of an ordinary write. */
+const BATCH_ROWS = 5000;
+const BATCH_LINE_BYTES = 1024 * 1024;
+const WARM_UP_BATCHES_MAX = 8;
+
+export interface PointsDraftDependencies {
+  readonly catalog: Catalog;
+  readonly index: SeriesIndex;
+  /** The shard's own ingester. */
+  readonly shared: LineProtocolIngester;
+  readonly tip: ReadView;
+}
+
+interface OpenBatch {
+  readonly batch: WriteBatchBuilder;
+  lineBytes: number;
+}
+
+export class PointsDraft {
+  readonly #shared: LineProtocolIngester;
+  readonly #catalog: CatalogDraft;
+  readonly #index: IndexDraft;
+  readonly #groupReads: RecordedReads;
+  readonly #groups: ScratchOperation;
+  readonly #ingester: LineProtocolIngester;
+  readonly #batches: WriteBatch[] = [];
+  /** The newest batch of each policy. Only the order of the points within a policy matters. */
+  readonly #open = new Map<number, OpenBatch>();
+  readonly #earliest = new Map<number, number>();
+  #encoded: { readonly shift: number; readonly batches: readonly WriteBatch[] } | undefined;
+
+  constructor({ catalog, index, shared, tip }: PointsDraftDependencies) {
+    this.#shared = shared;
+    this.#catalog = new CatalogDraft(catalog, tip);
+    this.#index = new IndexDraft(index, tip);
+    this.#groupReads = new RecordedReads(tip);
+    this.#groups = new ScratchOperation(this.#groupReads);
+    const draft = { catalog: this.#catalog, index: this.#index, shared };
+    this.#ingester = new LineProtocolIngester({ catalog, index, max: noCardinalityLimits, draft });
+  }
+
+  /** Parses a body. Returns false if a line is rejected, and the draft must then not be applied. */
+  *add(source: LineIngestInput): Steps<boolean> {
+    for (let at = 0; at < source.bytes.length;) {
+      const open = this.#batchFor(source);
+      const { batch } = open;
+      const first = batch.rows;
+      const next = this.#ingester.appendSlice({ tx: this.#groups, source, batch }, at, step);
+      if (source.report.message !== undefined) return false;
+      const earliest = earliestFrom(batch, first);
+      if (earliest < this.earliestSecond(batch.policyId))
+        this.#earliest.set(batch.policyId, earliest);
+      open.lineBytes += next - at;
+      at = next;
+      yield;
+    }
+    return true;
+  }
+
+  earliestSecond(policyId: number): number {
+    return this.#earliest.get(policyId) ?? Infinity;
+  }
+
+  /** Encodes the rows with ids that are free now. applyTo() repeats this if they are taken. */
+  *encode(): Steps<readonly WriteBatch[]> {
+    const { shift } = this.#index;
+    if (this.#encoded?.shift === shift) return this.#encoded.batches;
+    yield* this.#index.encode(shift);
+    const writer = new SeriesByteWriter();
+    const batches: WriteBatch[] = [];
+    for (const drafted of this.#batches) {
+      batches.push(encodeDraftedBatch(drafted, shift, writer));
+      yield;
+    }
+    this.#encoded = { shift, batches };
+    return batches;
+  }
+
+  /**
+   * Lets V8 optimize the code that appends points to a head, which the slices do not use. A process's
+   * first large commit would otherwise take almost twice as long.
+   */
+  *warmUp(): Steps<void> {
+    const batches = this.#encoded?.batches ?? [];
+    const head = new HeadBuffer(0);
+    for (const batch of batches.slice(0, Math.min(WARM_UP_BATCHES_MAX, batches.length >> 1))) {
+      head.append(batch);
+      yield;
+    }
+  }
+
+  /** Returns whether the measurements, series and shard groups that the draft used are unchanged. */
+  isValidIn(view: ReadView): boolean {
+    for (const { copy } of this.#catalog.used) if (!this.#index.isValidFor(copy.id)) return false;
+    return this.#catalog.isValidIn(view) && this.#groupReads.areSameIn(view);
+  }
+
+  /** Whether the cardinality limits certainly allow the new series. */
+  get isWithinLimits(): boolean {
+    const counts = new Map<number, [SeriesDatabase, number]>();
+    for (const { database, copy } of this.#catalog.used) {
+      const count = (counts.get(database.id)?.[1] ?? 0) + this.#index.newSeriesCount(copy.id);
+      if (count > 0) counts.set(database.id, [database, count]);
+    }
+    return [...counts.values()].every((added) => this.#shared.limits.allows(...added));
+  }
+
+  /** Creates what the points need, and returns them for the caller to store. */
+  applyTo(tx: Transaction): readonly WriteBatch[] {
+    const batches = finishSteps(this.encode());
+    this.#catalog.applyTo(tx);
+    for (const [key, value] of this.#groups.writtenRows()) tx.put(key, value);
+    if (this.#groups.hasWrites)
+      for (const { copy } of this.#catalog.used) this.#shared.forgetGroups(copy.id);
+    this.#index.applyTo(tx);
+    this.#shared.limits.recountSeries();
+    return batches;
+  }
+
+  release(): void {
+    this.#index.release();
+  }
+
+  #batchFor({ policy, bytes }: LineIngestInput): OpenBatch {
+    const last = this.#open.get(policy.id);
+    if (last && last.batch.rows < BATCH_ROWS && last.lineBytes < BATCH_LINE_BYTES) return last;
+    const open = { batch: new WriteBatchBuilder(bytes.length), lineBytes: 0 };
+    open.batch.begin(policy);
+    this.#open.set(policy.id, open);
+    this.#batches.push(open.batch);
+    return open;
+  }
+}
+
+function earliestFrom({ seconds, rows }: WriteBatch, first: number): number {
+  let earliest = Infinity;
+  for (let row = first; row < rows; row++) earliest = Math.min(earliest, seconds[row] as number);
+  return earliest;
+}
