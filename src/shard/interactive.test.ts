@@ -413,6 +413,27 @@ test("Shard.begin() refuses more than 1024 open transactions", async () => {
   for (const transaction of open) transaction.rollback();
 });
 
+test("a nested long savepoint is undone alone, or with its outer one", async () => {
+  for (const undoesOuter of [false, true]) {
+    const { shard } = await openWithRows();
+    const transaction = shard.begin();
+    const write = (key: Key) => () => {
+      transaction.put(key, bytes("1"));
+      transaction.modify("n", (old) => Buffer.concat([old ?? bytes(""), bytes(key)]));
+    };
+    write("a")();
+    const outer = transaction.longSavepoint();
+    outer.write(write("b"));
+    const failed = outer.nested();
+    failed.write(write("c"));
+    failed.undo(new RangeError("inner"));
+    outer.nested().write(write("d"));
+    if (undoesOuter) outer.undo(new RangeError("outer"));
+    await transaction.commit();
+    assert.equal(formatRows(shard.durable), undoesOuter ? "a=1 n=a" : "a=1 b=1 d=1 n=abd");
+  }
+});
+
 test("InteractiveTransaction.savepoint() undoes writes but keeps the read set", async () => {
   const { shard } = await openWithRows("a", "b", "n");
   const transaction = shard.begin();

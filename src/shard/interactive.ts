@@ -71,6 +71,8 @@ export interface MultiStepSavepoint {
   write<T>(run: () => T): T;
   /** Undoes all steps. If that is impossible, it rolls the transaction back with this error. */
   undo(cause: unknown): void;
+  /** Starts a savepoint for a part of the statement, which can also be undone alone. */
+  nested(): MultiStepSavepoint;
 }
 
 export class InteractiveTransaction implements Transaction {
@@ -418,29 +420,43 @@ export class InteractiveTransaction implements Transaction {
 
   /** Starts a savepoint for a statement that yields to the event loop between its writes. */
   longSavepoint(): MultiStepSavepoint {
+    return this.#longSavepoint([], (run) => run());
+  }
+
+  #longSavepoint(
+    undoLog: TransactionHook[],
+    inOuter: MultiStepSavepoint["write"],
+  ): MultiStepSavepoint {
     this.#use();
-    const undoLog: TransactionHook[] = [];
     const rollBack = this.#mark(undoLog);
     let writtenBytes = this.#size.writtenBytes;
     let isAlone = true;
+    let isWriting = false;
+    const write: MultiStepSavepoint["write"] = (run) => {
+      if (isWriting) return run();
+      this.completePausedWrite?.();
+      isAlone &&= writtenBytes === this.#size.writtenBytes;
+      const outerLog = this.#rows.undoLog;
+      this.#rows.undoLog = undoLog;
+      isWriting = true;
+      try {
+        return inOuter(run);
+      } finally {
+        isWriting = false;
+        this.#rows.undoLog = outerLog;
+        writtenBytes = this.#size.writtenBytes;
+      }
+    };
     return {
-      write: (run) => {
-        this.completePausedWrite?.();
-        isAlone &&= writtenBytes === this.#size.writtenBytes;
-        this.#rows.undoLog = undoLog;
-        try {
-          return run();
-        } finally {
-          this.#rows.undoLog = undefined;
-          writtenBytes = this.#size.writtenBytes;
-        }
-      },
-      undo: (cause) => {
-        // End the whole transaction if another statement wrote in between, because a partial
-        // rollback would silently undo its writes too.
-        if (!isAlone || writtenBytes !== this.#size.writtenBytes) this.end(toCronosError(cause));
-        if (this.#ended === undefined) rollBack();
-      },
+      write,
+      undo: (cause) =>
+        inOuter(() => {
+          // End the whole transaction if another statement wrote in between, because a partial
+          // rollback would silently undo its writes too.
+          if (!isAlone || writtenBytes !== this.#size.writtenBytes) this.end(toCronosError(cause));
+          if (this.#ended === undefined) rollBack();
+        }),
+      nested: () => this.#longSavepoint(undoLog, write),
     };
   }
 

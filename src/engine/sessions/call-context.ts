@@ -39,8 +39,8 @@ export interface SessionCallContextOptions {
   readonly namespace: CachedNamespaceResolver;
   readonly transaction: InteractiveTransaction | undefined;
   readonly snapshot?: DurableSnapshot;
-  /** Runs each write of asOneStatement(). */
-  readonly inStatement?: MultiStepSavepoint["write"];
+  /** The savepoint that covers all writes of the call. */
+  readonly statement?: MultiStepSavepoint;
   /** The value of SessionState.resets when the call started. */
   readonly resets: number;
   /** The call started after its session was closed, so it must not write. */
@@ -181,28 +181,22 @@ export class SessionCallContext {
     this.completePausedReads();
     const transaction = this.#state.operation ?? this.transaction;
     if (transaction === undefined) return this.#commitAlone(operation);
-    const { inStatement } = this.#binding;
+    const { statement } = this.#binding;
     const run = (): T => operation(transaction);
-    return inStatement ? inStatement(() => transaction.savepoint(run)) : transaction.savepoint(run);
+    return statement
+      ? statement.write(() => transaction.savepoint(run))
+      : transaction.savepoint(run);
   }
 
   /**
    * Runs calls of the transaction that may pause, and undoes all their writes on this shard if `work`
-   * fails. `work` must not catch their errors, and the transaction's later calls must wait for it.
+   * fails. The transaction's later calls must wait for it.
    */
   async asOneStatement<T>(work: (context: SessionCallContext) => T | Promise<T>): Promise<T> {
     const transaction = must(this.transaction);
-    const savepoint = transaction.longSavepoint();
-    let depth = 0;
-    const inStatement: MultiStepSavepoint["write"] = (run) => {
-      try {
-        return depth++ === 0 ? savepoint.write(run) : run();
-      } finally {
-        depth--;
-      }
-    };
+    const savepoint = this.longSavepoint();
     try {
-      return await work(new SessionCallContext(this.#state, { ...this.#binding, inStatement }));
+      return await work(this.inStatement(savepoint));
     } catch (error) {
       if (isInternalError(error)) transaction.end(toCronosError(error));
       savepoint.undo(error);
@@ -210,10 +204,13 @@ export class SessionCallContext {
     }
   }
 
-  /** Long savepoints cannot be nested, so within asOneStatement() the undoing is left to it. */
+  /** The context for calls whose writes are steps of this savepoint. */
+  inStatement(statement: MultiStepSavepoint): SessionCallContext {
+    return new SessionCallContext(this.#state, { ...this.#binding, statement });
+  }
+
   longSavepoint(): MultiStepSavepoint {
-    const write = this.#binding.inStatement;
-    return write ? { write, undo: () => {} } : must(this.transaction).longSavepoint();
+    return this.#binding.statement?.nested() ?? must(this.transaction).longSavepoint();
   }
 
   completePausedReads(): void {
