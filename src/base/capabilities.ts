@@ -66,6 +66,8 @@ export const announcedCapabilities = [
   "snapshotCosts",
   /** A failed read of a divided bucket releases its snapshots. */
   "snapshotRelease",
+  /** A shard can undo its part of a failed statement on documents. */
+  "statementUndo",
   /** Ids are unique across the shards of a divided bucket. */
   "uniqueDocumentIds",
   /** The commit-point shard checks quotas against the usage of all shards of a transaction. */

@@ -48,6 +48,7 @@ import {
   waitForStreamedWritesVisible,
 } from "./bucket-shard-server.ts";
 import type { RoutedBucketCall, BucketShardDependencies } from "./bucket-shard-server.ts";
+import type { StatementPart } from "./statement-savepoints.ts";
 
 /**
  * The longest time that a transaction waits for a bucket move to end before it reports the conflict
@@ -186,13 +187,17 @@ export class BucketCallRouter {
     const isWrite = isWriteCall(call.name);
     void must(branch.onEnlist)(must(branch.transactionId), links.own, isWrite);
     traffic.count(bucket.id);
-    return andThen(invokeDocumentCall(calls, context, call), (result) => {
-      if (isWrite) this.#countWrite(must(context.transaction));
+    const { statements } = this.#server;
+    const part = isWrite ? statements.add(context, links.own, call) : undefined;
+    return andThen(invokeDocumentCall(calls, statements.join(context, part), call), (result) => {
+      if (isWrite) this.#countWrite(context, part);
       return result;
     });
   }
 
-  #countWrite(transaction: object): void {
+  #countWrite(context: SessionCallContext, part: StatementPart | undefined): void {
+    const transaction = must(context.transaction);
+    if (part !== undefined) must(this.#server.statements.of(context)).writes++;
     this.#writes.set(transaction, (this.#writes.get(transaction) ?? 0) + 1);
   }
 
@@ -267,6 +272,30 @@ export class BucketCallRouter {
     }
   }
 
+  /**
+   * Works like abortIfPartial(), but keeps the transaction if the writes can be undone. If
+   * statements are nested, the outer one must fail with the inner one.
+   */
+  async asOneStatement<T>(
+    context: SessionCallContext,
+    work: (context: SessionCallContext) => MaybePromise<T>,
+  ): Promise<T> {
+    const { statements } = this.#server;
+    if (statements.of(context) !== undefined) return work(context);
+    const transaction = must(context.transaction);
+    const before = this.#writes.get(transaction) ?? 0;
+    const statement = statements.begin(context);
+    try {
+      return await work(statement.context);
+    } catch (error) {
+      const writes = (this.#writes.get(transaction) ?? 0) - before;
+      if (writes === 0) throw error;
+      const isUndone = writes === statement.writes && (await statements.undo(statement, error));
+      if (!isUndone) transaction.end(toCronosError(error));
+      throw error;
+    }
+  }
+
   async #inTransaction<Name extends DocumentCallName>(
     context: SessionCallContext,
     shard: number,
@@ -285,8 +314,13 @@ export class BucketCallRouter {
       // down although the coordinator's process has already reconnected.
       if (this.host.links.linkToken(shard) === undefined) await this.host.links.whenUp(shard);
       const transaction = { ...address, isIsolated: parts.buckets.locks.isIsolated(own) };
-      const result = await this.#server.call(shard, { ...call, transaction }, context);
-      if (isWrite) this.#countWrite(own);
+      // The meta shard may pass a call without a bucket id on to shards that have no savepoint.
+      const statement =
+        isWrite && call.bucketId !== undefined
+          ? this.#server.statements.add(context, shard, call)
+          : undefined;
+      const result = await this.#server.call(shard, { ...call, transaction, statement }, context);
+      if (isWrite) this.#countWrite(context, statement);
       return result;
     } catch (thrown) {
       // If this process has lost its link to the shard, abort the transaction explicitly. The

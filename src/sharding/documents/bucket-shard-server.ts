@@ -37,6 +37,8 @@ import type { BucketShardCall } from "./bucket-shard-call.ts";
 import { RemoteCursor } from "./remote-cursor.ts";
 import type { RemoteCursorBatch } from "./remote-cursor.ts";
 import type { BucketSnapshotRegistry } from "./bucket-snapshot-registry.ts";
+import { StatementSavepoints } from "./statement-savepoints.ts";
+import type { StatementPart } from "./statement-savepoints.ts";
 import type { UniqueIdEnforcer } from "./unique-ids.ts";
 import { decodeWireValue, decodeWireReply, encodeWireValue, encodeWireReply } from "./wire.ts";
 import type { ShardWriteBatcher } from "./shard-write-batcher.ts";
@@ -61,6 +63,7 @@ export interface RoutedBucketCall<
   /** The id of the write batch that the call belongs to. See shard-write-batcher.ts. */
   readonly batch?: number | undefined;
   readonly transaction?: TransactionAddress | undefined;
+  readonly statement?: StatementPart | undefined;
 }
 
 /**
@@ -89,6 +92,7 @@ interface OpenCursor {
 }
 
 export class BucketShardServer {
+  readonly statements: StatementSavepoints;
   readonly #host: BucketShardDependencies;
   readonly #service: ShardRpcClient<Calls>;
   /**
@@ -107,6 +111,7 @@ export class BucketShardServer {
 
   constructor(host: BucketShardDependencies) {
     this.#host = host;
+    this.statements = new StatementSavepoints(host);
     this.#readerIn = memoize(READERS_MAX, (namespace) => openNamespaceContext(host, namespace));
     this.#service = host.links.offer<Calls>("documents", {
       run: (from, id, call) =>
@@ -219,7 +224,7 @@ export class BucketShardServer {
       this.#host.branches.find(transaction.process, transaction.client)?.renewSnapshot();
     }
     if (transaction.isIsolated) this.#host.documents.useSnapshotIsolation(context);
-    return context;
+    return this.statements.join(context, call.statement);
   }
 
   #run(from: number, context: SessionCallContext, call: RoutedBucketCall): MaybePromise<unknown> {

@@ -253,6 +253,11 @@ export class DividedBucketWriter {
     if (needsCoordinatedSnapshots(routes, target)) {
       return new MultiDocumentWriteByIds(routes, target, { shards, call }).run();
     }
+    if (target.context.transaction !== undefined) {
+      return routes.asOneStatement(target.context, (context) =>
+        allSettledOrThrow(shards.map((shard) => routes.send({ ...target, context }, shard, call))),
+      );
+    }
     const tally = new ShardWriteTally();
     const writeOn = (shard: number) => tally.count(routes.send(target, shard, call));
     const writes = routes.writeToParts(target, () => shards.map(writeOn));

@@ -200,7 +200,7 @@ export class ShardedDocumentService implements DocumentRouter {
       if (isHere)
         return traffic.asOneCommand(() => context.atomically(() => expectSync(work(context))));
       if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
-      return this.#routes.abortIfPartial(context, () => work(context));
+      return this.#routes.asOneStatement(context, work);
     });
   }
 
@@ -214,7 +214,7 @@ export class ShardedDocumentService implements DocumentRouter {
       if (context.isAutocommit) return tryInCrossShardTransaction(this.#host, context, work);
       const isHere = this.#host.links.own === META_SHARD && isOnlyOnShard(bucket, META_SHARD);
       if (isHere) return { value: await context.asOneStatement(work) };
-      return { value: await this.#routes.abortIfPartial(context, () => work(context)) };
+      return { value: await this.#routes.asOneStatement(context, work) };
     });
   }
 
