@@ -11,9 +11,12 @@ import {
 import { EngineFixture, T0, waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { latch, openLibrary } from "../../../../test/support/library-database.ts";
 import { SeriesShards } from "../../../../test/support/sharded-series.ts";
+import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { PointsDraft } from "../../../models/series/drafts/points-draft.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import { LongWriteTracker } from "../../../shard/long-writes.ts";
+import { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { DraftedWrites } from "./drafted-writes.ts";
 
@@ -75,6 +78,40 @@ test("a measurement that is dropped between two slices causes a new draft", asyn
   await Promise.all([db().query("DROP MEASUREMENT m"), committed]);
   await db().write(hosts(3));
   assert.deepEqual([await count(), ...applied()], [32, true]);
+});
+
+test("a draft finds cached series without the index, even if their keys have escapes", async (t) => {
+  const { fixture, db, count, commit } = await start(t);
+  await db().write(hosts(20, "a\\ "));
+  const { mock } = t.mock.method(fixture.engine.seriesModels.index, "lookUp");
+  await commit(hosts(20, "a\\ "));
+  assert.deepEqual([mock.callCount(), await count()], [0, 20]);
+});
+
+test("a measurement that is renamed and back during a draft gets only its own points", async (t) => {
+  const { fixture, db, value } = await start(t);
+  const { mock } = t.mock.method(Shard.prototype, "run");
+  await db().write(hosts(2));
+  const shard = mock.calls[0]?.this as Shard;
+  const { catalog } = fixture.engine.seriesModels;
+  const measurement = must(catalog.measurement(catalog.requireDatabase("db"), "m"));
+  const names = ["m", "m", "n", "m"];
+  const { add } = PointsDraft.prototype;
+  function renameAndAdd(this: PointsDraft, ...args: Parameters<typeof add>) {
+    shard.run((tx) => catalog.renameMeasurement(tx, measurement, names.shift() ?? "m"));
+    return add.apply(this, args);
+  }
+  t.mock.method(PointsDraft.prototype, "add", renameAndAdd);
+  await commitPoints(fixture.engine, [
+    { lines: "m,h=h0,r=r0 v=0 1" },
+    { lines: "n,h=h0,r=r0 v=10 2", precision: "s" },
+    { lines: "n,h=h1,r=r1 v=20 3" },
+  ]);
+  await db().write("m,h=h0,r=r0 v=0 1\nn,h=h1,r=r1 v=30 4");
+  assert.deepEqual(
+    [await value("SELECT sum(v) FROM m"), await value("SELECT sum(v) FROM n")],
+    [1, 60],
+  );
 });
 
 test("a draft can be applied again after its operation was undone", async (t) => {

@@ -140,7 +140,8 @@ export class PointsDraft {
     this.#catalog.applyTo(tx);
     for (const [key, value] of this.#groups.writtenRows()) tx.put(key, value);
     if (this.#groups.hasWrites)
-      for (const { copy } of this.#catalog.used) this.#shared.forgetGroups(copy.id);
+      for (const { original } of this.#catalog.used)
+        if (original) this.#shared.forgetGroups(original);
     this.#index.applyTo(tx);
     this.#shared.limits.recountSeries();
     return batches;

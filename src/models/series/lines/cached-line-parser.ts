@@ -9,6 +9,7 @@ import type { FieldType } from "../columns/field-type.ts";
 import type { WriteBatchBuilder } from "./batch-builder.ts";
 import { FastLineParser } from "./fast-line-parser.ts";
 import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
+import type { SeriesKeys } from "./key-cache.ts";
 import { asciiCodes } from "./line-scan.ts";
 import type { LineIngestInput } from "./line-ingest-input.ts";
 import { ShardGroupFieldLayout, MeasurementFieldLayout } from "./measurement-field-layout.ts";
@@ -35,7 +36,7 @@ interface GroupMetadata {
 /** Exports the cached metadata of the series that occur in `source`. */
 export function exportParserMetadata(
   source: LineIngestInput,
-  keys: SeriesKeyCache<MeasurementFieldLayout>,
+  keys: SeriesKeys<MeasurementFieldLayout>,
 ): LineParserMetadata {
   const { bytes, database, policy } = source;
   const series = new Map<number, LineParserMetadata["series"][number]>();

@@ -9,7 +9,7 @@ import { assert } from "../../../base/assert.ts";
 import type { WriteBatchBuilder } from "./batch-builder.ts";
 import { hasSpaceControlOrBackslash, dataViewOfBytes } from "./byte-words.ts";
 import { fieldTypeCodes } from "../columns/field-type.ts";
-import type { HashedSeriesKey, SeriesKeyCache } from "./key-cache.ts";
+import type { HashedSeriesKey, SeriesKeys } from "./key-cache.ts";
 import { initialHashOfSeed, mixIntoHash } from "./key-cache.ts";
 import { asciiCodes, SERIES_FIELD_KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
 import type { LineIngestInput } from "./line-ingest-input.ts";
@@ -58,7 +58,7 @@ export interface SeriesKeyResolver {
 const BYTES_SAFE = 60_000;
 
 export class FastLineParser {
-  readonly #keys: SeriesKeyCache<MeasurementFieldLayout>;
+  readonly #keys: SeriesKeys<MeasurementFieldLayout>;
   readonly #newKeys: SeriesKeyResolver;
   #source: LineIngestInput | undefined;
   #batch: WriteBatchBuilder | undefined;
@@ -79,7 +79,7 @@ export class FastLineParser {
   #timeStart = 0;
   #timeLength = 0;
 
-  constructor(keys: SeriesKeyCache<MeasurementFieldLayout>, newKeys: SeriesKeyResolver) {
+  constructor(keys: SeriesKeys<MeasurementFieldLayout>, newKeys: SeriesKeyResolver) {
     this.#keys = keys;
     this.#newKeys = newKeys;
   }

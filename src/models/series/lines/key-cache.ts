@@ -59,6 +59,8 @@ export function initialHashOfSeed(seed: number): number {
   return Math.imul(seed ^ 0x811c9dc5, 0x85ebca6b) | 0;
 }
 
+export type SeriesKeys<M> = Pick<SeriesKeyCache<M>, "seriesId" | "find" | "add" | "clear">;
+
 export class SeriesKeyCache<M> {
   #tables = newTables<M>();
   /** The buffer of the previous key, so that all keys of a request body share one DataView. */

@@ -17,9 +17,9 @@ import type { SeriesKeyResolver } from "./fast-line-parser.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import { fieldTypeCodes, fieldTypeName, isNumberType } from "../columns/field-type.ts";
 import { hashSeriesKeyBytes, SeriesKeyCache } from "./key-cache.ts";
-import type { CachedSeriesEntry, HashedSeriesKey } from "./key-cache.ts";
+import type { HashedSeriesKey, SeriesKeys } from "./key-cache.ts";
 import { invalidUtf8Message, appendLikelyCause } from "./parse-error-hints.ts";
-import { PROVISIONAL_ID_BASE } from "./ingest-models.ts";
+import { DraftKeyCache } from "./draft-key-cache.ts";
 import type { IngestCatalog, IngestIndex } from "./ingest-models.ts";
 import type { LineIngestInput } from "./line-ingest-input.ts";
 import type { LineByteRanges, ByteSpan } from "./line-scan.ts";
@@ -98,9 +98,10 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   readonly #catalog: IngestCatalog;
   readonly #index: IngestIndex;
   readonly #shared: LineProtocolIngester | undefined;
-  readonly #keys = new SeriesKeyCache<MeasurementFieldLayout>();
-  readonly #shapes = new Map<number, MeasurementFieldLayout>();
-  readonly #fast = new FastLineParser(this.#keys, this);
+  readonly #keys: SeriesKeys<MeasurementFieldLayout>;
+  /** Not keyed by id, because two measurements of an outdated draft can have the same id. */
+  readonly #shapes = new Map<Measurement, MeasurementFieldLayout>();
+  readonly #fast: FastLineParser;
   readonly #tags = new FastTagParser();
   /** The generation for which the caches are valid. Setting it to "" invalidates them. */
   #generation = "";
@@ -117,7 +118,15 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   constructor(options: LineProtocolIngesterOptions) {
     this.#catalog = (options.draft ?? options).catalog;
     this.#index = (options.draft ?? options).index;
-    this.#shared = options.draft?.shared;
+    const shared = (this.#shared = options.draft?.shared);
+    this.#keys =
+      shared === undefined
+        ? new SeriesKeyCache()
+        : new DraftKeyCache(shared.#keys, {
+            toDraft: (shape) => this.#counterpartOf(shape, this.#slice as OpenSlice),
+            toShared: (shape) => shared.#counterpartOf(shape, this.#slice as OpenSlice),
+          });
+    this.#fast = new FastLineParser(this.#keys, this);
     this.limits = new CardinalityLimiter(options);
   }
 
@@ -172,8 +181,8 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   }
 
   /** Must be called when a draft has added fields to shard groups of the measurement. */
-  forgetGroups(measurementId: number): void {
-    this.#shapes.get(measurementId)?.forgetGroups();
+  forgetGroups(measurement: Measurement): void {
+    this.#shapes.get(measurement)?.forgetGroups();
   }
 
   #clearStaleCaches(): void {
@@ -272,9 +281,9 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   }
 
   #layoutOf(measurement: Measurement): MeasurementFieldLayout {
-    let shape = this.#shapes.get(measurement.id);
+    let shape = this.#shapes.get(measurement);
     if (shape === undefined) {
-      this.#shapes.set(measurement.id, (shape = new MeasurementFieldLayout(measurement)));
+      this.#shapes.set(measurement, (shape = new MeasurementFieldLayout(measurement)));
     }
     return shape;
   }
@@ -369,38 +378,27 @@ export class LineProtocolIngester implements SeriesKeyResolver {
   /** Implements `SeriesKeyResolver`: returns the cached field layout of a measurement. */
   shapeOf({ database }: LineIngestInput, name: string): MeasurementFieldLayout | undefined {
     const measurement = this.#catalog.measurement(database, fromBinaryString(name));
-    return measurement === undefined ? undefined : this.#shapes.get(measurement.id);
+    return measurement === undefined ? undefined : this.#shapes.get(measurement);
   }
 
   /** Implements `SeriesKeyResolver`: finds or creates the series of a key, or returns -1. */
   seriesOf(key: HashedSeriesKey, shape: MeasurementFieldLayout, tagsStart: number): number {
     const slice = this.#slice as OpenSlice;
-    const shared = this.#shared;
-    if (shared !== undefined && shared.#keys.find(key)?.measurement.id === shape.measurement.id) {
-      this.#keys.add(key, { measurement: shape, seriesId: shared.#keys.seriesId });
-      return shared.#keys.seriesId;
-    }
     const tags = this.#tags.read(slice.source.bytes, tagsStart, key.end);
     if (tags === undefined) return -1;
     const series = this.#ensure(slice, shape, tags);
     if (typeof series === "string") return -1;
-    const entry = { measurement: shape, seriesId: series };
-    this.#keys.add(key, entry);
-    if (shared !== undefined) shared.#cacheFromDraft(slice.source, key, entry);
+    this.#keys.add(key, { measurement: shape, seriesId: series });
     return series;
   }
 
-  /** Caches an existing series that a draft has just found, unless its measurement is outdated. */
-  #cacheFromDraft(
-    { database }: LineIngestInput,
-    key: HashedSeriesKey,
-    { measurement: shape, seriesId }: CachedSeriesEntry<MeasurementFieldLayout>,
-  ): void {
-    if (seriesId > PROVISIONAL_ID_BASE) return;
-    const { id, name, pending } = shape.measurement;
-    const current = this.#catalog.measurement(database, name);
-    if (current?.id !== id || current.pending !== pending) return;
-    this.#keys.add(key, { measurement: this.#layoutOf(current), seriesId });
+  /** Returns the layout for another ingester's measurement, if a key means the same series in both. */
+  #counterpartOf(
+    { measurement: { id, name, pending } }: MeasurementFieldLayout,
+    { source }: OpenSlice,
+  ): MeasurementFieldLayout | undefined {
+    const own = this.#catalog.measurement(source.database, name);
+    return own?.id === id && own.pending === pending ? this.#layoutOf(own) : undefined;
   }
 
   /** Returns the id of the series, or the reason why it cannot be created. */
