@@ -14,6 +14,7 @@ import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { PointsDraft } from "../../../models/series/drafts/points-draft.ts";
+import { HeadBuffer } from "../../../models/series/points/head-buffer.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import { LongWriteTracker } from "../../../shard/long-writes.ts";
 import { Shard } from "../../../shard/shard.ts";
@@ -112,6 +113,14 @@ test("a measurement that is renamed and back during a draft gets only its own po
     [await value("SELECT sum(v) FROM m"), await value("SELECT sum(v) FROM n")],
     [1, 60],
   );
+});
+
+test("only the first large drafts append their points twice", async (t) => {
+  const { commit } = await start(t);
+  await commit("m v=1 1\n".repeat(45_000));
+  const { mock } = t.mock.method(HeadBuffer.prototype, "append");
+  await commit("m v=1 1\n".repeat(10_000));
+  assert.equal(mock.callCount(), 2);
 });
 
 test("a draft can be applied again after its operation was undone", async (t) => {

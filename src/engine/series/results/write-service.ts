@@ -267,7 +267,7 @@ export class SeriesWriteService {
    * one that was created after the caller's permissions were checked.
    */
   prepare(request: LineWriteRequest): PreparedLineWrite {
-    const target = this.#source(request);
+    const target = this.#source({ ...request, lines: eol });
     const checked = (lines: Uint8Array): LineWriteRequest => {
       this.#checkStillExists(target);
       return { ...request, lines };

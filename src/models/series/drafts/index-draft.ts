@@ -40,9 +40,13 @@ export class IndexDraft implements IngestIndex, SeriesIndexObserver {
     index.observers.add(this);
   }
 
+  get isEmpty(): boolean {
+    return this.#own.lastId === 0;
+  }
+
   /** What a commit would now add to the ids of the new series. */
   get shift(): number {
-    if (this.#own.lastId === 0) return 0;
+    if (this.isEmpty) return 0;
     const { lastId } = this.#index;
     if (this.#shifted !== undefined) return Math.max(this.#shifted.shift, lastId);
     return lastId + Math.floor(this.#own.lastId / SERIES_PER_SPARE_ID);
@@ -106,7 +110,7 @@ export class IndexDraft implements IngestIndex, SeriesIndexObserver {
   }
 
   applyTo(tx: Transaction): void {
-    if (this.#own.lastId === 0) return;
+    if (this.isEmpty) return;
     const { shift } = this;
     const rows = finishSteps(this.encode(shift));
     this.#index.adopt(tx, { index: this.#own, view: this.#scratch }, { rows, shift });

@@ -12,25 +12,22 @@ import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog, SeriesDatabase } from "../catalog/catalog.ts";
-import { SeriesByteWriter } from "../columns/series-bytes.ts";
 import { noCardinalityLimits } from "../index/cardinality-limiter.ts";
 import type { SeriesIndex } from "../index/series-index.ts";
-import { WriteBatchBuilder } from "../lines/batch-builder.ts";
 import type { LineIngestInput } from "../lines/line-ingest-input.ts";
 import { LineProtocolIngester } from "../lines/line-protocol-ingester.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { HeadBuffer } from "../points/head-buffer.ts";
 import { CatalogDraft } from "./catalog-draft.ts";
-import { encodeDraftedBatch } from "./encode-drafted-batch.ts";
+import { DraftedBatch } from "./drafted-batch.ts";
 import { IndexDraft } from "./index-draft.ts";
 import { RecordedReads } from "./recorded-reads.ts";
 import { ScratchOperation } from "./scratch-operation.ts";
 
 const step = { lines: 256, bytes: 64 * 1024, isOver: () => false };
-/** A batch is full at the size of one operation of an ordinary write. */
-const BATCH_ROWS = 5000;
-const BATCH_LINE_BYTES = 1024 * 1024;
 const WARM_UP_BATCHES_MAX = 8;
+/** The batches that drafts have encoded, by shard, so that simulations do not affect each other. */
+const batchCounts = new WeakMap<LineProtocolIngester, number>();
 
 export interface PointsDraftDependencies {
   readonly catalog: Catalog;
@@ -40,11 +37,6 @@ export interface PointsDraftDependencies {
   readonly tip: ReadView;
 }
 
-interface OpenBatch {
-  readonly batch: WriteBatchBuilder;
-  lineBytes: number;
-}
-
 export class PointsDraft {
   readonly #shared: LineProtocolIngester;
   readonly #catalog: CatalogDraft;
@@ -52,9 +44,9 @@ export class PointsDraft {
   readonly #groupReads: RecordedReads;
   readonly #groups: ScratchOperation;
   readonly #ingester: LineProtocolIngester;
-  readonly #batches: WriteBatch[] = [];
+  readonly #batches: DraftedBatch[] = [];
   /** The newest batch of each policy. Only the order of the points within a policy matters. */
-  readonly #open = new Map<number, OpenBatch>();
+  readonly #open = new Map<number, DraftedBatch>();
   readonly #earliest = new Map<number, number>();
   #encoded: { readonly shift: number; readonly batches: readonly WriteBatch[] } | undefined;
 
@@ -79,7 +71,7 @@ export class PointsDraft {
       const earliest = earliestFrom(batch, first);
       if (earliest < this.earliestSecond(batch.policyId))
         this.#earliest.set(batch.policyId, earliest);
-      open.lineBytes += next - at;
+      open.countLines(next - at, source.bytes.length - next);
       at = next;
       yield;
     }
@@ -95,12 +87,12 @@ export class PointsDraft {
     const { shift } = this.#index;
     if (this.#encoded?.shift === shift) return this.#encoded.batches;
     yield* this.#index.encode(shift);
-    const writer = new SeriesByteWriter();
-    const batches: WriteBatch[] = [];
     for (const drafted of this.#batches) {
-      batches.push(encodeDraftedBatch(drafted, shift, writer));
+      if (!this.#index.isEmpty) drafted.renumber(shift);
+      drafted.encode();
       yield;
     }
+    const batches = this.#batches.map(({ batch }) => batch);
     this.#encoded = { shift, batches };
     return batches;
   }
@@ -111,8 +103,12 @@ export class PointsDraft {
    */
   *warmUp(): Steps<void> {
     const batches = this.#encoded?.batches ?? [];
+    const earlier = batchCounts.get(this.#shared) ?? 0;
+    batchCounts.set(this.#shared, earlier + batches.length);
+    const count = Math.min(WARM_UP_BATCHES_MAX - earlier, batches.length >> 1);
+    if (count <= 0) return;
     const head = new HeadBuffer(0);
-    for (const batch of batches.slice(0, Math.min(WARM_UP_BATCHES_MAX, batches.length >> 1))) {
+    for (const batch of batches.slice(0, count)) {
       head.append(batch);
       yield;
     }
@@ -151,13 +147,13 @@ export class PointsDraft {
     this.#index.release();
   }
 
-  #batchFor({ policy, bytes }: LineIngestInput): OpenBatch {
+  #batchFor({ policy, bytes }: LineIngestInput): DraftedBatch {
     const last = this.#open.get(policy.id);
-    if (last && last.batch.rows < BATCH_ROWS && last.lineBytes < BATCH_LINE_BYTES) return last;
-    const open = { batch: new WriteBatchBuilder(bytes.length), lineBytes: 0 };
+    if (last?.isFull === false) return last;
+    const open = new DraftedBatch(Math.min(bytes.length, step.bytes));
     open.batch.begin(policy);
     this.#open.set(policy.id, open);
-    this.#batches.push(open.batch);
+    this.#batches.push(open);
     return open;
   }
 }

@@ -5,7 +5,7 @@
 import type { FieldType } from "../columns/field-type.ts";
 import { fieldTypeCodes } from "../columns/field-type.ts";
 import { REPLACEMENT_MARKER_ID } from "./replacement-marker.ts";
-import type { WriteBatch } from "./write-batch.ts";
+import type { EncodedBatch, WriteBatch } from "./write-batch.ts";
 
 /** These give the initial capacities. The arrays double when they are full. */
 const INITIAL_ROWS_MAX = 1024;
@@ -36,6 +36,7 @@ export class WriteBatchBuilder implements WriteBatch {
   values: Float64Array;
   readonly texts: string[] = [];
   readonly bigs = new Map<number, bigint>();
+  encoded: EncodedBatch | undefined;
   /** The capacity of the field arrays. */
   #fieldsMax: number;
   #replacesPoints = false;
@@ -69,6 +70,14 @@ export class WriteBatchBuilder implements WriteBatch {
     this.fields = 0;
     this.texts.length = 0;
     this.bigs.clear();
+    this.encoded = undefined;
+  }
+
+  /** Makes room for a total of `rows` rows like those so far, which is faster than doubling. */
+  reserve(rows: number): void {
+    const fields = Math.ceil((rows * this.fields) / Math.max(1, this.rows));
+    if (rows > this.seconds.length) this.#growRows(rows);
+    if (fields > this.#fieldsMax) this.#growFields(fields);
   }
 
   /** Adds a float, a boolean (0 or 1) or a safe integer. */
@@ -147,15 +156,14 @@ export class WriteBatchBuilder implements WriteBatch {
     this.fields = to;
   }
 
-  #growFields(): void {
-    this.#fieldsMax *= 2;
+  #growFields(length = this.#fieldsMax * 2): void {
+    this.#fieldsMax = length;
     this.fieldIds = copyToLargerArray(this.fieldIds, new Uint16Array(this.#fieldsMax));
     this.fieldTypes = copyToLargerArray(this.fieldTypes, new Uint8Array(this.#fieldsMax));
     this.values = copyToLargerArray(this.values, new Float64Array(this.#fieldsMax));
   }
 
-  #growRows(): void {
-    const length = this.seconds.length * 2;
+  #growRows(length = this.seconds.length * 2): void {
     this.measurementIds = copyToLargerArray(this.measurementIds, new Uint32Array(length));
     this.seriesIds = copyToLargerArray(this.seriesIds, new Uint32Array(length));
     this.seconds = copyToLargerArray(this.seconds, new Float64Array(length));

@@ -27,6 +27,13 @@ export interface WriteBatch {
   readonly values: Float64Array;
   readonly texts: readonly string[];
   readonly bigs: ReadonlyMap<number, bigint>;
-  /** The result of encodeChunk(), if it was computed in advance. */
-  readonly chunk?: Uint8Array;
+  readonly encoded?: EncodedBatch | undefined;
+}
+
+/** What a draft computes in advance for storage. */
+export interface EncodedBatch {
+  /** The result of encodeChunk(). */
+  readonly chunk: Uint8Array;
+  /** Rows have the same shape if they have the same object here. */
+  readonly shapes: readonly object[];
 }

@@ -56,7 +56,8 @@ export function encodeChunk(
     writer.reserve(ROW_BYTES_MAX + shape.size * ENCODED_NUMBER_BYTES_MAX);
     const { bytes } = writer;
     const isSameTime = seconds[row] === second && nanos[row] === nano;
-    const number = numbers.get(shape) as number;
+    const number =
+      row > 0 && shape === shapes[row - 1] ? shapeNumber : (numbers.get(shape) as number);
     const isSameShape = number === shapeNumber;
     let { at } = writer;
     bytes[at++] = (isSameTime ? SAME_TIME : 0) | (isSameShape ? SAME_SHAPE : 0);
@@ -74,10 +75,11 @@ export function encodeChunk(
   return writer.written();
 }
 
-function shapesOf(batch: WriteBatch): RowSchema[] {
+export function shapesOf(batch: WriteBatch): RowSchema[] {
   const table = new RowSchemaInterner();
   const shapes: RowSchema[] = [];
-  for (let row = 0; row < batch.rows; row++) shapes.push(table.of(batch, row));
+  shapes.length = batch.rows;
+  for (let row = 0; row < batch.rows; row++) shapes[row] = table.of(batch, row);
   return shapes;
 }
 

@@ -121,7 +121,7 @@ export class HeadBufferManager {
     const shapes = head.append(batch);
     const end = head.rowCount;
     tx.onUndone(() => head.undoAppend(batch, mark));
-    tx.put(this.#nextKey(head), batch.chunk ?? encodeChunk(this.#writer, batch, shapes));
+    tx.put(this.#nextKey(head), batch.encoded?.chunk ?? encodeChunk(this.#writer, batch, shapes));
     tx.onDurable(() => {
       head.durableRows = end;
     });

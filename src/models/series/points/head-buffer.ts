@@ -114,10 +114,12 @@ export class HeadBuffer {
     return this.#windows.get(windowKey(policyId, startHour));
   }
 
-  /** Adds the rows of a batch and returns their shapes. */
+  /** Adds the rows of a batch and returns their shapes, unless the batch is already encoded. */
   append(batch: WriteBatch): readonly RowSchema[] {
     const { rows, seconds, nanos, seriesIds, windowHours } = batch;
     const shapes: RowSchema[] = [];
+    const known = batch.encoded?.shapes;
+    let shape: RowSchema | undefined;
     let window: MutableWindow | undefined;
     let startHour = Number.NaN;
     for (let row = 0; row < rows; row++) {
@@ -127,8 +129,9 @@ export class HeadBuffer {
         window = this.#window(batch.policyId, start);
         startHour = start;
       }
-      const shape = this.#shapes.of(batch, row);
-      shapes.push(shape);
+      if (shape === undefined || known === undefined || known[row] !== known[row - 1])
+        shape = this.#shapes.of(batch, row);
+      if (known === undefined) shapes.push(shape);
       const number = this.#rowCount++;
       const segment = this.#segmentFor(number);
       const at = number & ROW_MASK;

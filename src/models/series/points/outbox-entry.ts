@@ -38,7 +38,7 @@ export function encodeOutboxEntry(entry: OutboxEntry): Buffer {
     return after(REMOVALS, encodeJsonBytes(entry.removals.map(toStoredPointRemoval)));
   }
   const { batch } = entry;
-  return after(POINTS, batch.chunk ?? encodeChunk(writer, batch));
+  return after(POINTS, batch.encoded?.chunk ?? encodeChunk(writer, batch));
 }
 
 /** Decodes an outbox entry. Throws CORRUPTION if it is invalid. */
