@@ -78,6 +78,10 @@ async function outcomeOf(t: TestContext, seed: number, isDrafted: boolean): Prom
   }
   const { mock } = t.mock.method(DraftedWrites.prototype, "build", disturbed);
   for (let round = 0; round < 6; round++) {
+    if (random.below(3) === 0) {
+      const max = { series: random.below(3) * 60, valuesPerTag: random.below(4) * 7 };
+      fixture.engine.seriesWrites.changeMaxima(max);
+    }
     const writes = Array.from({ length: 5 }, () => randomWrite(random, random.below(16)));
     outcomes.push(await commitPoints(fixture.engine, writes).catch(failure));
     if (random.below(6) === 0) await fixture.kill();

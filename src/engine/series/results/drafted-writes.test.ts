@@ -181,6 +181,20 @@ test("drafted series count toward the limit of later writes", async (t) => {
   await assert.rejects(db().write(hosts(51)), /max-series/);
 });
 
+for (const others of [0, 5]) {
+  test(`a draft counts its tag values, of which others add ${others}`, async (t) => {
+    const { fixture, db, commit, applied } = await start(t);
+    fixture.engine.seriesWrites.changeMaxima({ series: 0, valuesPerTag: 50 });
+    await db().write(hosts(20));
+    afterNextDraft(t, () => db().write(linesOf(others, (n) => `m,h=h${20 + n} v=1 1`)));
+    await commit(`${hosts(45)}\n${hosts(45).replaceAll(",r=", ",s=")}`);
+    await db().write(hosts(50));
+    await assert.rejects(db().write(hosts(51)), /max-values/);
+    await assert.rejects(commit(hosts(51)), /max-values/);
+    assert.deepEqual(applied(), [true, false]);
+  });
+}
+
 test("a conflict leaves no field type, and the retry has its own draft", async (t) => {
   const db = await openLibrary(t);
   await db.series("db").createDatabase();

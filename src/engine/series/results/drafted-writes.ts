@@ -63,7 +63,7 @@ export class DraftedWrites {
     const { catalog, storage, points } = this.#deps.models;
     const applying = asOneStep(() => {
       catalog.initializeShardGroups(tx, () => storage.windows());
-      if (!this.#isValid(draft, tx) || !draft.isWithinLimits || this.#mayHaveExpired(draft))
+      if (!this.#isValid(draft, tx) || !draft.isWithinLimits(tx) || this.#mayHaveExpired(draft))
         return false;
       for (const batch of draft.applyTo(tx)) points.write(tx, batch);
       return true;
@@ -87,6 +87,7 @@ export class DraftedWrites {
         const isPlain = source.widensIntegers !== true && source.replacesPoints !== true;
         if (!isPlain || !(yield* draft.add(source))) return this.release();
       }
+      yield* draft.countTagValues();
       yield* draft.encode();
       if (!models.points.isSpread) yield* draft.warmUp();
       if (this.#isValid(draft, shard.tip)) return;

@@ -3,14 +3,16 @@
  * are renumbered when the commit adds them to the shard's index. So others may create series meanwhile.
  */
 import type { Key } from "../../../base/key.ts";
-import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
+import { finishSteps, forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import type { NewTagValues } from "../index/cardinality-limiter.ts";
 import type { SeriesToCreate } from "../index/new-series.ts";
 import { shiftIdsInRow } from "../index/renumber-rows.ts";
 import { SeriesIndex } from "../index/series-index.ts";
 import type { DraftedIndex, SeriesIndexObserver } from "../index/series-index.ts";
+import { toBinaryString } from "../index/series-tags.ts";
 import type { Tag } from "../index/series-tags.ts";
 import { PROVISIONAL_ID_BASE } from "../lines/ingest-models.ts";
 import type { IngestIndex } from "../lines/ingest-models.ts";
@@ -20,6 +22,8 @@ import { emptyView, ScratchOperation } from "./scratch-operation.ts";
 const FLUSH_SERIES_MIN = 2048;
 /** Some ids are left for the series that others create before the commit, which saves it the encoding. */
 const SERIES_PER_SPARE_ID = 16;
+/** The weight of one lookup in a step. It reads a block of each segment of the tag. */
+const VALUE_LOOKUP_BYTES = 4096;
 
 export class IndexDraft implements IngestIndex, SeriesIndexObserver {
   readonly generation = 0;
@@ -29,6 +33,7 @@ export class IndexDraft implements IngestIndex, SeriesIndexObserver {
   readonly #own = new SeriesIndex(emptyView);
   /** The measurements for which a lookup may now have another result. */
   readonly #changed = new Set<number>();
+  readonly #firstVersion: number;
   #isLost = false;
   #flushedId = 0;
   #shifted: { readonly shift: number; readonly rows: Map<Key, Uint8Array> } | undefined;
@@ -37,6 +42,7 @@ export class IndexDraft implements IngestIndex, SeriesIndexObserver {
   constructor(index: SeriesIndex, tip: ReadView) {
     this.#index = index;
     this.#tip = tip;
+    this.#firstVersion = index.version;
     index.observers.add(this);
   }
 
@@ -50,6 +56,33 @@ export class IndexDraft implements IngestIndex, SeriesIndexObserver {
     const { lastId } = this.#index;
     if (this.#shifted !== undefined) return Math.max(this.#shifted.shift, lastId);
     return lastId + Math.floor(this.#own.lastId / SERIES_PER_SPARE_ID);
+  }
+
+  /** Whether nobody has changed the shard's index since the draft began. */
+  get isAlone(): boolean {
+    return this.#index.version === this.#firstVersion;
+  }
+
+  /** The counts become too high if others add the same values. */
+  *countNewValues(measurementIds: readonly number[]): Steps<NewTagValues[]> {
+    this.#own.flush(this.#scratch);
+    const counts: NewTagValues[] = [];
+    const meter = new StepMeter();
+    for (const measurementId of measurementIds) {
+      if (this.newSeriesCount(measurementId) === 0) continue;
+      for (const name of this.#own.tagKeys(this.#scratch, measurementId)) {
+        const key = toBinaryString(name);
+        const values = this.#own.valuesOf(this.#scratch, measurementId, name);
+        let count = 0;
+        while (values.next()) {
+          const { value } = values;
+          count += this.#index.hasTagValue(this.#tip, measurementId, { key, value }) ? 0 : 1;
+          if (meter.add(VALUE_LOOKUP_BYTES)) yield;
+        }
+        if (count > 0) counts.push({ measurementId, key, count });
+      }
+    }
+    return counts;
   }
 
   newSeriesCount(measurementId: number): number {

@@ -2,7 +2,7 @@
  * The points of a large transaction, parsed and encoded in steps before its commit. The usual
  * ingester runs against private measurements, shard groups and series, so others see nothing of them.
  *
- *   add() … ─▶ encode() ─▶ isValidIn() ─▶ applyTo() ─▶ release()
+ *   add() … ─▶ countTagValues() ─▶ encode() ─▶ isValidIn() ─▶ applyTo() ─▶ release()
  *
  * Invariant: applying a valid draft has the effect of parsing its lines at that moment. It can be
  * applied again if the operation is undone.
@@ -13,6 +13,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog, SeriesDatabase } from "../catalog/catalog.ts";
 import { noCardinalityLimits } from "../index/cardinality-limiter.ts";
+import type { NewTagValues } from "../index/cardinality-limiter.ts";
 import type { SeriesIndex } from "../index/series-index.ts";
 import type { LineIngestInput } from "../lines/line-ingest-input.ts";
 import { LineProtocolIngester } from "../lines/line-protocol-ingester.ts";
@@ -48,6 +49,7 @@ export class PointsDraft {
   /** The newest batch of each policy. Only the order of the points within a policy matters. */
   readonly #open = new Map<number, DraftedBatch>();
   readonly #earliest = new Map<number, number>();
+  #newValues: readonly NewTagValues[] | undefined;
   #encoded: { readonly shift: number; readonly batches: readonly WriteBatch[] } | undefined;
 
   constructor({ catalog, index, shared, tip }: PointsDraftDependencies) {
@@ -80,6 +82,13 @@ export class PointsDraft {
 
   earliestSecond(policyId: number): number {
     return this.#earliest.get(policyId) ?? Infinity;
+  }
+
+  /** Counts the new values of each tag, if they are limited. */
+  *countTagValues(): Steps<void> {
+    if (!this.#shared.limits.limitsValues) return;
+    const ids = Array.from(this.#catalog.used, ({ copy }) => copy.id);
+    this.#newValues = yield* this.#index.countNewValues(ids);
   }
 
   /** Encodes the rows with ids that are free now. applyTo() repeats this if they are taken. */
@@ -120,14 +129,20 @@ export class PointsDraft {
     return this.#catalog.isValidIn(view) && this.#groupReads.areSameIn(view);
   }
 
-  /** Whether the cardinality limits certainly allow the new series. */
-  get isWithinLimits(): boolean {
+  /** Returns whether the cardinality limits certainly allow the new series. */
+  isWithinLimits(view: ReadView): boolean {
+    if (this.#index.isEmpty) return true;
+    this.#shared.clearStaleCaches();
+    const { limits } = this.#shared;
+    const areValuesAllowed =
+      this.#newValues?.every((added) => limits.allowsValues(view, added)) ?? !limits.limitsValues;
+    if (!areValuesAllowed) return false;
     const counts = new Map<number, [SeriesDatabase, number]>();
     for (const { database, copy } of this.#catalog.used) {
       const count = (counts.get(database.id)?.[1] ?? 0) + this.#index.newSeriesCount(copy.id);
       if (count > 0) counts.set(database.id, [database, count]);
     }
-    return [...counts.values()].every((added) => this.#shared.limits.allows(...added));
+    return [...counts.values()].every((added) => limits.allowsSeries(...added));
   }
 
   /** Creates what the points need, and returns them for the caller to store. */
@@ -138,8 +153,9 @@ export class PointsDraft {
     if (this.#groups.hasWrites)
       for (const { original } of this.#catalog.used)
         if (original) this.#shared.forgetGroups(original);
+    const { isAlone } = this.#index;
     this.#index.applyTo(tx);
-    this.#shared.limits.recountSeries();
+    this.#shared.limits.countCreated(this.#newValues ?? [], isAlone);
     return batches;
   }
 

@@ -27,6 +27,13 @@ export interface SeriesQuota {
   refused(database: SeriesDatabase): void;
 }
 
+/** The number of values that a draft adds to a tag, which has the stored name `key`. */
+export interface NewTagValues {
+  readonly measurementId: number;
+  readonly key: string;
+  readonly count: number;
+}
+
 interface LimitScope {
   readonly view: ReadView;
   readonly database: SeriesDatabase;
@@ -68,22 +75,35 @@ export class CardinalityLimiter {
     const count = this.#seriesIn(database);
     const max = this.#seriesMax(database);
     if (count >= max) return `max-series-per-database limit exceeded: (${max})`;
-    const refusal = this.#max.valuesPerTag > 0 ? this.#valuesRefusal(scope, series) : undefined;
+    const refusal = this.limitsValues ? this.#valuesRefusal(scope, series) : undefined;
     if (refusal === undefined) this.#series.set(database.id, count + 1);
     return refusal;
   }
 
-  /** Returns whether any `count` new series are allowed, whatever their tags are. */
-  allows(database: SeriesDatabase, count: number): boolean {
-    if (this.#max.valuesPerTag > 0) return false;
-    // The cached count may be from before a removal.
-    this.recountSeries();
+  get limitsValues(): boolean {
+    return this.#max.valuesPerTag > 0;
+  }
+
+  allowsSeries(database: SeriesDatabase, count: number): boolean {
     return this.#seriesIn(database) + count <= this.#seriesMax(database);
   }
 
-  /** Must be called when series were created without refusal(). */
-  recountSeries(): void {
+  allowsValues(view: ReadView, { measurementId, key, count }: NewTagValues): boolean {
+    const room = (this.#max.valuesPerTag || Infinity) - count;
+    // A tag has no more values than series, which need no scan.
+    if (this.#index.seriesCount(measurementId) <= room) return true;
+    return this.#valuesOf(view, measurementId, key) <= room;
+  }
+
+  /** Must be called when series were created without refusal(). Inexact counts cost a scan later. */
+  countCreated(values: readonly NewTagValues[], areExact: boolean): void {
     this.#series.clear();
+    for (const { measurementId, key, count } of values) {
+      const name = JSON.stringify([measurementId, key]);
+      const known = this.#values.get(name);
+      if (known !== undefined && areExact) this.#values.set(name, known + count);
+      else this.#values.delete(name);
+    }
   }
 
   /** Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point. */

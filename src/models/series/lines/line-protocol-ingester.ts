@@ -141,8 +141,8 @@ export class LineProtocolIngester implements SeriesKeyResolver {
 
   /** Works like readSlice() for a batch that has begun, and keeps its rows. */
   appendSlice(slice: OpenSlice, from: number, limits: ParseTimeSliceLimits): number {
-    this.#clearStaleCaches();
-    if (this.#shared !== undefined) this.#shared.#clearStaleCaches();
+    this.clearStaleCaches();
+    this.#shared?.clearStaleCaches();
     const { source, batch, tx } = slice;
     const { bytes, report } = source;
     const earlierRows = batch.rows;
@@ -176,7 +176,7 @@ export class LineProtocolIngester implements SeriesKeyResolver {
 
   /** Exports the cached metadata for lines that this writer has already parsed. */
   exportMetadata(source: LineIngestInput): LineParserMetadata {
-    this.#clearStaleCaches();
+    this.clearStaleCaches();
     return exportParserMetadata(source, this.#keys);
   }
 
@@ -185,7 +185,8 @@ export class LineProtocolIngester implements SeriesKeyResolver {
     this.#shapes.get(measurement)?.forgetGroups();
   }
 
-  #clearStaleCaches(): void {
+  /** Must be called before the caches are used, including those of `limits`. */
+  clearStaleCaches(): void {
     const { generation } = this;
     if (generation === this.#generation) return;
     this.#generation = generation;
