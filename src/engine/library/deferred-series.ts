@@ -8,6 +8,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { LineIngestInput } from "../../models/series/lines/line-ingest-input.ts";
 import { asciiCodes, endOfLine } from "../../models/series/lines/line-scan.ts";
 import { normalizeEncodingAndNewlines } from "../../models/series/lines/normalize-lines.ts";
+import type { WriteReport } from "../../models/series/lines/write-report.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -66,6 +67,10 @@ class DeferredSeries implements CommitPreparation {
   #bytes = 0;
   #draft: DraftedWrites | undefined;
   #isDraftApplied = false;
+  /** The last source of the draft, which is the only one that can have a rejected line. */
+  #last:
+    | { readonly group: WriteGroup; readonly report: WriteReport; readonly isJoined: boolean }
+    | undefined;
 
   constructor(transaction: InteractiveTransaction, deps: Dependencies) {
     this.#transaction = transaction;
@@ -102,13 +107,14 @@ class DeferredSeries implements CommitPreparation {
     return this.#bytes + this.#groups.length * WRITE_BYTES >= DRAFTED_BYTES_MIN;
   }
 
-  prepare(): Promise<void> {
+  async prepare(): Promise<void> {
     this.#deps.beforeDraft?.();
-    this.#draft = this.#deps.series.newDraft();
-    return this.#draft.build(
-      () => sourcesOf(this.#groups),
-      () => this.#transaction.keepPriority(),
-    );
+    const draft = (this.#draft = this.#deps.series.newDraft());
+    const onSlice = () => this.#transaction.keepPriority();
+    await draft.build(() => this.#sources(true), onSlice);
+    // The message and the counts must be those of the first call that is rejected.
+    if (draft.hasRejectedLine && this.#last?.isJoined === true)
+      await draft.build(() => this.#sources(false), onSlice);
   }
 
   release(): void {
@@ -120,15 +126,22 @@ class DeferredSeries implements CommitPreparation {
   #apply(tx: Transaction, group: WriteGroup): void {
     if (group === this.#groups[0]) this.#isDraftApplied = this.#draft?.applyTo(tx) === true;
     if (!this.#isDraftApplied) writeGroup(tx, group);
+    else if (group === this.#last?.group) throwIfPointsRejected(this.#last.report);
+  }
+
+  *#sources(mayJoin: boolean): Iterable<LineIngestInput> {
+    for (const group of this.#groups) {
+      const isJoined = mayJoin && group.bodies.length > 1;
+      for (const body of isJoined ? [joinBodies(group.bodies)] : group.bodies) {
+        const source = group.write.sourceOf(body);
+        this.#last = { group, report: source.report, isJoined };
+        yield source;
+      }
+    }
   }
 }
 
-function* sourcesOf(groups: readonly WriteGroup[]): Iterable<LineIngestInput> {
-  for (const { bodies, write } of groups) yield write.sourceOf(joinBodies(bodies));
-}
-
 function joinBodies(bodies: readonly Buffer[]): Buffer {
-  if (bodies.length === 1) return must(bodies[0]);
   return Buffer.concat(bodies.flatMap((body) => [body, newline]));
 }
 

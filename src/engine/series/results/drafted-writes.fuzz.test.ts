@@ -60,7 +60,11 @@ async function outcomeOf(t: TestContext, seed: number, isDrafted: boolean): Prom
     return fixture.engine.seriesWrites.write(request).then(({ message }) => message);
   };
   const outcomes: unknown[] = [await query(create)];
+  const seen = new Set<DraftedWrites>();
   async function disturbed(this: DraftedWrites, sources: () => Iterable<LineIngestInput>) {
+    // A rejected line can cause a second call, which must not draw random numbers.
+    if (seen.has(this)) return build.call(this, sources, () => {});
+    seen.add(this);
     const other = randomWrite(random, random.below(3));
     let left = random.below(8);
     let written: Promise<unknown> | undefined;

@@ -195,6 +195,29 @@ for (const others of [0, 5]) {
   });
 }
 
+test("a draft reports the first rejected call, and the commit parses nothing", async (t) => {
+  const { fixture, state } = await start(t);
+  const before = await state();
+  const { mock } = t.mock.method(fixture.engine.seriesWrites, "writeIn");
+  const writes = [hosts(5), `m v=t 1\n${hosts(300)}\nm v=f 2\nbad`, "worse"].map((lines) => ({
+    lines,
+  }));
+  await assert.rejects(commitPoints(fixture.engine, writes), {
+    message: /field type conflict.*dropped=2/,
+    details: { stored: 300, dropped: 2, unreadable: 1 },
+  });
+  assert.deepEqual([mock.callCount(), await state()], [0, before]);
+  assert.equal(fixture.engine.seriesModels.index.observers.size, 0);
+});
+
+test("a line that a draft has rejected is stored if it is valid at the commit", async (t) => {
+  const { db, count, commit } = await start(t);
+  await db().write("m v=t 1");
+  afterNextDraft(t, () => db().query("DROP MEASUREMENT m"));
+  await commit(hosts(5));
+  assert.equal(await count(), 5);
+});
+
 test("a conflict leaves no field type, and the retry has its own draft", async (t) => {
   const db = await openLibrary(t);
   await db.series("db").createDatabase();

@@ -1,6 +1,6 @@
 /**
  * Drafts the line writes of a transaction in time slices, and applies the draft in its commit. Without
- * a valid draft the commit parses the lines itself, which also gives the client the right error.
+ * a valid draft the commit parses the lines itself.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import { asOneStep, finishSteps } from "../../../base/steps.ts";
@@ -30,6 +30,7 @@ export class DraftedWrites {
   readonly #deps: DraftedWritesDependencies;
   /** Each change of a database or of its policies replaces its object. */
   readonly #databases = new Set<LineIngestInput["database"]>();
+  #hasRejectedLine = false;
   #draft: PointsDraft | undefined;
 
   /** The owner must call release(). */
@@ -37,9 +38,13 @@ export class DraftedWrites {
     this.#deps = deps;
   }
 
-  /** `sources` is called for each attempt, and `onSlice` after each pause. */
+  /**
+   * `sources` is called for each attempt, and `onSlice` after each pause. An attempt ends with the
+   * first source that has a rejected line. An earlier draft is discarded.
+   */
   async build(sources: () => Iterable<LineIngestInput>, onSlice: () => void): Promise<void> {
     const { shard, models } = this.#deps;
+    this.release();
     const nextSlice = schedulerOf(models.clock).join();
     const steps = this.#attempts(sources);
     try {
@@ -56,7 +61,14 @@ export class DraftedWrites {
     }
   }
 
-  /** Stores all points. Returns false, and changes nothing, if the draft is invalid or is refused. */
+  get hasRejectedLine(): boolean {
+    return this.#hasRejectedLine;
+  }
+
+  /**
+   * Stores all points, or none if a line was rejected: the caller must then throw the error in the last
+   * source's report. Returns false, and changes nothing, if the draft is invalid or is refused.
+   */
   applyTo(tx: Transaction): boolean {
     const draft = this.#draft;
     if (draft === undefined) return false;
@@ -65,7 +77,7 @@ export class DraftedWrites {
       catalog.initializeShardGroups(tx, () => storage.windows());
       if (!this.#isValid(draft, tx) || !draft.isWithinLimits(tx) || this.#mayHaveExpired(draft))
         return false;
-      for (const batch of draft.applyTo(tx)) points.write(tx, batch);
+      if (!this.#hasRejectedLine) for (const batch of draft.applyTo(tx)) points.write(tx, batch);
       return true;
     });
     return finishSteps(tryToApply(tx, { bytesMax: Infinity }, applying));
@@ -74,6 +86,7 @@ export class DraftedWrites {
   release(): void {
     this.#draft?.release();
     this.#draft = undefined;
+    this.#hasRejectedLine = false;
     this.#databases.clear();
   }
 
@@ -84,11 +97,13 @@ export class DraftedWrites {
       const draft = (this.#draft = new PointsDraft({ catalog, index, shared, tip: shard.tip }));
       for (const source of sources()) {
         this.#databases.add(source.database);
-        const isPlain = source.widensIntegers !== true && source.replacesPoints !== true;
-        if (!isPlain || !(yield* draft.add(source))) return this.release();
+        if (source.widensIntegers === true || source.replacesPoints === true) return this.release();
+        yield* draft.add(source);
+        this.#hasRejectedLine = source.report.message !== undefined;
+        if (this.#hasRejectedLine) break;
       }
       yield* draft.countTagValues();
-      yield* draft.encode();
+      if (!this.#hasRejectedLine) yield* draft.encode();
       if (!models.points.isSpread) yield* draft.warmUp();
       if (this.#isValid(draft, shard.tip)) return;
       this.release();

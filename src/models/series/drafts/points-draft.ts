@@ -62,14 +62,13 @@ export class PointsDraft {
     this.#ingester = new LineProtocolIngester({ catalog, index, max: noCardinalityLimits, draft });
   }
 
-  /** Parses a body. Returns false if a line is rejected, and the draft must then not be applied. */
-  *add(source: LineIngestInput): Steps<boolean> {
+  /** Parses a body. If its report has a rejected line, the draft must not be applied. */
+  *add(source: LineIngestInput): Steps<void> {
     for (let at = 0; at < source.bytes.length;) {
       const open = this.#batchFor(source);
       const { batch } = open;
       const first = batch.rows;
       const next = this.#ingester.appendSlice({ tx: this.#groups, source, batch }, at, step);
-      if (source.report.message !== undefined) return false;
       const earliest = earliestFrom(batch, first);
       if (earliest < this.earliestSecond(batch.policyId))
         this.#earliest.set(batch.policyId, earliest);
@@ -77,7 +76,6 @@ export class PointsDraft {
       at = next;
       yield;
     }
-    return true;
   }
 
   earliestSecond(policyId: number): number {
