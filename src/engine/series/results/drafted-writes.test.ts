@@ -282,3 +282,20 @@ test("shards that have prepared wait for a slow draft", async (t) => {
   assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 10"]);
   assert.deepEqual(applied(), [true]);
 });
+
+test("a stream gets each drafted point once, with the tags of its renumbered series", async (t) => {
+  const { db, commit, applied } = await start(t);
+  await db().write(hosts(5));
+  const stream = await db().stream("SELECT v, h FROM m WHERE h =~ /^h/");
+  afterNextDraft(t, () => db().write(hosts(20, "other")));
+  await commit(hosts(50));
+  await db().write("m,h=h50 v=50 2");
+  const seen: string[] = [];
+  for await (const item of stream) {
+    assert.ok("rows" in item);
+    seen.push(...item.rows.map(({ h, v }) => `${String(h)} ${String(v)}`));
+    if (seen.includes("h50 50")) break;
+  }
+  const expected = Array.from({ length: 51 }, (_, n) => `h${n} ${n}`);
+  assert.deepEqual([seen.toSorted(), applied()], [expected.toSorted(), [true]]);
+});
