@@ -14,6 +14,7 @@ import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { PointsDraft } from "../../../models/series/drafts/points-draft.ts";
+import { TagValueBlockReader } from "../../../models/series/index/tag-value-block.ts";
 import { HeadBuffer } from "../../../models/series/points/head-buffer.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import { LongWriteTracker } from "../../../shard/long-writes.ts";
@@ -216,6 +217,15 @@ test("a line that a draft has rejected is stored if it is valid at the commit", 
   afterNextDraft(t, () => db().query("DROP MEASUREMENT m"));
   await commit(hosts(5));
   assert.equal(await count(), 5);
+});
+
+test("the limit on tag values does not read all series of a known value", async (t) => {
+  const { fixture, db } = await start(t);
+  fixture.engine.seriesWrites.changeMaxima({ series: 0, valuesPerTag: 50 });
+  for (const name of "ab") await db().write(hosts(3, name));
+  const { mock } = t.mock.method(TagValueBlockReader.prototype, "copyIds");
+  await db().write("m,r=r0 v=1 1");
+  assert.equal(mock.callCount(), 1);
 });
 
 test("a conflict leaves no field type, and the retry has its own draft", async (t) => {

@@ -34,7 +34,7 @@ test("NewSeriesBuffer writes tags, and segments for each tag of each measurement
   });
   const idsOf = (measurementId: number, key: string, value: string): number[] => {
     const segments = readTagSegments(shard.tip, tagSegmentsPrefix(measurementId, key));
-    return seriesIdsWithTagValue(shard.tip, segments, value).flatMap((ids) => [...ids]);
+    return [...seriesIdsWithTagValue(shard.tip, segments, value)].flatMap((ids) => [...ids]);
   };
   assert.equal(prefixes.length, 8);
   assert.deepEqual(idsOf(1, "", ""), [1, 2, 3]);

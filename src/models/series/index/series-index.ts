@@ -190,7 +190,14 @@ export class SeriesIndex implements DerivedState {
 
   /** Returns whether any series has a tag value. Takes binary strings and the tag's stored name. */
   hasTagValue(view: ReadView, measurementId: number, names: TagKeyValue): boolean {
-    return this.#idsOf(view, measurementId, names).length > 0;
+    const segments = readTagSegments(view, tagSegmentsPrefix(measurementId, names.key));
+    let deleted: SeriesIds | undefined;
+    // Each new series asks this, so reading all ids of a common value would take quadratic time.
+    for (const ids of seriesIdsWithTagValue(view, segments, names.value)) {
+      deleted ??= readSeriesTombstones(view, measurementId).ids;
+      if (subtractIds(ids, deleted).length > 0) return true;
+    }
+    return false;
   }
 
   /** Yields the ids of the series that have a tag, as one set per value. */
@@ -426,7 +433,7 @@ export class SeriesIndex implements DerivedState {
       readTagSegments(view, tagSegmentsPrefix(measurementId, key)),
       value,
     );
-    return subtractIds(unionIds(sets), readSeriesTombstones(view, measurementId).ids);
+    return subtractIds(unionIds([...sets]), readSeriesTombstones(view, measurementId).ids);
   }
 
   #countsOf(measurementId: number): LiveAndDeletedSeriesCounts {

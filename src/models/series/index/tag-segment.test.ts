@@ -17,7 +17,7 @@ test("a value with too many series for one entry spans several entries and block
   });
   const segments = readTagSegments(shard.tip, tagSegmentsPrefix(1, "k"));
   const counts = ["a", "b", "c"].map((each) => {
-    return seriesIdsWithTagValue(shard.tip, segments, each).reduce(
+    return [...seriesIdsWithTagValue(shard.tip, segments, each)].reduce(
       (sum, { length }) => sum + length,
       0,
     );

@@ -269,21 +269,19 @@ function isBefore(reader: IndexByteReader, length: number, value: string): boole
   return length < value.length;
 }
 
-/** Returns the sets of series ids that the segments list for a value. */
-export function seriesIdsWithTagValue(
+/** Yields the sets of series ids that the segments list for a value. */
+export function* seriesIdsWithTagValue(
   view: ReadView,
   segments: readonly TagSegment[],
   value: string,
-): SeriesIds[] {
-  const sets: SeriesIds[] = [];
+): Iterable<SeriesIds> {
   for (const segment of segments) {
     const cursor = new TagSegmentCursor(segment);
     if (!cursor.seek(view, value)) continue;
     do {
       const ids = new Uint32Array(cursor.entry.count);
       cursor.entry.copyIds(ids, 0);
-      sets.push(ids);
+      yield ids;
     } while (cursor.next(view) && cursor.entry.compare(value) === 0);
   }
-  return sets;
 }

@@ -38,7 +38,7 @@ test("segments return the series of each value, both separately and merged", asy
     const { tip } = shard;
     const read = readTagSegments(tip, tagSegmentsPrefix(1, "k"));
     const idsOf = (each: string) =>
-      seriesIdsWithTagValue(tip, read, each).flatMap((ids) => [...ids]);
+      [...seriesIdsWithTagValue(tip, read, each)].flatMap((ids) => [...ids]);
     for (const [each, ids] of expected) assert.deepEqual(idsOf(each), ids);
     assert.deepEqual(idsOf(other), expected.get(other) ?? []);
     const merged = new TagValueCursor(tip, read, emptySeriesIds);
