@@ -75,10 +75,19 @@ export class CompiledIndexRules {
   *keysInSteps(document: Buffer): Pausable<DocumentIndexKeys> {
     const { search } = this;
     if (this.#excludes(document)) return noKeys;
-    if (search?.keysInSteps !== undefined) return searchKeys(yield* search.keysInSteps(document));
-    if (search !== undefined) return searchKeys(search.keysOf(document));
+    if (search !== undefined) return searchKeys(yield* search.keysInSteps(document));
     const found = this.finder.keysOrSteps(document);
     return this.#unlessSparse("multikey" in found ? found : yield* found);
+  }
+
+  /** Works like keysInSteps(), but throws if a new index rejects the stored document. */
+  *checkedKeysInSteps(document: Buffer): Pausable<DocumentIndexKeys> {
+    const { search, index } = this;
+    if (search !== undefined && index.isRebuilding !== true) {
+      if (search.prepareCheck) yield* search.prepareCheck(document);
+      search.check(document);
+    }
+    return yield* this.keysInSteps(document);
   }
 
   #excludes(document: Buffer): boolean {
@@ -106,6 +115,7 @@ export class CompiledIndexRules {
    */
   *prepare(before: Buffer | undefined, after: Buffer | undefined): Pausable<void> {
     if (before && after && this.hasSameKeys(before, after)) return;
+    if (after && this.search?.prepareCheck) yield* this.search.prepareCheck(after);
     for (const document of [after, before]) {
       if (document === undefined || this.#preparedKeys?.has(document) === true) continue;
       const keys = yield* this.keysInSteps(document);

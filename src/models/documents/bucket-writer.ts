@@ -229,9 +229,7 @@ export class BucketWriter {
 
   /** Works like keysToAdd(). The steps may outlast this writer; pass their result to acceptKeys(). */
   keysToAddInSteps(indexId: number, document: Buffer): Pausable<DocumentIndexKeys> {
-    const rules = this.#rulesOf(indexId);
-    if (rules.index.isRebuilding !== true) rules.search?.check(document);
-    return rules.keysInSteps(document);
+    return this.#rulesOf(indexId).checkedKeysInSteps(document);
   }
 
   acceptKeys(indexId: number, found: DocumentIndexKeys): readonly Key[] {

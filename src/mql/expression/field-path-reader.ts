@@ -39,6 +39,10 @@ export class FieldPathReader {
     return this.#inBytes(document, 0, 0);
   }
 
+  readInSteps(document: Buffer): Pausable<ValueOrMissing> {
+    return this.#inLarge(document, 0, 0);
+  }
+
   /**
    * Counts the elements of a top-level array without decoding them. Returns undefined if the caller
    * must use read() instead.

@@ -9,16 +9,19 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, encodeKeyU8 } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { CELLS_PER_DOCUMENT_MAX } from "../../../mql/filter/geo/geo-cell-grid.ts";
 import type { CellId, GeoCellGrid } from "../../../mql/filter/geo/geo-cell-grid.ts";
 import { boxAround, parseGeoCondition } from "../../../mql/filter/geo/geo-test.ts";
 import type { QueryArea } from "../../../mql/filter/geo/geo-test.ts";
+import { countWorkAndCheckYield } from "../../../mql/filter/geo/geo-work.ts";
 import { isNearCondition, parseNearCondition } from "../../../mql/filter/geo/near-distance.ts";
 import { createGeoValueExtractor } from "../../../mql/filter/geo/nearest-location.ts";
 import { PlanarCellGrid } from "../../../mql/filter/geo/planar-cell-grid.ts";
 import { SphericalCellGrid } from "../../../mql/filter/geo/spherical-cell-grid.ts";
 import { loadS2GeometryLibrary } from "../../../mql/filter/search-packages.ts";
+import type { Pausable } from "../../../mql/steps.ts";
 import type { Index } from "../bucket.ts";
 import { GeoFieldValidator } from "../geo-field-validator.ts";
 import type { RowRange } from "../rows.ts";
@@ -33,6 +36,8 @@ import { createFieldsEqualPredicate } from "./same-fields.ts";
  */
 const SHAPE_CELLS_MAX = 160;
 const LEAF_LEVEL = 30;
+/** The `cpuWorkMeter` units of computing and encoding the cell of a point. */
+const CELL_KEY_WORK = 60;
 
 export const MULTI_CELL_MARKER: Key = "\x01";
 const ONE_CELL: Key = "\x00";
@@ -67,10 +72,14 @@ export class GeoKeyExtractor {
   }
 
   keysOf(document: Buffer): readonly Key[] {
+    return finishSteps(this.keysInSteps(document));
+  }
+
+  *keysInSteps(document: Buffer): Pausable<readonly Key[]> {
     const group = this.#groups.groupOf(document);
     const keys: Key[] = [];
     for (const field of this.fields) {
-      const cells = cellsOf(document, field);
+      const cells = yield* cellsOf(document, field);
       for (const cell of cells) {
         const end = cellKey(cell) + (cells.length > 1 ? MULTI_CELL_MARKER : ONE_CELL);
         keys.push(field.head + ALL_DOCUMENTS_GROUP_KEY + end);
@@ -82,6 +91,10 @@ export class GeoKeyExtractor {
 
   check(document: Buffer, before?: Buffer): void {
     for (const each of this.#checks) each.check(document, before);
+  }
+
+  *prepareCheck(document: Buffer): Pausable<void> {
+    for (const each of this.#checks) yield* each.prepare(document);
   }
 
   /** Returns the key prefixes that a search on this geo field must read. */
@@ -117,13 +130,14 @@ function areaOf(shape: BsonDocument): QueryArea | undefined {
   return { kind: "cap", center: origin.center, radius: most / origin.unit };
 }
 
-function cellsOf(document: Buffer, { space, placesOf }: GeoField): readonly CellId[] {
+function* cellsOf(document: Buffer, { space, placesOf }: GeoField): Pausable<readonly CellId[]> {
   const cells = new Set<CellId>();
   // Duplicate cells are counted, because they take as long to compute as new cells.
   let count = 0;
   let shapeCells = 0;
   for (const geometry of placesOf(document)) {
-    const own = space.cellsOf(geometry);
+    const own = yield* space.cellsOf(geometry);
+    if (countWorkAndCheckYield(1 + own.length * CELL_KEY_WORK)) yield;
     for (const cell of own) cells.add(cell);
     count += own.length;
     shapeCells += own.filter((cell) => !isLeafCell(cell)).length;

@@ -15,9 +15,11 @@ export interface SearchKeyExtractor {
    */
   keysOf(document: Buffer): readonly Key[];
   /** Works like keysOf(), but can pause. */
-  keysInSteps?(document: Buffer): Pausable<readonly Key[]>;
+  keysInSteps(document: Buffer): Pausable<readonly Key[]>;
   /** Throws if the index rejects the document. `before` is the document's stored version. */
   check(document: Buffer, before?: Buffer): void;
+  /** Does the slow part of check() for this Buffer object in advance. */
+  prepareCheck?(document: Buffer): Pausable<void>;
   /** Whether the fields that the keys come from are the same in both documents. */
   hasSameSource(a: Buffer, b: Buffer): boolean;
   /**

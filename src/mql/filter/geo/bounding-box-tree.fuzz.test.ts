@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { finishSteps } from "../../../base/steps.ts";
 import { BoundingBoxTree, boxesOverlap, searchRegionAround } from "./bounding-box-tree.ts";
 import type { BoundingBox } from "./bounding-box-tree.ts";
 
@@ -16,10 +17,11 @@ test("somePair() visits each pair of overlapping boxes once", () => {
   const property = fc.property(lists, fc.option(lists), (own, others) => {
     const tree = treeOf(own);
     const found: string[] = [];
-    tree.somePair(others === null ? tree : treeOf(others), (a, b) => {
+    const steps = tree.somePair(others === null ? tree : treeOf(others), (a, b) => {
       found.push(`${a} ${b}`);
       return false;
     });
+    finishSteps(steps);
     const wanted = own.flatMap((box, a) =>
       (others ?? own).flatMap((other, b) => {
         return boxesOverlap(box, other) && (others !== null || a <= b) ? [`${a} ${b}`] : [];

@@ -5,6 +5,9 @@
  *   node 1 is the root · nodes 2n and 2n + 1 are below node n · the last row has the leaves
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
+import type { Pausable } from "../../steps.ts";
+import { countWorkAndCheckYield } from "./geo-work.ts";
+import type { Verdict } from "./geo-work.ts";
 import type { Arc, Point3 } from "./sphere.ts";
 
 /** A bounding box: the minimum x, y and z, followed by the maximum x, y and z. */
@@ -123,22 +126,34 @@ export class BoundingBoxTree {
    * Returns whether `test` passes for any pair of leaves whose boxes overlap. If both trees are the
    * same, each pair is visited once, with `own` <= `others`.
    */
-  somePair(other: BoundingBoxTree, test: (own: number, others: number) => boolean): boolean {
-    const visit = (a: number, b: number): boolean => {
-      countCpuWork(NODE_WORK);
-      for (let axis = 0; axis < 3; axis++) {
-        if (this.#side(a, axis) > other.#side(b, axis + 3)) return false;
-        if (this.#side(a, axis + 3) < other.#side(b, axis)) return false;
-      }
-      if (a >= this.#leaves && b >= other.#leaves) return test(a - this.#leaves, b - other.#leaves);
-      if (a === b && this === other) {
-        return visit(2 * a, 2 * a) || visit(2 * a, 2 * a + 1) || visit(2 * a + 1, 2 * a + 1);
-      }
-      // Descend into the node that has more leaves.
-      return a * other.#leaves < b * this.#leaves
-        ? visit(2 * a, b) || visit(2 * a + 1, b)
-        : visit(a, 2 * b) || visit(a, 2 * b + 1);
-    };
-    return visit(1, 1);
+  *somePair(
+    other: BoundingBoxTree,
+    test: (own: number, others: number) => Verdict,
+  ): Pausable<boolean> {
+    // A stack of pairs of nodes, because a generator for each node would cost more than its test.
+    for (const pairs = [1, 1]; pairs.length > 0;) {
+      const b = pairs.pop() as number;
+      const a = pairs.pop() as number;
+      if (countWorkAndCheckYield(NODE_WORK)) yield;
+      if (!this.#overlaps(a, other, b)) continue;
+      if (a >= this.#leaves && b >= other.#leaves) {
+        const verdict = test(a - this.#leaves, b - other.#leaves);
+        if (typeof verdict === "boolean" ? verdict : yield* verdict) return true;
+      } else if (a === b && this === other) {
+        pairs.push(2 * a + 1, 2 * a + 1, 2 * a, 2 * a + 1, 2 * a, 2 * a);
+      } else if (a * other.#leaves < b * this.#leaves) {
+        // Descend into the node that has more leaves.
+        pairs.push(2 * a + 1, b, 2 * a, b);
+      } else pairs.push(a, 2 * b + 1, a, 2 * b);
+    }
+    return false;
+  }
+
+  #overlaps(own: number, other: BoundingBoxTree, others: number): boolean {
+    for (let axis = 0; axis < 3; axis++) {
+      if (this.#side(own, axis) > other.#side(others, axis + 3)) return false;
+      if (this.#side(own, axis + 3) < other.#side(others, axis)) return false;
+    }
+    return true;
   }
 }

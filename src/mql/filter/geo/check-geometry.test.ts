@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../test/support/documents-fixture.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { checkGeometry } from "./check-geometry.ts";
 
 type Ring = readonly (readonly number[])[];
@@ -61,7 +62,8 @@ test("checkGeometry() accepts what MongoDB accepts", () => {
       ],
     },
   ];
-  for (const value of valid) assert.doesNotThrow(() => checkGeometry(documentOf(value)));
+  for (const value of valid)
+    assert.doesNotThrow(() => finishSteps(checkGeometry(documentOf(value))));
 });
 
 test("checkGeometry() refuses what MongoDB refuses", () => {
@@ -97,6 +99,6 @@ test("checkGeometry() refuses what MongoDB refuses", () => {
     [collection(collection(polygon(square(0, 1)))), /cannot be nested/],
   ];
   for (const [value, message] of cases) {
-    assert.throws(() => checkGeometry(documentOf(value)), message);
+    assert.throws(() => finishSteps(checkGeometry(documentOf(value))), message);
   }
 });

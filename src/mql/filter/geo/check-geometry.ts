@@ -2,16 +2,18 @@
  * The rules that MongoDB has for well-formed GeoJSON in queries and in 2dsphere indexes: no empty
  * or nested collections, no ring that crosses or touches itself, and holes inside their shell.
  *
- * Validation runs while a filter is compiled or a document is written, where nothing can yield to
- * the event loop. Its work is linear unless very many edges have overlapping boxes, and a budget
- * ends that case.
+ * Validation cannot pause in every place, for example while a filter is compiled. Its work is linear
+ * unless very many edges have overlapping boxes, and a budget ends that case.
  */
+import { wrapEachStep } from "../../../base/steps.ts";
 import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
+import type { Pausable } from "../../steps.ts";
 import { geoFieldOf, geoChildrenOf, formatGeoValuePreview } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { parseQueryGeometry, parseGeometry } from "./geometry.ts";
+import { countWorkAndCheckYield, runWithoutYielding } from "./geo-work.ts";
+import { parseQueryGeometry, parseGeometryInSteps } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import { geoError } from "./coordinates.ts";
 import type { Polygon } from "./polygon.ts";
@@ -34,27 +36,35 @@ const WORK_PER_VERTEX = 12;
 const WORK_PER_RING = 400;
 const WORK_MAX = 4_000_000;
 
+/** Steps that return the reason why a shape is invalid, if it is. */
+type FaultSearch = Pausable<string | undefined>;
+
 /** The work that validating all polygons of one document or filter may take. */
 export class PolygonValidationBudget {
   #allowed = WORK_BASE;
   #spent = 0;
 
-  faultOf(polygons: readonly Polygon[]): string | undefined {
+  faultOf(polygons: readonly Polygon[]): FaultSearch {
     for (const { shell, holes } of polygons) {
       for (const { size } of [shell, ...holes.all]) {
         this.#allowed += WORK_PER_RING + WORK_PER_VERTEX * size;
       }
     }
     this.#allowed = Math.min(this.#allowed, WORK_MAX);
-    const start = cpuWorkMeter.done - this.#spent;
+    let start = 0;
     const check = (): void => {
       if (cpuWorkMeter.done - start <= this.#allowed) return;
       const text = `Polygon needs more than ${this.#allowed} steps to validate`;
       throw geoError(`${text}: use fewer rings, or fewer long edges close together`);
     };
-    const fault = firstFault(polygons, (polygon) => faultOfPolygon(polygon, check));
-    this.#spent = cpuWorkMeter.done - start;
-    return fault;
+    const search = firstFault(polygons, (polygon) => faultOfPolygon(polygon, check));
+    // The meter also counts the work of others during a pause.
+    return wrapEachStep(search, (step) => {
+      start = cpuWorkMeter.done - this.#spent;
+      const result = step();
+      this.#spent = cpuWorkMeter.done - start;
+      return result;
+    });
   }
 }
 
@@ -71,69 +81,76 @@ export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
     const [argument] = shape.values();
     const value = isDocument(argument) ? argument.get("$geometry") : undefined;
     if (!isDocument(value) || validOperands.has(value)) continue;
-    checkParsed(value, parseQueryGeometry(value), budget);
+    runWithoutYielding(checkParsed(value, parseQueryGeometry(value), budget));
     validOperands.add(value);
   }
 }
 
 /** Throws an mqlError for GeoJSON that is not valid. */
-export function checkGeometry(value: GeoValue, budget = new PolygonValidationBudget()): void {
-  checkParsed(value, parseGeometry(value), budget);
+export function* checkGeometry(
+  value: GeoValue,
+  budget = new PolygonValidationBudget(),
+): Pausable<void> {
+  yield* checkParsed(value, yield* parseGeometryInSteps(value), budget);
 }
 
-function checkParsed(
+function* checkParsed(
   value: GeoValue,
   { polygons }: Geometry,
   budget: PolygonValidationBudget,
-): void {
-  const fault = faultOfParts(value) ?? budget.faultOf(polygons);
+): Pausable<void> {
+  let fault = yield* faultOfParts(value);
+  if (polygons.length > 0) fault ??= yield* budget.faultOf(polygons);
   if (fault !== undefined) throw geoError(`${fault}: ${formatGeoValuePreview(value)}`);
 }
 
-function firstFault<T>(
-  items: Iterable<T>,
-  faultOf: (item: T) => string | undefined,
-): string | undefined {
+function* firstFault<T>(items: Iterable<T>, faultOf: (item: T) => FaultSearch): FaultSearch {
   for (const item of items) {
-    const fault = faultOf(item);
+    const fault = yield* faultOf(item);
     if (fault !== undefined) return fault;
+    if (countWorkAndCheckYield(0)) yield;
   }
   return undefined;
 }
 
-function faultOfParts(value: GeoValue): string | undefined {
+function* faultOfParts(value: GeoValue): FaultSearch {
   const type = String(geoFieldOf(value, "type"));
   const name = type === "GeometryCollection" ? "geometries" : "coordinates";
   const parts = geoFieldOf(value, name);
   const [first] = geoChildrenOf(parts);
   if (first === undefined) return `${type} ${name} must have at least 1 element`;
   if (name === "coordinates") return undefined;
-  return firstFault(geoChildrenOf(parts), (each) => {
-    const isNested = geoFieldOf(each, "type") === type;
-    return isNested ? "GeometryCollections cannot be nested" : faultOfParts(each);
-  });
+  return yield* firstFault(geoChildrenOf(parts), faultOfMember);
 }
 
-function faultOfPolygon({ shell, holes }: Polygon, check: () => void): string | undefined {
+function* faultOfMember(value: GeoValue): FaultSearch {
+  const isNested = geoFieldOf(value, "type") === "GeometryCollection";
+  return isNested ? "GeometryCollections cannot be nested" : yield* faultOfParts(value);
+}
+
+function* faultOfRing(ring: Ring, vertices: VertexSet, check: () => void): FaultSearch {
+  if (!(yield* vertices.fill())) return "Loop is not valid: duplicate vertices";
+  return (yield* ring.crosses(ring, check)) ? "Loop is not valid: edges cross" : undefined;
+}
+
+function* faultOfPolygon({ shell, holes }: Polygon, check: () => void): FaultSearch {
   const corners = new VertexSet(shell, check);
-  const fault = firstFault([shell, ...holes.all], (ring) => {
-    const vertices = ring === shell ? corners : new VertexSet(ring, check);
-    if (vertices.hasDuplicates) return "Loop is not valid: duplicate vertices";
-    return ring.crosses(ring, check) ? "Loop is not valid: edges cross" : undefined;
+  const fault = yield* firstFault([shell, ...holes.all], (ring) => {
+    return faultOfRing(ring, ring === shell ? corners : new VertexSet(ring, check), check);
   });
   if (fault !== undefined || holes.all.length === 0) return fault;
   for (const [at, hole] of holes.all.entries()) {
     if (corners.countShared(hole) > 1) {
       return `Loop ${at + 1} shares more than one vertex with its parent loop 0`;
     }
-    if (beginsOutside(hole, shell, check) || hole.crosses(shell, check)) {
+    if (beginsOutside(hole, shell, check) || (yield* hole.crosses(shell, check))) {
       return "Secondary loops not contained by first exterior loop - secondary loops must be holes";
     }
   }
-  if (holes.somePair((a, b) => a.crosses(b, check))) {
+  if (yield* holes.somePair((a, b) => a.crosses(b, check))) {
     return "Polygon isn't valid: interior loops cross";
   }
-  const isNested = new ShapeSpatialIndex(holes.all.slice(0, COMPARED_HOLES_MAX)).somePair(
+  const isNested = yield* new ShapeSpatialIndex(holes.all.slice(0, COMPARED_HOLES_MAX)).somePair(
     (a, b) => {
       check();
       return beginsIn(a, b) || beginsIn(b, a);

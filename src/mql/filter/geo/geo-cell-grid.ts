@@ -4,6 +4,7 @@
  * a line or polygon under a few cells that cover it.
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
+import type { Pausable } from "../../steps.ts";
 import { loadS2GeometryLibrary } from "../search-packages.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
@@ -37,7 +38,7 @@ export interface GeoCellGrid {
   /**
    * Returns the cells under which a value is indexed, or an empty array if it is not a location.
    */
-  cellsOf(value: GeoValue): readonly CellId[];
+  cellsOf(value: GeoValue): Pausable<readonly CellId[]>;
   /**
    * Returns cells that cover the area, or undefined if this space does not support that kind of
    * area.

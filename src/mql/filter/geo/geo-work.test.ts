@@ -12,6 +12,7 @@ import {
   runAssertingPauses,
   runPipelineAssertingPauses,
 } from "../../../../test/support/paused-steps.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
@@ -85,8 +86,8 @@ test("large borders are validated and covered with little work", () => {
   for (const shape of shapes) {
     const value = geoValueAt(encodeObject(shape), bsonTypes.document, 0);
     const work = workOf(() => {
-      checkGeometry(value);
-      assert.notEqual(new SphericalCellGrid().cellsOf(value).length, 0);
+      finishSteps(checkGeometry(value));
+      assert.notEqual(finishSteps(new SphericalCellGrid().cellsOf(value)).length, 0);
     });
     assert.ok(work > 100_000 && work < UNPAUSED_WORK_MAX, `${work} units`);
   }
@@ -96,7 +97,8 @@ test("validation finds one wrong vertex anywhere in a ring", () => {
   const ring = coastlineRing(100);
   for (let at = 1; at < 100; at++) {
     const [x = 0, y = 0] = ring[(at + 50) % 100] ?? [];
-    const check = (place: number[]) => () => checkGeometry(bson(polygon(ring.with(at, place))));
+    const check = (place: number[]) => () =>
+      finishSteps(checkGeometry(bson(polygon(ring.with(at, place)))));
     assert.throws(check([x, y]), /duplicate vertices/);
     assert.throws(check([2 * x - 20, 2 * y - 40]), /edges cross/);
   }
@@ -105,7 +107,8 @@ test("validation finds one wrong vertex anywhere in a ring", () => {
 test("quadratic validation ends with an error, also when it is spread over several shapes", () => {
   for (const shapes of [[starRing(20_000)], Array.from({ length: 8 }, () => starRing(4_000))]) {
     const budget = new PolygonValidationBudget();
-    const check = () => shapes.forEach((ring) => checkGeometry(bson(polygon(ring)), budget));
+    const check = () =>
+      shapes.forEach((ring) => finishSteps(checkGeometry(bson(polygon(ring)), budget)));
     const work = workOf(() => assert.throws(check, /more than \d+ steps to validate/));
     assert.ok(work < UNPAUSED_WORK_MAX, `${work} units`);
   }

@@ -31,7 +31,7 @@ export function countWorkAndCheckYield(work = 1): boolean {
   return true;
 }
 
-type Verdict = boolean | Pausable<boolean>;
+export type Verdict = boolean | Pausable<boolean>;
 
 function* hasVerdict<T>(
   items: Iterable<T>,

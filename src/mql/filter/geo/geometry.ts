@@ -53,8 +53,12 @@ export function* parseStoredGeometry(value: GeoValue): Pausable<Geometry | undef
 
 /** Parses GeoJSON of any type. Throws an mqlError if it is malformed. See also checkGeometry(). */
 export function parseGeometry(value: GeoValue): Geometry {
+  return runWithoutYielding(parseGeometryInSteps(value));
+}
+
+export function* parseGeometryInSteps(value: GeoValue): Pausable<Geometry> {
   const geometry: Geometry = { points: [], lines: [], polygons: [] };
-  runWithoutYielding(addGeometry(geometry, value));
+  yield* addGeometry(geometry, value);
   return geometry;
 }
 

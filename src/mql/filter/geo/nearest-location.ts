@@ -1,6 +1,7 @@
 /**
  * Finds the candidate locations at a path of a document, and selects the one nearest to an origin.
  */
+import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { compileFieldsTest } from "../field-test.ts";
 import { compilePathTest } from "../path-test.ts";
@@ -18,14 +19,14 @@ export interface NearestLocation {
 
 /**
  * Returns a function that collects the documents and arrays at a path, using the path rules of
- * filters. Any of these values may be a location.
+ * filters. Any of these values may be a location. Each is decoded only when the caller reaches it.
  */
-export function createGeoValueExtractor(path: string): (document: Buffer) => readonly GeoValue[] {
-  let found: GeoValue[] = [];
+export function createGeoValueExtractor(path: string): (document: Buffer) => Iterable<GeoValue> {
+  let found: ValueStart[] = [];
   // The test always returns false, so that all values are visited.
   const collect: ValueTest = (bytes, type, at) => {
     if (type !== bsonTypes.document && type !== bsonTypes.array) return false;
-    found.push(geoValueAt(bytes, type, at));
+    found.push({ bytes, type, at });
     return false;
   };
   const [name = "", ...rest] = path.split(".");
@@ -35,8 +36,14 @@ export function createGeoValueExtractor(path: string): (document: Buffer) => rea
     visit(document, 0);
     const values = found;
     found = [];
-    return values;
+    return geoValuesAt(values);
   };
+}
+
+type ValueStart = Omit<RawValue, "end">;
+
+function* geoValuesAt(starts: readonly ValueStart[]): Iterable<GeoValue> {
+  for (const { bytes, type, at } of starts) yield geoValueAt(bytes, type, at);
 }
 
 export function createNearestLocationFinder(
@@ -51,7 +58,7 @@ export function createNearestLocationFinder(
  * Returns the nearest location, or undefined if there is none or it is outside the distance limits.
  */
 export function findNearestLocation(
-  locations: readonly GeoValue[],
+  locations: Iterable<GeoValue>,
   { origin, least, most }: NearCondition,
 ): NearestLocation | undefined {
   let nearest: NearestLocation | undefined;

@@ -3,6 +3,7 @@
  * arcs. Arc n leads from vertex n to the next one. Only arcs that a search finds become objects.
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
+import type { Pausable } from "../../steps.ts";
 import {
   boxOfArc,
   BoundingBoxTree,
@@ -121,7 +122,7 @@ export class Polyline {
    * Returns whether this path crosses `other`, which may be the same path. `check` is called
    * regularly and can throw to abort the search.
    */
-  crosses(other: Polyline, check: () => void): boolean {
+  crosses(other: Polyline, check: () => void): Pausable<boolean> {
     check();
     return this.tree.somePair(other.tree, (own, others) => {
       check();

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../../../base/steps.ts";
 import { PlanarCellGrid } from "./planar-cell-grid.ts";
 
 test("PlanarCellGrid lists points outside its square under the root", () => {
   const space = new PlanarCellGrid({ min: 0, max: 1024 });
-  assert.deepEqual(space.cellsOf([-1, 5]), space.roots);
-  assert.notDeepEqual(space.cellsOf([1024, 0]), space.roots);
-  assert.deepEqual(space.cellsOf([1]), []);
+  assert.deepEqual(finishSteps(space.cellsOf([-1, 5])), space.roots);
+  assert.notDeepEqual(finishSteps(space.cellsOf([1024, 0])), space.roots);
+  assert.deepEqual(finishSteps(space.cellsOf([1])), []);
 });
 
 test("the distance bounds of a point's cell contain its distance, for any coordinate range", () => {
@@ -17,7 +18,7 @@ test("the distance bounds of a point's cell contain its distance, for any coordi
   ];
   for (const interval of intervals) {
     const space = new PlanarCellGrid(interval);
-    const [cell = 0n] = space.cellsOf([3, 4]);
+    const [cell = 0n] = finishSteps(space.cellsOf([3, 4]));
     const { least, most } = space.distanceBoundsFrom({ kind: "plane", center: { x: 0, y: 0 } })(
       cell,
     );

@@ -3,6 +3,7 @@
  * Any location that is not a point within the square is indexed under the root cell, which every
  * search reads.
  */
+import type { Pausable } from "../../steps.ts";
 import { loadS2GeometryLibrary } from "../search-packages.ts";
 import {
   coverRegionWithCells,
@@ -13,7 +14,6 @@ import {
 import type { CellId, GeoCellGrid, CellOverlap, DistanceBounds } from "./geo-cell-grid.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { runWithoutYielding } from "./geo-work.ts";
 import { parseStoredGeometry } from "./geometry.ts";
 import type { DistanceOrigin } from "./near-distance.ts";
 import { readPointCoordinates } from "./coordinates.ts";
@@ -57,10 +57,9 @@ export class PlanarCellGrid implements GeoCellGrid {
     return [loadS2GeometryLibrary().cellid.fromFace(0)];
   }
 
-  cellsOf(value: GeoValue): readonly CellId[] {
+  *cellsOf(value: GeoValue): Pausable<readonly CellId[]> {
     const coordinates = readPointCoordinates(value);
-    if (coordinates === undefined)
-      return runWithoutYielding(parseStoredGeometry(value)) ? this.roots : [];
+    if (coordinates === undefined) return (yield* parseStoredGeometry(value)) ? this.roots : [];
     const i = Math.floor((coordinates.x - this.#min) / this.#step);
     const j = Math.floor((coordinates.y - this.#min) / this.#step);
     if (Math.min(i, j) < 0 || Math.max(i, j) > STEPS) return this.roots;

@@ -3,8 +3,10 @@
  * polygon.
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
+import type { Pausable } from "../../steps.ts";
 import { BoundingBoxTree } from "./bounding-box-tree.ts";
 import type { BoundingBox, SearchRegion } from "./bounding-box-tree.ts";
+import type { Verdict } from "./geo-work.ts";
 
 /**
  * The bits per axis of a position on the Z-order curve. The position and a shape's index form a
@@ -50,7 +52,7 @@ export class ShapeSpatialIndex<T extends { readonly box: BoundingBox }> {
   }
 
   /** Whether the test holds for two different shapes whose boxes overlap. */
-  somePair(test: (a: T, b: T) => boolean): boolean {
+  somePair(test: (a: T, b: T) => Verdict): Pausable<boolean> {
     const sorted = this.#sorted;
     return this.#tree.somePair(this.#tree, (a, b) => {
       return a !== b && test(sorted[a] as T, sorted[b] as T);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, documentOf } from "../../../../test/support/documents-fixture.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { loadS2GeometryLibrary } from "../search-packages.ts";
 import { parseGeoCondition } from "./geo-test.ts";
 import { SphericalCellGrid } from "./spherical-cell-grid.ts";
@@ -11,7 +12,7 @@ function areCovered(geometry: object, pairs: readonly (readonly number[])[]): re
   const { area } = parseGeoCondition(documentOf({ $geoIntersects: { $geometry: geometry } }));
   const cells = space.covering(area) ?? [];
   return pairs.map((pair) => {
-    const [leaf = 0n] = space.cellsOf(bson(pair));
+    const [leaf = 0n] = finishSteps(space.cellsOf(bson(pair)));
     return cells.some((cell) => loadS2GeometryLibrary().cellid.contains(cell, leaf));
   });
 }

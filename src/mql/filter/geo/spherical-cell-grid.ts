@@ -1,6 +1,7 @@
 /** Defines the cells of 2dsphere indexes, which are the S2 cells of the earth. */
 import type { s2 } from "s2js";
 import { countCpuWork } from "../../../base/work-meter.ts";
+import type { Pausable } from "../../steps.ts";
 import { loadS2GeometryLibrary } from "../search-packages.ts";
 import {
   CELLS_PER_DOCUMENT_MAX,
@@ -18,7 +19,7 @@ import type {
 } from "./geo-cell-grid.ts";
 import type { QueryArea } from "./geo-test.ts";
 import type { GeoValue } from "./geo-value.ts";
-import { runWithoutYielding } from "./geo-work.ts";
+import { countWorkAndCheckYield } from "./geo-work.ts";
 import { parseStoredGeometry } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import type { DistanceOrigin } from "./near-distance.ts";
@@ -69,13 +70,13 @@ export class SphericalCellGrid implements GeoCellGrid {
     return [0, 1, 2, 3, 4, 5].map((face) => loadS2GeometryLibrary().cellid.fromFace(face));
   }
 
-  cellsOf(value: GeoValue): readonly CellId[] {
-    const geometry = runWithoutYielding(parseStoredGeometry(value));
+  *cellsOf(value: GeoValue): Pausable<readonly CellId[]> {
+    const geometry = yield* parseStoredGeometry(value);
     if (geometry === undefined) return [];
     const { points, lines, polygons } = geometry;
     if (points.length > CELLS_PER_DOCUMENT_MAX) return this.roots;
-    const leaves = points.map((point) => loadS2GeometryLibrary().cellid.fromPoint(s2Point(point)));
-    if (lines.length + polygons.length === 0) return leaves;
+    const cells = points.map((point) => loadS2GeometryLibrary().cellid.fromPoint(s2Point(point)));
+    if (lines.length + polygons.length === 0) return cells;
     const shapes: readonly Geometry[] =
       lines.length + polygons.length > SHAPES_MAX
         ? [{ points: [], lines, polygons }]
@@ -84,12 +85,12 @@ export class SphericalCellGrid implements GeoCellGrid {
             ...polygons.map((polygon) => ({ points: [], lines: [], polygons: [polygon] })),
           ];
     const limits = { maxCells: SHAPE_CELLS, maxLevel: this.shapeLevelMax };
-    return leaves.concat(
-      shapes.flatMap((shape) => {
-        const region = regionOf(shape);
-        return region === undefined ? this.roots : [...coverRegionWithCells(region, limits)];
-      }),
-    );
+    for (const shape of shapes) {
+      if (countWorkAndCheckYield()) yield;
+      const region = regionOf(shape);
+      cells.push(...(region === undefined ? this.roots : coverRegionWithCells(region, limits)));
+    }
+    return cells;
   }
 
   covering(area: QueryArea): readonly CellId[] | undefined {

@@ -3,14 +3,14 @@
  * is empty.
  */
 import { countCpuWork } from "../../../base/work-meter.ts";
+import type { Pausable } from "../../steps.ts";
+import { countWorkAndCheckYield } from "./geo-work.ts";
 import type { Polyline } from "./path.ts";
 
 const number = new Float64Array(1);
 const words = new Int32Array(number.buffer);
 
 export class VertexSet {
-  /** Whether a vertex occurs twice. The closing vertex and consecutive repeats do not count. */
-  readonly hasDuplicates: boolean = false;
   readonly #ring: Polyline;
   readonly #slots: Int32Array;
   readonly #check: () => void;
@@ -20,13 +20,23 @@ export class VertexSet {
     this.#ring = ring;
     this.#check = check;
     this.#slots = new Int32Array(2 << (32 - Math.clz32(ring.size)));
+  }
+
+  /**
+   * Adds the ring's vertices. Returns false if one occurs twice. The closing vertex and consecutive
+   * repeats do not count.
+   */
+  *fill(): Pausable<boolean> {
+    const ring = this.#ring;
     for (let at = 1, previous = -1; at < ring.size; at++) {
       if (previous < 0 && this.#isSame(0, ring, at)) continue;
       const slot = this.#slotOf(ring, at);
-      if (slot !== previous && this.#slots[slot] !== 0) this.hasDuplicates = true;
+      if (slot !== previous && this.#slots[slot] !== 0) return false;
       previous = slot;
       this.#slots[slot] = at;
+      if (countWorkAndCheckYield(0)) yield;
     }
+    return true;
   }
 
   /** Returns the number of distinct vertices shared with another ring. */
