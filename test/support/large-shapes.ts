@@ -42,3 +42,6 @@ export function polygon(...coordinates: readonly Ring[]) {
 export function multiPolygon(rings: readonly Ring[]) {
   return { type: "MultiPolygon", coordinates: rings.map((ring) => [ring]) };
 }
+
+/** A small value whose index keys take a few milliseconds. */
+export const manyShapes = multiPolygon(islandRings(4));

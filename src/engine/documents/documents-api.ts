@@ -116,7 +116,8 @@ export interface BaseBucketRequest {
   readonly pausesIfLarge?: boolean | Pick<CallGate, "after"> | undefined;
   /**
    * In an atomic operation, an update or delete throws MaxTimeMSExpired if it matches a document of
-   * this size or more. The caller then repeats it where it can pause.
+   * this size or more, or documents whose indexes take long. The caller then repeats
+   * it where it can pause.
    */
   readonly slowDocumentBytes?: number | undefined;
 }

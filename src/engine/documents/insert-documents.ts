@@ -35,7 +35,7 @@ import type {
   InsertResult,
   MaybePromise,
 } from "./documents-api.ts";
-import { hasManyEntries } from "./sliced-entry-writer.ts";
+import { hasManyEntries } from "./prepared-keys.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import { andThen } from "./maybe-promise.ts";
 import { tryInOwnTransaction } from "./own-transaction.ts";

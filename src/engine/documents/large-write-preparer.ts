@@ -5,7 +5,6 @@
  * one atomic operation. See docs/design/queries.md.
  */
 import { must } from "../../base/assert.ts";
-import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
@@ -30,8 +29,10 @@ import type { BucketManager } from "./bucket-manager.ts";
 import type { BaseBucketRequest, MaybePromise } from "./documents-api.ts";
 import { andThen } from "./maybe-promise.ts";
 import type { CompiledUpdateOrDelete, MatchedDocument } from "./pausable-evaluator.ts";
-import { hasManyEntries, SlicedEntryWriter } from "./sliced-entry-writer.ts";
-import type { DocumentWrite } from "./sliced-entry-writer.ts";
+import { PreparedBatch } from "./prepared-batch.ts";
+import { hasManyEntries, prepareKeys } from "./prepared-keys.ts";
+import type { DocumentWrite } from "./prepared-keys.ts";
+import { SlicedEntryWriter } from "./sliced-entry-writer.ts";
 import { runInTimeSlices } from "./slow-values.ts";
 
 export const LARGE_DOCUMENT_BYTES = 128 * 1024;
@@ -75,6 +76,7 @@ export class LargeWritePreparer {
   readonly #request: Request;
   #deadline: number | undefined;
   #prepared: PreparedWrite | undefined;
+  #batch: PreparedBatch | undefined;
   #inserted: DocumentWrite | undefined;
   /** Set by a preparation with many index entries, until the pause takes it. */
   #entries: SlicedEntryWriter | undefined;
@@ -181,6 +183,23 @@ export class LargeWritePreparer {
     if (this.mayPause && this.#pauses === 0) this.#finishOrAbort(prepareAllKeys(writes));
   }
 
+  /** Returns what prepareBatch() has computed for this version of the bucket's definition. */
+  batchOf(bucket: Bucket): PreparedBatch | undefined {
+    return this.#batch?.bucket === bucket ? this.#batch : undefined;
+  }
+
+  /** Aborts an operation on several documents in autocommit, which runs again when they are prepared. */
+  prepareBatch(
+    bucket: Bucket,
+    update: CompiledUpdate | undefined,
+    matches: readonly MatchedDocument[],
+  ): never {
+    const earlier = this.batchOf(bucket);
+    this.#batch?.release();
+    this.#batch = new PreparedBatch(bucket);
+    throw new PreparationNeeded(this.#batch.prepare(matches, update, earlier));
+  }
+
   /** Must be called when a write of several documents has made progress. */
   reset(): void {
     this.#pauses = 0;
@@ -247,8 +266,9 @@ export class LargeWritePreparer {
       await turn?.begun;
       await runInTimeSlices(steps, this.#deps, { check, deadline: this.#deadline });
       entries = this.#takeEntries();
-      if (entries !== undefined) {
-        await entries.buildDraft(shard);
+      const drafter = this.#batch?.needsDraft === true ? this.#batch : entries;
+      if (drafter !== undefined) {
+        await drafter.buildDraft(shard);
         check();
         this.#checkDeadline();
       }
@@ -268,6 +288,7 @@ export class LargeWritePreparer {
     return result.finally(() => {
       turn?.end();
       entries?.release();
+      this.#batch?.release();
     });
   }
 
@@ -376,22 +397,6 @@ function remainingSteps(steps: Pausable<void>): Pausable<void> | undefined {
 function* thenYield(steps: Pausable<void>): Pausable<void> {
   yield* steps;
   yield;
-}
-
-/** The keys belong to these Buffer objects, and to this version of the bucket's definition. */
-function* prepareKeys(
-  { bucket, before, after }: DocumentWrite,
-  earlier?: DocumentWrite,
-): Pausable<void> {
-  try {
-    for (const rules of compiledRulesOfBucket(bucket).withEntries) {
-      if (earlier !== undefined) rules.reuse(earlier, { before, after });
-      yield* rules.prepare(before, after);
-    }
-  } catch (error) {
-    // The operation reports that an index rejects the document.
-    if (!isCronosError(error)) throw error;
-  }
 }
 
 function* prepareAllKeys(writes: readonly DocumentWrite[]): Pausable<void> {

@@ -2,7 +2,8 @@
  * Updates or deletes the documents that match a filter. Work that takes a few milliseconds is one
  * atomic operation. Longer work finds the documents in a snapshot and changes them in batches,
  * checking each document against the filter again. Transactions also work in batches, and fail as a
- * whole if a later batch fails.
+ * whole if a later batch fails. An operation that is slow only because of its indexes stays atomic,
+ * and is prepared in slices (prepared-batch.ts).
  */
 import type { Key } from "../../base/key.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -36,6 +37,7 @@ import {
   PausableEvaluator,
 } from "./pausable-evaluator.ts";
 import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
+import type { PreparedBatch } from "./prepared-batch.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import { nothingApplied, withAppliedCounts, WriteProgress } from "./write-progress.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
@@ -48,6 +50,12 @@ const BATCH_BYTES = 1024 * 1024;
  * The maximum number of searches for a single-document write whose match is changed concurrently.
  */
 const TRIES_MAX = 10;
+/** An operation is slow if its first documents predict a higher BucketWriter.load than this. */
+const OPERATION_LOAD_MAX = 4;
+/** Less work than this predicts too little. */
+const SAMPLE_LOAD_MIN = 0.25;
+/** A search that has fitted in one slice gets more time after a preparation, which it would waste. */
+const REPEATED_SEARCH_MS = 10 * TIME_SLICE_MS;
 
 /** The documents to change, if the caller has already found them. */
 export interface PreselectedIds {
@@ -97,6 +105,10 @@ export interface PreparedUpdateOrDelete extends CompiledUpdateOrDelete {
 /** Thrown to roll back an operation that exceeds one time slice. */
 class TimeSliceExceeded extends Error {}
 
+function abandonOperation(): never {
+  throw new TimeSliceExceeded();
+}
+
 /**
  * Returns true if the error means that the operation exceeds the record size, not that a document
  * is too large.
@@ -145,7 +157,8 @@ function modifyUnlocked(
       // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
       const { maxTimeMs = 0 } = modification;
       const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
-      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : TIME_SLICE_MS);
+      const searchMs = modification.preparer.batchOf(bucket) ? REPEATED_SEARCH_MS : TIME_SLICE_MS;
+      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : searchMs);
       const isLate = (): boolean => clock.monotonic() > deadline;
       const isTooMuch = (count: number, bytes: number): boolean => {
         if (!isInTransaction) return count > BATCH_DOCUMENTS || bytes > BATCH_BYTES;
@@ -159,13 +172,14 @@ function modifyUnlocked(
         const { slowDocumentBytes = Number.POSITIVE_INFINITY } = modification;
         if (matches.some(({ document }) => document.length >= slowDocumentBytes))
           throw new TimeSliceExceeded();
-        return change(deps, tx, { modification, bucket, prepared, matches });
+        const onSlow = modification.slowDocumentBytes === undefined ? undefined : abandonOperation;
+        return change(deps, tx, { modification, bucket, prepared, matches, onSlow });
       }
       let found = withYieldingEnabled(deps.memory, find);
       const { preparer } = modification;
-      // In autocommit, dividing the operation would give up its atomicity.
-      if (isInTransaction && found.length > 1 && preparer.mayBeSlow(bucket, prepared, found))
-        throw new TimeSliceExceeded();
+      if (found.length > 1 && !isInTransaction)
+        return changeTogether(deps, tx, { modification, bucket, prepared, found });
+      if (found.length > 1 && preparer.mayBeSlow(bucket, prepared, found)) abandonOperation();
       const only = found.length === 1 ? found[0] : undefined;
       if (only !== undefined && preparer.accepts(prepared, only)) {
         const large = preparer.prepare(bucket, prepared.update, only);
@@ -178,7 +192,8 @@ function modifyUnlocked(
       const match = matches.length === 1 ? matches[0] : undefined;
       if (match !== undefined && isLargePipelineResult(prepared, match))
         matches = [preparer.prepareComputed(bucket, prepared, match)];
-      return change(deps, tx, { modification, bucket, prepared, matches });
+      const onSlow = context.transaction?.mayPause === true ? abandonOperation : undefined;
+      return change(deps, tx, { modification, bucket, prepared, matches, onSlow });
     });
   } catch (error) {
     const isTooLarge = !isInTransaction && modification.isMulti && isRecordTooLarge(error);
@@ -193,6 +208,24 @@ function modifyUnlocked(
       ? later.inTransaction()
       : deps.shard.longWrites.run(() => later.inParts());
   });
+}
+
+/** Changes several documents in autocommit, where dividing the operation would give up its atomicity. */
+function changeTogether(
+  deps: DocumentWriteDependencies,
+  tx: Transaction,
+  { found, ...target }: Omit<MatchedBatch, "matches"> & { readonly found: readonly Buffer[] },
+): number {
+  const { modification, bucket, prepared } = target;
+  const { preparer } = modification;
+  const batch = preparer.batchOf(bucket);
+  const matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch));
+  if (batch?.covers(matches) === true) return change(deps, tx, { ...target, matches, batch });
+  if (!preparer.mayPause) return change(deps, tx, { ...target, matches });
+  const onSlow = (): never => preparer.prepareBatch(bucket, prepared.update, matches);
+  const large = found.filter((document) => preparer.accepts(prepared, document));
+  if (large.length > 0 && preparer.mayBeSlow(bucket, prepared, large)) onSlow();
+  return change(deps, tx, { ...target, matches, onSlow });
 }
 
 /**
@@ -252,9 +285,11 @@ function collect(
 function quickMatches(
   rules: CompiledUpdateOrDelete,
   documents: readonly Buffer[],
+  batch?: PreparedBatch,
 ): readonly MatchedDocument[] {
   const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
-  const own = (document: Buffer): MatchedDocument => precomputeUpdate(rules, document);
+  const own = (document: Buffer): MatchedDocument =>
+    batch?.find(document) ?? precomputeUpdate(rules, document);
   return documents.map((document) => {
     const match =
       cpuWorkMeter.done > workMax ? workBudgetExceeded : tryWithoutYielding(own, document);
@@ -270,6 +305,10 @@ interface MatchedBatch {
   readonly matches: readonly MatchedDocument[];
   /** Whether the remaining matches are left out once many index entries are written. */
   readonly mayStop?: boolean;
+  /** Aborts the operation if the remaining matches would take long. */
+  readonly onSlow?: (() => never) | undefined;
+  /** The preparation of exactly these matches. */
+  readonly batch?: PreparedBatch;
 }
 
 function change(
@@ -282,8 +321,10 @@ function change(
   const { namespace, skipsValidator, keyChange } = modification;
   const notes = buckets.write(tx, { namespace, bucket, skipsValidator, keyChange }, (writer) => {
     const written: (() => void)[] = [];
+    part.batch?.applyDraft(tx, writer);
     for (const { document, applied } of matches) {
       if (part.mayStop === true && writer.isFull) break;
+      if (part.onSlow && isSlow(writer, written.length / matches.length)) part.onSlow();
       const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
       written.push(prepared.change(writer, document, changed));
     }
@@ -292,6 +333,10 @@ function change(
   for (const note of notes) note();
   modification.onChanged?.(tx);
   return notes.length;
+}
+
+function isSlow({ load }: BucketWriter, doneShare: number): boolean {
+  return load >= SAMPLE_LOAD_MIN && load > OPERATION_LOAD_MAX * doneShare;
 }
 
 function idKeyOf(id: BsonValue): Key {

@@ -9,8 +9,7 @@ import type { Key } from "../../base/key.ts";
 import { finishSteps, wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
-import { documentIdKey } from "../../models/documents/bucket-writer.ts";
-import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import type { Index } from "../../models/documents/bucket.ts";
 import { sortEntries, writeEntries } from "../../models/documents/prepared-entries.ts";
 import type {
   DoubtfulKeys,
@@ -26,33 +25,8 @@ import type { WriteDraft } from "../../shard/write-draft.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
 import type { MaybePromise } from "./documents-api.ts";
-
-/** A draft causes a flush, so slices are used only where one step would exceed 60 ms. */
-const SLICED_ENTRIES_MIN = 24_000;
-const UNIQUE_ENTRY_WEIGHT = 3;
-
-export interface DocumentWrite extends Pick<PreparedEntries, "before" | "after"> {
-  readonly bucket: Bucket;
-}
-
-/** Counts only the entries whose keys are prepared. */
-export function hasManyEntries(writes: readonly DocumentWrite[]): boolean {
-  let count = 0;
-  for (const { index, added, removed } of writes.flatMap(preparedChangesOf))
-    count += (added.length + removed.length) * (index.isUnique ? UNIQUE_ENTRY_WEIGHT : 1);
-  return count >= SLICED_ENTRIES_MIN;
-}
-
-function preparedChangesOf({ bucket, before, after }: DocumentWrite): EntryChange[] {
-  const idKey = documentIdKey(must(before ?? after));
-  return compiledRulesOfBucket(bucket).withEntries.flatMap((rules) => {
-    const { index } = rules;
-    // The operation may have to complete such an index before it can look for duplicates.
-    if (index.isRebuilding === true && (index.isUnique || index.preparesUnique)) return [];
-    const change = rules.preparedChangeOf(before, after);
-    return change ? [{ index, idKey, added: change.added, removed: change.removed }] : [];
-  });
-}
+import { hasManyEntries, preparedChangesOf } from "./prepared-keys.ts";
+import type { DocumentWrite } from "./prepared-keys.ts";
 
 function isSameChange(a: EntryChange, b: EntryChange): boolean {
   if (a.index !== b.index || a.idKey !== b.idKey) return false;

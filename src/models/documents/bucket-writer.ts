@@ -9,6 +9,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { joinKey, keyAfterPrefix } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
@@ -27,7 +28,7 @@ import { duplicateKeyError } from "./duplicate-key.ts";
 import { addToBucketTotals } from "./bucket-totals.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
 import { recordRemoval } from "./prepared-entries.ts";
-import type { DoubtfulKeys } from "./prepared-entries.ts";
+import type { DoubtfulKeys, EntryChange } from "./prepared-entries.ts";
 import { isIncompleteUniqueIndex, readIndexBuildPosition } from "./rebuilt-index.ts";
 import { findTakenKeys } from "./taken-keys.ts";
 import type { VectorChange, VectorRowWriter } from "./vector/vector-row-writer.ts";
@@ -52,6 +53,8 @@ const CHECKED_ENTRIES = 64;
 
 /** Computing and writing this many index entries takes about 30 ms. */
 const STEP_ENTRIES_MAX = 5_000;
+/** The same in `cpuWorkMeter` units, because the key of a shape costs as much as a dozen others. */
+const STEP_WORK_MAX = 300_000;
 
 /** Fewer unique keys of a document are looked up one by one. */
 const SCANNED_KEYS_MIN = 64;
@@ -104,6 +107,9 @@ export class BucketWriter {
   readonly #order: CappedInsertionOrder | undefined;
   /** The bytes that the operation has inserted into a capped bucket and evicted from it. */
   movedBytes = 0;
+  /** The entries that the operation has written already, by the Buffer object of the stored document. */
+  appliedEntries: ReadonlyMap<Buffer, readonly EntryChange[]> | undefined;
+  readonly #workBefore = cpuWorkMeter.done;
   #bucket: Bucket;
   #bytes = 0;
   #entries = 0;
@@ -117,9 +123,17 @@ export class BucketWriter {
     this.#order = limits && new CappedInsertionOrder(options.tx, options.bucket.id, limits);
   }
 
-  /** Whether so many index entries are written that further documents should wait for a new step. */
+  /** The work so far, as a multiple of what one step should do. It is 0 before the first document. */
+  get load(): number {
+    const { inserted, updated, deleted } = this.counts;
+    if (inserted + updated + deleted === 0) return 0;
+    const work = cpuWorkMeter.done - this.#workBefore;
+    return Math.max(this.#entries / STEP_ENTRIES_MAX, work / STEP_WORK_MAX);
+  }
+
+  /** Whether further documents should wait for a new step. */
   get isFull(): boolean {
-    return this.#entries >= STEP_ENTRIES_MAX;
+    return this.load >= 1;
   }
 
   /**
@@ -314,6 +328,8 @@ export class BucketWriter {
   }
 
   #applyPrepared(before: Buffer | undefined, after: Buffer | undefined): DoubtfulKeys | undefined {
+    const applied = before && this.appliedEntries?.get(before);
+    if (applied !== undefined) return new Map(applied.map(({ index }) => [index, []]));
     const entries = this.#rules.preparedEntries;
     if (entries === undefined || entries.before !== before || entries.after !== after)
       return undefined;

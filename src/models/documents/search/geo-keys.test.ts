@@ -70,7 +70,7 @@ test("a document with many shapes is indexed with little work, and found", async
   await engine.close();
 });
 
-function rulesOf(key: object): CompiledIndexRules {
+function rulesOf(key: Record<string, string>): CompiledIndexRules {
   return new CompiledIndexRules({ key: documentOf(key), fields: [] } as unknown as Index);
 }
 

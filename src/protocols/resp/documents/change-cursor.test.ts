@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import { bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { test } from "node:test";
+import { BucketClient, bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { manyShapes } from "../../../../test/support/large-shapes.ts";
+import { respDatabase } from "../../../../test/support/resp-database.ts";
+import { recordWriterLoads } from "../../../../test/support/writer-loads.ts";
 
 const four = [{ n: 1 }, { n: 2 }, { n: 3 }, { n: 4 }];
 
@@ -95,4 +99,23 @@ bucketScenario("BUCKET.UPDATE changes all documents of a large batch, or none", 
   assert.equal(await client.ask("BUCKET.COUNT", "b", { n: { $lt: count } }), count);
   assert.equal(((await add(-count)) as { object_ids: unknown[] }).object_ids.length, count);
   assert.equal(await client.ask("BUCKET.COUNT", "b", { n: { $lt: 0 } }), count);
+});
+
+test("a batch whose indexes take long is changed in short steps, all or nothing", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const client = await BucketClient.open(await database.connect());
+  await database.engine.bucket("b").createIndex({ at: "2dsphere" });
+  const documents = Array.from({ length: 50 }, (_, n) => ({ n }));
+  await client.ask("BUCKET.INSERT", "b", "DOCS", ...documents, { n: "text" });
+  const loads = recordWriterLoads(t);
+  const update = { $set: { at: manyShapes }, $inc: { n: 100 } };
+  assert.match(String(await client.ask("BUCKET.UPDATE", "b", {}, update)), /^-ERR .*\$inc/);
+  assert.equal(await client.ask("BUCKET.COUNT", "b", { n: { $gte: 100 } }), 0);
+  await client.ask("BUCKET.UPDATE", "b", { n: { $gte: 0 } }, update);
+  await client.ask("BEGIN");
+  await client.ask("BUCKET.DELETE", "b", { n: { $gte: 100 } });
+  await client.ask("COMMIT");
+  assert.deepEqual(await client.find("b", {}), [{ n: "text" }]);
+  assert.ok(Math.max(...loads) < 2, loads.join());
 });

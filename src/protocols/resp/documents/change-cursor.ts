@@ -11,8 +11,9 @@ import {
   awaitMultiCommitWrite,
   PARTLY_APPLIED_ERROR_SUFFIX,
 } from "../../../engine/documents/multi-commit-write.ts";
-import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
+import type { BaseBucketRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
+import { mongoCodeOf, mongoErrorCodes } from "../../../mql/mql-error.ts";
 import { mapAsyncInSlices } from "../../../ports/map-in-slices.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
@@ -29,6 +30,8 @@ import { nextSlice } from "../../../ports/scheduler.ts";
 const SLICED_UPDATES_MIN = 5_000;
 const binaryCollation = new Map([["locale", "simple"]]);
 
+export type PauseOptions = Pick<BaseBucketRequest, "pausesIfLarge" | "slowDocumentBytes">;
+
 /**
  * Changes the documents that still match, and returns their ids. For several documents it runs
  * inside Documents.atomically(), so a batch is all or nothing.
@@ -36,7 +39,7 @@ const binaryCollation = new Map([["locale", "simple"]]);
 export type DocumentBatchMutator = (
   context: SessionCallContext,
   documents: readonly Buffer[],
-  pausesIfLarge: boolean,
+  pauses: PauseOptions,
 ) => MaybePromise<readonly BsonValue[]>;
 
 export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
@@ -109,46 +112,78 @@ export class UpdateOrDeleteCursor implements BucketCursor {
 
   /** Changes one batch, and returns the ids of the changed documents. */
   #change(): MaybePromise<readonly BsonValue[]> {
-    const { client, context, limit, bucket, kind, change, onNone } = this.#options;
+    const { limit, bucket, change, onNone } = this.#options;
     const isFirst = this.#isFirst;
     this.#isFirst = false;
     return runTranslatingBucketErrors(bucket, () => {
       return andThen(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
-        const large = this.#changeLarge(documents, insert ?? change);
-        if (large !== undefined) return large;
-        const run = (inner: SessionCallContext) => (insert ?? change)(inner, documents, false);
-        const service = client.server.engine.documents;
-        const isLong = kind === "UPDATE" && documents.length >= SLICED_UPDATES_MIN;
-        return isLong && client.isInForwardedExec !== true
-          ? service.atomicallyInSlices(context, bucket, run)
-          : service.atomically(context, bucket, run);
+        return this.#changeFound(documents, insert ?? change);
       });
     });
   }
 
-  /** Changes a batch with large documents in slices. Returns undefined for any other batch. */
-  #changeLarge(
+  #changeFound(
     found: readonly Buffer[],
     change: DocumentBatchMutator,
-  ): MaybePromise<readonly BsonValue[]> | undefined {
-    const { client, context, bucket, updateBytes = 0, readsDocuments } = this.#options;
-    if (context.isAtomic || client.isInForwardedExec === true) return undefined;
-    const largest = found.reduce((most, { length }) => Math.max(most, length), updateBytes);
-    if (largest < LARGE_DOCUMENT_BYTES) return undefined;
-    // One call on one document is atomic by itself.
-    if (found.length <= 1 && readsDocuments !== true) return change(context, found, true);
+  ): MaybePromise<readonly BsonValue[]> {
+    const { client, context, bucket, kind, updateBytes = 0, readsDocuments } = this.#options;
     const service = client.server.engine.documents;
-    const bytes = found.reduce((sum, { length }) => sum + length + updateBytes, 0);
-    if (bytes < OWN_TRANSACTION_BYTES_MIN) return undefined;
+    const run = (inner: SessionCallContext) => change(inner, found, {});
+    if (context.isAtomic || client.isInForwardedExec === true)
+      return service.atomically(context, bucket, run);
+    const largest = found.reduce((most, { length }) => Math.max(most, length), updateBytes);
+    if (largest >= LARGE_DOCUMENT_BYTES) {
+      // One call on one document is atomic by itself.
+      if (found.length <= 1 && readsDocuments !== true)
+        return change(context, found, { pausesIfLarge: true });
+      const bytes = found.reduce((sum, { length }) => sum + length + updateBytes, 0);
+      if (bytes >= OWN_TRANSACTION_BYTES_MIN) return this.#changeInSlices(found, change);
+    }
+    if (kind === "UPDATE" && found.length >= SLICED_UPDATES_MIN)
+      return service.atomicallyInSlices(context, bucket, run);
+    return this.#changeAtOnceUnlessSlow(found, change);
+  }
+
+  #changeAtOnceUnlessSlow(
+    found: readonly Buffer[],
+    change: DocumentBatchMutator,
+  ): MaybePromise<readonly BsonValue[]> {
+    const { client, context, bucket } = this.#options;
+    const ifSlow = (error: unknown): MaybePromise<readonly BsonValue[]> => {
+      if (mongoCodeOf(error) !== mongoErrorCodes.MaxTimeMSExpired) throw error;
+      return this.#changeInSlices(found, change);
+    };
+    try {
+      const ids = client.server.engine.documents.atomically(context, bucket, (inner) => {
+        // A bucket on other shards is already in a transaction, which can pause.
+        return change(
+          inner,
+          found,
+          inner.isAtomic ? { slowDocumentBytes: OWN_TRANSACTION_BYTES_MIN } : {},
+        );
+      });
+      return ids instanceof Promise ? ids.catch(ifSlow) : ids;
+    } catch (error) {
+      return ifSlow(error);
+    }
+  }
+
+  #changeInSlices(
+    found: readonly Buffer[],
+    change: DocumentBatchMutator,
+  ): MaybePromise<readonly BsonValue[]> {
+    const { client, context, bucket, updateBytes = 0, readsDocuments } = this.#options;
+    const service = client.server.engine.documents;
     return service.atomicallyInSlices<readonly BsonValue[]>(context, bucket, (inner, mayPause) => {
       const current = readsDocuments === true ? this.#readAgain(inner, found) : found;
       return andThen(current, (documents) => {
-        if (!mayPause) return change(inner, documents, false);
-        const parts = isolateLarge(documents, updateBytes);
+        if (!mayPause) return change(inner, documents, {});
+        // An upsert has no documents.
+        const parts = found.length === 0 ? [found] : isolateLarge(documents, updateBytes);
         const ids = mapAsyncInSlices(client.server.clock, parts, (part) =>
-          change(inner, part, true),
+          change(inner, part, { pausesIfLarge: true }),
         );
         return ids.then((all) => all.flat());
       });

@@ -27,7 +27,11 @@ import {
 } from "./bucket-update.ts";
 import type { BucketUpdate, UpdateWithDocumentIds } from "./bucket-update.ts";
 import { UpdateOrDeleteCursor, documentIds } from "./change-cursor.ts";
-import type { DocumentBatchMutator, UpdateOrDeleteCursorOptions } from "./change-cursor.ts";
+import type {
+  DocumentBatchMutator,
+  PauseOptions,
+  UpdateOrDeleteCursorOptions,
+} from "./change-cursor.ts";
 import {
   effectiveCollation,
   DocumentsCursor,
@@ -180,7 +184,7 @@ export function handleDeleteDocuments(
   const parsedFilter = parseQueryArgument(argumentAt(args, 1));
   const { name, documents } = bucket;
   const { collation } = options;
-  const change: DocumentBatchMutator = (context, found, pausesIfLarge) => {
+  const change: DocumentBatchMutator = (context, found, pauses) => {
     const ids = documentIds(found);
     const request = {
       bucket: name,
@@ -188,7 +192,7 @@ export function handleDeleteDocuments(
       ids,
       collation,
       isMulti: true,
-      pausesIfLarge,
+      ...pauses,
     };
     return andThen(documents.delete(context, request), ({ deletedIds }) => deletedIds);
   };
@@ -213,8 +217,8 @@ export function handleUpdateDocuments(
   const countMax = total === 1 ? 1 : batchMax;
   rejectMultiDocumentReplace(given, { filter: parsedFilter.filter, countMax });
   const isUpsert = given.isUpsert || options.isUpsert === true;
-  const updating = (pausesIfLarge: boolean): Updating => {
-    return { client, bucket, asked: parsedFilter, options, given, pausesIfLarge };
+  const updating = (pauses: PauseOptions): Updating => {
+    return { client, bucket, asked: parsedFilter, options, given, pauses };
   };
   return changeInBatches(
     client,
@@ -235,19 +239,19 @@ export function handleUpdateDocuments(
 interface Updating extends FindArguments {
   readonly client: RespClient;
   readonly given: BucketUpdate;
-  readonly pausesIfLarge: boolean;
+  readonly pauses: PauseOptions;
 }
 
 function updateMatched(
   context: SessionCallContext,
-  { client, bucket, asked, options, given, pausesIfLarge }: Updating,
+  { client, bucket, asked, options, given, pauses }: Updating,
   found: readonly Buffer[],
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const collation = effectiveCollation(bucket, options);
   const steps = toMongoUpdates(found, given, { filter, collation });
   const groups =
-    context.isAtomic || (found.length === 1 && !pausesIfLarge)
+    context.isAtomic || (found.length === 1 && !pauses.pausesIfLarge)
       ? finishSteps(steps)
       : computeInSlices(client, steps);
   const update = (group: UpdateWithDocumentIds) => {
@@ -255,7 +259,7 @@ function updateMatched(
     // Set `isMulti` only when needed, because the engine rejects it together with a replacement
     // document.
     const isMulti = group.ids.length > 1;
-    return bucket.documents.update(context, { ...request, isMulti, pausesIfLarge });
+    return bucket.documents.update(context, { ...request, isMulti, ...pauses });
   };
   const results = andThen(groups, (all) => mapInOrder(all, update));
   return andThen(results, (all) => all.flatMap(({ changedIds }) => changedIds));
@@ -263,7 +267,7 @@ function updateMatched(
 
 function upsert(
   context: SessionCallContext,
-  { bucket, asked, options, given, pausesIfLarge }: Updating,
+  { bucket, asked, options, given, pauses }: Updating,
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const { update: changes, arrayFilters } = given;
@@ -275,7 +279,7 @@ function upsert(
     collation: options.collation,
     isMulti: false,
     isUpsert: true,
-    pausesIfLarge,
+    ...pauses,
   });
   return andThen(result, ({ upsertedId, changedIds }) => {
     return upsertedId === undefined ? changedIds : [upsertedId];
