@@ -9,6 +9,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compileComparisonTest } from "./compare-test.ts";
+import { combineConditions } from "./condition-list.ts";
 import {
   checkFilterGeoShapeLimits,
   compileNearDistance,
@@ -22,7 +23,7 @@ import { isNearCondition, compileNearTest } from "./geo/near-distance.ts";
 import { compileMembershipTest } from "./in-test.ts";
 import { isTruthy, operatorError } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
-import { compilePathTest } from "./path-test.ts";
+import { compilePathTest, afterElements } from "./path-test.ts";
 import type { MatchPosition } from "./path-test.ts";
 import {
   compileBitsTest,
@@ -234,11 +235,11 @@ class FilterCompiler {
       let next = at + 4;
       for (let each = 0; ; each++) {
         const element = bytes[next] as number;
-        if (element === 0) return false;
+        if (element === 0) return afterElements(each, false);
         const valueAt = offsetAfterName(bytes, next + 1);
         if (test(bytes, element, valueAt)) {
           matchPosition.position = each;
-          return true;
+          return afterElements(each, true);
         }
         next = endOfValue(bytes, element, valueAt);
       }
@@ -303,10 +304,7 @@ function joined(parts: readonly Part[]): Part {
   }
   const inFields = compileFieldsTest(fields);
   if (others.length === 0) return { field: undefined, test: inFields };
-  return {
-    field: undefined,
-    test: (bytes, at) => inFields(bytes, at) && others.every((test) => test(bytes, at)),
-  };
+  return { field: undefined, test: combineConditions([inFields, ...others], false) };
 }
 
 /** Combines parts with OR. If all parts test the same field, that field is looked up only once. */
@@ -316,12 +314,5 @@ function alternative(parts: readonly Part[]): Part {
   if (field !== undefined && parts.every((part) => part.field === field)) {
     return { field, test: anyOf(parts.map(({ test }) => test as ValueTest)) };
   }
-  const tests = parts.map(documentTest);
-  return {
-    field: undefined,
-    test: (bytes, at) => {
-      for (const test of tests) if (test(bytes, at)) return true;
-      return false;
-    },
-  };
+  return { field: undefined, test: combineConditions(parts.map(documentTest), true) };
 }

@@ -1,5 +1,6 @@
 /** Finds several fields of an encoded document in one pass and tests their values. */
 import { endOfValue } from "../../bson/read.ts";
+import { combineConditions } from "./condition-list.ts";
 import { offsetAfterName, hasBytesAt, MISSING_TYPE } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
 
@@ -27,7 +28,7 @@ export function compileFieldsTest(fields: readonly FieldTest[]): DocumentTest {
   for (let at = 0; at < fields.length; at += FIELDS_MAX) {
     parts.push(severalFields(fields.slice(at, at + FIELDS_MAX)));
   }
-  return (bytes, at) => parts.every((test) => test(bytes, at));
+  return combineConditions(parts, false);
 }
 
 /**

@@ -8,6 +8,7 @@
  *   - A numeric component is a field name or an array index. If the path ends with an index, that
  *     element is tested as it is, and is not traversed even if it is an array.
  */
+import { countCpuWork } from "../../base/work-meter.ts";
 import { endOfValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { compileFieldsTest } from "./field-test.ts";
@@ -64,6 +65,15 @@ function nestedTest({ inDocument, inArray }: RemainingPathTests, test: ValueTest
   };
 }
 
+/**
+ * Counts the work on an array, which each condition reads again, and returns `result`. Counting
+ * inside the loop would double its time.
+ */
+export function afterElements(count: number, result: boolean): boolean {
+  countCpuWork(count / 2);
+  return result;
+}
+
 /** Tests each element of an array, and then the array as a whole. */
 function elementsTest({ test, place }: LeafCondition): ValueTest {
   return (bytes, type, at) => {
@@ -71,11 +81,11 @@ function elementsTest({ test, place }: LeafCondition): ValueTest {
     let next = at + 4;
     for (let each = 0; ; each++) {
       const element = bytes[next] as number;
-      if (element === 0) return test(bytes, type, at);
+      if (element === 0) return afterElements(each, test(bytes, type, at));
       const valueAt = offsetAfterName(bytes, next + 1);
       if (test(bytes, element, valueAt)) {
         place.position = each;
-        return true;
+        return afterElements(each, true);
       }
       next = endOfValue(bytes, element, valueAt);
     }
@@ -99,13 +109,13 @@ function arrayTest(name: string, { inDocument, below, end }: ArrayStep): Documen
     let next = at + 4;
     for (let each = 0; ; each++) {
       const type = bytes[next] as number;
-      if (type === 0) return false;
+      if (type === 0) return afterElements(each, false);
       const valueAt = offsetAfterName(bytes, next + 1);
       if (type === bsonTypes.document && inDocument(bytes, valueAt)) {
         place.position = each;
-        return true;
+        return afterElements(each, true);
       }
-      if (each === wanted && atIndex(bytes, type, valueAt)) return true;
+      if (each === wanted && atIndex(bytes, type, valueAt)) return afterElements(each, true);
       next = endOfValue(bytes, type, valueAt);
     }
   };

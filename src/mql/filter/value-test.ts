@@ -14,6 +14,7 @@ import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { isLargeRawValue } from "../large-values.ts";
+import { combineConditions } from "./condition-list.ts";
 
 export type ValueTest = (bytes: Buffer, type: number, at: number) => boolean;
 
@@ -52,18 +53,12 @@ export function allOf(tests: readonly ValueTest[]): ValueTest {
   if (third === undefined) {
     return (bytes, type, at) => first(bytes, type, at) && second(bytes, type, at);
   }
-  return (bytes, type, at) => {
-    for (const test of tests) if (!test(bytes, type, at)) return false;
-    return true;
-  };
+  return combineConditions(tests, false);
 }
 
 /** Combines tests with OR. */
 export function anyOf(tests: readonly ValueTest[]): ValueTest {
-  return (bytes, type, at) => {
-    for (const test of tests) if (test(bytes, type, at)) return true;
-    return false;
-  };
+  return combineConditions(tests, true);
 }
 
 /** Returns the offset after the zero byte that terminates the field name at `at`. */

@@ -1,0 +1,41 @@
+/**
+ * Evaluates a list of conditions, such as the branches of $or. Its cost grows with the filter
+ * instead of the document, so it counts its work, and a long list can pause (see pauses.ts).
+ */
+import { countCpuWork } from "../../base/work-meter.ts";
+import { interruptibleLoop, isInResumableCall, makeOperatorResumable } from "../pauses.ts";
+
+/** A ValueTest, or a DocumentTest, which ignores the third argument. */
+type Condition = (bytes: Buffer, second: number, third: number) => boolean;
+
+/** This many conditions run without a pause. */
+const GROUP_LENGTH = 16;
+
+/** Returns `decisive` as soon as a condition does: true for OR, and false for AND. */
+export function combineConditions<T extends Condition>(tests: readonly T[], decisive: boolean): T {
+  if (tests.length <= GROUP_LENGTH) return groupOf(tests, decisive) as T;
+  const groups: Condition[] = [];
+  for (let at = 0; at < tests.length; at += GROUP_LENGTH)
+    groups.push(groupOf(tests.slice(at, at + GROUP_LENGTH), decisive));
+  return withPauses(groups, decisive) as T;
+}
+
+function groupOf(tests: readonly Condition[], decisive: boolean): Condition {
+  return (bytes, second, third) => {
+    countCpuWork(tests.length);
+    for (const test of tests) if (test(bytes, second, third) === decisive) return decisive;
+    return !decisive;
+  };
+}
+
+function withPauses(tests: readonly Condition[], decisive: boolean): Condition {
+  return (bytes, second, third) => {
+    let result = !decisive;
+    const decides = (at: number): boolean => {
+      result = (tests[at] as Condition)(bytes, second, third);
+      return result === decisive;
+    };
+    const loop = () => interruptibleLoop(tests.length, decides, () => result);
+    return (isInResumableCall() ? makeOperatorResumable(loop)(undefined) : loop()) === true;
+  };
+}
