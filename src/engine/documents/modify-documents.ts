@@ -13,22 +13,24 @@ import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
-import { tryWithoutYielding, workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
+import { workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
-import type { Bucket } from "../../models/documents/bucket.ts";
 import { readDocumentByIdKey, documentIdKey } from "../../models/documents/bucket-writer.ts";
-import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import { ID_KEY_BYTES_MAX, truncateKeyWithHash } from "../../models/documents/rows.ts";
-import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import {
+  changeMatches,
+  changeTogether,
+  quickMatches,
+  TimeSliceExceeded,
+} from "./change-matches.ts";
+import type { PreselectedIds, UpdateOrDeleteTask } from "./change-matches.ts";
 import { isLargePipelineResult, PreparationNeeded } from "./large-write-preparer.ts";
-import type { LargeWritePreparer } from "./large-write-preparer.ts";
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
-import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
+import type { MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import {
@@ -36,8 +38,7 @@ import {
   OPERATION_WORK_UNITS_MAX,
   PausableEvaluator,
 } from "./pausable-evaluator.ts";
-import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
-import type { PreparedBatch } from "./prepared-batch.ts";
+import type { MatchedDocument } from "./pausable-evaluator.ts";
 import { WriteThrottle } from "./write-throttle.ts";
 import { nothingApplied, withAppliedCounts, WriteProgress } from "./write-progress.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
@@ -50,60 +51,8 @@ const BATCH_BYTES = 1024 * 1024;
  * The maximum number of searches for a single-document write whose match is changed concurrently.
  */
 const TRIES_MAX = 10;
-/** An operation is slow if its first documents predict a higher BucketWriter.load than this. */
-const OPERATION_LOAD_MAX = 4;
-/** Less work than this predicts too little. */
-const SAMPLE_LOAD_MIN = 0.25;
 /** A search that has fitted in one slice gets more time after a preparation, which it would waste. */
 const REPEATED_SEARCH_MS = 10 * TIME_SLICE_MS;
-
-/** The documents to change, if the caller has already found them. */
-export interface PreselectedIds {
-  readonly ids: readonly BsonValue[];
-  /** Receives the ids for which there is no document. */
-  readonly missingIds: BsonValue[];
-}
-
-export interface UpdateOrDeleteTask {
-  readonly preparer: LargeWritePreparer;
-  readonly keyChange?: ShardKeyChange | undefined;
-  readonly listed?: PreselectedIds | undefined;
-  /** In a transaction, the ids of the only documents that may match. */
-  readonly among?: readonly BsonValue[] | undefined;
-  readonly namespace: SessionNamespace;
-  readonly bucket: string;
-  readonly isMulti: boolean;
-  readonly skipsValidator?: boolean | undefined;
-  readonly maxTimeMs?: number | undefined;
-  readonly slowDocumentBytes?: number | undefined;
-  readonly isDeletion?: boolean | undefined;
-  /** Compiles the modification for the bucket's definition in the current operation. */
-  readonly prepare: (bucket: Bucket) => PreparedUpdateOrDelete;
-  /**
-   * Called before each operation. Returns a function that discards the results recorded since the
-   * call.
-   */
-  readonly mark: () => () => void;
-  /** Returns the number of documents that have been changed so far. */
-  readonly changedCount: () => number;
-  /** Called at the end of each operation that has changed documents. */
-  readonly onChanged?: ((tx: Transaction) => void) | undefined;
-}
-
-export interface PreparedUpdateOrDelete extends CompiledUpdateOrDelete {
-  /**
-   * Writes one document. The operation may still be rolled back, so the result is recorded by the
-   * returned function. `changed` is the updated document, or undefined if the update has no effect.
-   */
-  readonly change: (
-    writer: BucketWriter,
-    document: Buffer,
-    changed: ChangedDocument | undefined,
-  ) => () => void;
-}
-
-/** Thrown to roll back an operation that exceeds one time slice. */
-class TimeSliceExceeded extends Error {}
 
 function abandonOperation(): never {
   throw new TimeSliceExceeded();
@@ -173,7 +122,7 @@ function modifyUnlocked(
         if (matches.some(({ document }) => document.length >= slowDocumentBytes))
           throw new TimeSliceExceeded();
         const onSlow = modification.slowDocumentBytes === undefined ? undefined : abandonOperation;
-        return change(deps, tx, { modification, bucket, prepared, matches, onSlow });
+        return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
       }
       let found = withYieldingEnabled(deps.memory, find);
       const { preparer } = modification;
@@ -193,7 +142,7 @@ function modifyUnlocked(
       if (match !== undefined && isLargePipelineResult(prepared, match))
         matches = [preparer.prepareComputed(bucket, prepared, match)];
       const onSlow = context.transaction?.mayPause === true ? abandonOperation : undefined;
-      return change(deps, tx, { modification, bucket, prepared, matches, onSlow });
+      return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
     });
   } catch (error) {
     const isTooLarge = !isInTransaction && modification.isMulti && isRecordTooLarge(error);
@@ -208,24 +157,6 @@ function modifyUnlocked(
       ? later.inTransaction()
       : deps.shard.longWrites.run(() => later.inParts());
   });
-}
-
-/** Changes several documents in autocommit, where dividing the operation would give up its atomicity. */
-function changeTogether(
-  deps: DocumentWriteDependencies,
-  tx: Transaction,
-  { found, ...target }: Omit<MatchedBatch, "matches"> & { readonly found: readonly Buffer[] },
-): number {
-  const { modification, bucket, prepared } = target;
-  const { preparer } = modification;
-  const batch = preparer.batchOf(bucket);
-  const matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch));
-  if (batch?.covers(matches) === true) return change(deps, tx, { ...target, matches, batch });
-  if (!preparer.mayPause) return change(deps, tx, { ...target, matches });
-  const onSlow = (): never => preparer.prepareBatch(bucket, prepared.update, matches);
-  const large = found.filter((document) => preparer.accepts(prepared, document));
-  if (large.length > 0 && preparer.mayBeSlow(bucket, prepared, large)) onSlow();
-  return change(deps, tx, { ...target, matches, onSlow });
 }
 
 /**
@@ -276,67 +207,6 @@ function collect(
       throw new TimeSliceExceeded();
   }
   return found;
-}
-
-/**
- * Computes the update of each document. Throws `TimeSliceExceeded` if the expressions are too slow
- * to finish without yielding to the event loop.
- */
-function quickMatches(
-  rules: CompiledUpdateOrDelete,
-  documents: readonly Buffer[],
-  batch?: PreparedBatch,
-): readonly MatchedDocument[] {
-  const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
-  const own = (document: Buffer): MatchedDocument =>
-    batch?.find(document) ?? precomputeUpdate(rules, document);
-  return documents.map((document) => {
-    const match =
-      cpuWorkMeter.done > workMax ? workBudgetExceeded : tryWithoutYielding(own, document);
-    if (match === workBudgetExceeded) throw new TimeSliceExceeded();
-    return match;
-  });
-}
-
-interface MatchedBatch {
-  readonly modification: UpdateOrDeleteTask;
-  readonly bucket: Bucket;
-  readonly prepared: PreparedUpdateOrDelete;
-  readonly matches: readonly MatchedDocument[];
-  /** Whether the remaining matches are left out once many index entries are written. */
-  readonly mayStop?: boolean;
-  /** Aborts the operation if the remaining matches would take long. */
-  readonly onSlow?: (() => never) | undefined;
-  /** The preparation of exactly these matches. */
-  readonly batch?: PreparedBatch;
-}
-
-function change(
-  { buckets }: DocumentWriteDependencies,
-  tx: Transaction,
-  part: MatchedBatch,
-): number {
-  const { modification, bucket, prepared, matches } = part;
-  if (matches.length === 0) return 0;
-  const { namespace, skipsValidator, keyChange } = modification;
-  const notes = buckets.write(tx, { namespace, bucket, skipsValidator, keyChange }, (writer) => {
-    const written: (() => void)[] = [];
-    part.batch?.applyDraft(tx, writer);
-    for (const { document, applied } of matches) {
-      if (part.mayStop === true && writer.isFull) break;
-      if (part.onSlow && isSlow(writer, written.length / matches.length)) part.onSlow();
-      const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
-      written.push(prepared.change(writer, document, changed));
-    }
-    return written;
-  });
-  for (const note of notes) note();
-  modification.onChanged?.(tx);
-  return notes.length;
-}
-
-function isSlow({ load }: BucketWriter, doneShare: number): boolean {
-  return load >= SAMPLE_LOAD_MIN && load > OPERATION_LOAD_MAX * doneShare;
 }
 
 function idKeyOf(id: BsonValue): Key {
@@ -612,7 +482,7 @@ class TimeSlicedUpdateOrDelete {
         done = 1;
         break;
       }
-      const count = change(this.#deps, tx, {
+      const count = changeMatches(this.#deps, tx, {
         modification,
         bucket,
         prepared,

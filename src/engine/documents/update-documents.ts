@@ -44,7 +44,7 @@ import {
   PreparationNeeded,
 } from "./large-write-preparer.ts";
 import { modifyDocuments } from "./modify-documents.ts";
-import type { PreselectedIds, PreparedUpdateOrDelete } from "./modify-documents.ts";
+import type { PreselectedIds, PreparedUpdateOrDelete } from "./change-matches.ts";
 import { createQueryContext, DocumentQueryExecutor } from "./document-query-executor.ts";
 import type { QueryDependencies } from "./document-query-executor.ts";
 import { isAlreadyApplied } from "./write-receipts.ts";

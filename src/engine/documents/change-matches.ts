@@ -1,0 +1,148 @@
+/** Writes the documents that an update or delete has matched, within one operation. */
+import { cpuWorkMeter } from "../../base/work-meter.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { tryWithoutYielding, workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
+import type { ChangedDocument } from "../../mql/update/update.ts";
+import type { Transaction } from "../../shard/transaction.ts";
+import type { SessionNamespace } from "../common/session-namespace.ts";
+import type { LargeWritePreparer } from "./large-write-preparer.ts";
+import type { ShardKeyChange } from "./documents-api.ts";
+import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { precomputeUpdate, OPERATION_WORK_UNITS_MAX } from "./pausable-evaluator.ts";
+import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
+import type { PreparedBatch } from "./prepared-batch.ts";
+
+/** An operation is slow if its first documents predict a higher BucketWriter.load than this. */
+const OPERATION_LOAD_MAX = 4;
+/** Less work than this predicts too little. */
+const SAMPLE_LOAD_MIN = 0.25;
+
+/** The documents to change, if the caller has already found them. */
+export interface PreselectedIds {
+  readonly ids: readonly BsonValue[];
+  /** Receives the ids for which there is no document. */
+  readonly missingIds: BsonValue[];
+}
+
+export interface UpdateOrDeleteTask {
+  readonly preparer: LargeWritePreparer;
+  readonly keyChange?: ShardKeyChange | undefined;
+  readonly listed?: PreselectedIds | undefined;
+  /** In a transaction, the ids of the only documents that may match. */
+  readonly among?: readonly BsonValue[] | undefined;
+  readonly namespace: SessionNamespace;
+  readonly bucket: string;
+  readonly isMulti: boolean;
+  readonly skipsValidator?: boolean | undefined;
+  readonly maxTimeMs?: number | undefined;
+  readonly slowDocumentBytes?: number | undefined;
+  readonly isDeletion?: boolean | undefined;
+  /** Compiles the modification for the bucket's definition in the current operation. */
+  readonly prepare: (bucket: Bucket) => PreparedUpdateOrDelete;
+  /**
+   * Called before each operation. Returns a function that discards the results recorded since the
+   * call.
+   */
+  readonly mark: () => () => void;
+  /** Returns the number of documents that have been changed so far. */
+  readonly changedCount: () => number;
+  /** Called at the end of each operation that has changed documents. */
+  readonly onChanged?: ((tx: Transaction) => void) | undefined;
+}
+
+export interface PreparedUpdateOrDelete extends CompiledUpdateOrDelete {
+  /**
+   * Writes one document. The operation may still be rolled back, so the result is recorded by the
+   * returned function. `changed` is the updated document, or undefined if the update has no effect.
+   */
+  readonly change: (
+    writer: BucketWriter,
+    document: Buffer,
+    changed: ChangedDocument | undefined,
+  ) => () => void;
+}
+
+/** Thrown to roll back an operation that exceeds one time slice. */
+export class TimeSliceExceeded extends Error {}
+
+/** Changes several documents in autocommit, where dividing the operation would give up its atomicity. */
+export function changeTogether(
+  deps: DocumentWriteDependencies,
+  tx: Transaction,
+  { found, ...target }: Omit<MatchedBatch, "matches"> & { readonly found: readonly Buffer[] },
+): number {
+  const { modification, bucket, prepared } = target;
+  const { preparer } = modification;
+  const batch = preparer.batchOf(bucket);
+  const matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch));
+  if (batch?.covers(matches) === true)
+    return changeMatches(deps, tx, { ...target, matches, batch });
+  if (!preparer.mayPause) return changeMatches(deps, tx, { ...target, matches });
+  const onSlow = (): never => preparer.prepareBatch(bucket, prepared.update, matches);
+  const large = found.filter((document) => preparer.accepts(prepared, document));
+  if (large.length > 0 && preparer.mayBeSlow(bucket, prepared, large)) onSlow();
+  return changeMatches(deps, tx, { ...target, matches, onSlow });
+}
+
+/**
+ * Computes the update of each document. Throws `TimeSliceExceeded` if the expressions are too slow
+ * to finish without yielding to the event loop.
+ */
+export function quickMatches(
+  rules: CompiledUpdateOrDelete,
+  documents: readonly Buffer[],
+  batch?: PreparedBatch,
+): readonly MatchedDocument[] {
+  const workMax = cpuWorkMeter.done + OPERATION_WORK_UNITS_MAX;
+  const own = (document: Buffer): MatchedDocument =>
+    batch?.find(document) ?? precomputeUpdate(rules, document);
+  return documents.map((document) => {
+    const match =
+      cpuWorkMeter.done > workMax ? workBudgetExceeded : tryWithoutYielding(own, document);
+    if (match === workBudgetExceeded) throw new TimeSliceExceeded();
+    return match;
+  });
+}
+
+interface MatchedBatch {
+  readonly modification: UpdateOrDeleteTask;
+  readonly bucket: Bucket;
+  readonly prepared: PreparedUpdateOrDelete;
+  readonly matches: readonly MatchedDocument[];
+  /** Whether the remaining matches are left out once many index entries are written. */
+  readonly mayStop?: boolean;
+  /** Aborts the operation if the remaining matches would take long. */
+  readonly onSlow?: (() => never) | undefined;
+  /** The preparation of exactly these matches. */
+  readonly batch?: PreparedBatch;
+}
+
+export function changeMatches(
+  { buckets }: DocumentWriteDependencies,
+  tx: Transaction,
+  part: MatchedBatch,
+): number {
+  const { modification, bucket, prepared, matches } = part;
+  if (matches.length === 0) return 0;
+  const { namespace, skipsValidator, keyChange } = modification;
+  const notes = buckets.write(tx, { namespace, bucket, skipsValidator, keyChange }, (writer) => {
+    const written: (() => void)[] = [];
+    part.batch?.applyDraft(tx, writer);
+    for (const { document, applied } of matches) {
+      if (part.mayStop === true && writer.isFull) break;
+      if (part.onSlow && isSlow(writer, written.length / matches.length)) part.onSlow();
+      const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
+      written.push(prepared.change(writer, document, changed));
+    }
+    return written;
+  });
+  for (const note of notes) note();
+  modification.onChanged?.(tx);
+  return notes.length;
+}
+
+function isSlow({ load }: BucketWriter, doneShare: number): boolean {
+  return load >= SAMPLE_LOAD_MIN && load > OPERATION_LOAD_MAX * doneShare;
+}
