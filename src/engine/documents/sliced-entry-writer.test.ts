@@ -194,6 +194,15 @@ test("a batch of small documents ends after many entries", async (t) => {
   assert.deepEqual([mock.callCount(), entries(), await bucket.count()], [5, 0, 0]);
 });
 
+test("a batch ends earlier if its unique keys must be looked up one by one", async (t) => {
+  const { entries, set, insertMany } = await fixture(t);
+  await set(numbers(0));
+  const { mock } = t.mock.method(BucketWriter.prototype, "finish");
+  const scattered = numbers(0).filter((n) => n % 10 === 0);
+  await insertMany([0.1, 0.2, 0.3, 0.4].map((offset) => scattered.map((n) => n + offset)));
+  assert.deepEqual([mock.callCount(), entries()], [2, COUNT + 4 * scattered.length]);
+});
+
 test("a capped bucket applies a draft, and evicts", async (t) => {
   const { bucket, entries, redefine } = await fixture(t);
   const others = documentOf({ capped: true, max: 1 });

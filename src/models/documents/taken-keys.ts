@@ -3,6 +3,7 @@ import { must } from "../../base/assert.ts";
 import { joinKey, keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Steps } from "../../base/steps.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import type { KeyRange } from "../../shard/commit-history.ts";
 import type { ConflictCheckedView } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -12,6 +13,8 @@ import { indexEntryPrefix } from "./rows.ts";
 const STEP_KEYS = 256;
 /** Opening a cursor takes about as long as reading this many rows. */
 const CURSOR_ROWS = 6;
+/** The same in `cpuWorkMeter` units. */
+const CURSOR_WORK = 200;
 /** A scan ends when it has cost this many cursors more than it has saved. */
 const WASTED_CURSORS_MAX = 3;
 
@@ -49,6 +52,7 @@ function rangesWithRows(view: ReadView, ranges: readonly KeyRange[]): KeyRange[]
     if (isSparse) break;
   }
   if (!isSparse && scan.next === undefined) return found;
+  countCpuWork((ranges.length - at) * CURSOR_WORK);
   for (const range of ranges.slice(at)) {
     const [row] = view.range(range.start, range.end);
     if (row !== undefined) found.push(range);
