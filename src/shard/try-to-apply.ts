@@ -25,3 +25,16 @@ export function* tryToApply(
   rollBack();
   return false;
 }
+
+/** Works like Transaction.savepoint() for steps. */
+export function* savepointInSteps<T>(tx: Transaction, steps: Steps<T>): Steps<T> {
+  assert(tx instanceof OperationTransaction, "Calls must be applied in an operation");
+  const rollBack = tx.mark();
+  try {
+    return yield* steps;
+  } catch (error) {
+    if (isInternalError(error)) tx.fail(error);
+    rollBack();
+    throw error;
+  }
+}

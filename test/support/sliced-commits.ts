@@ -1,5 +1,6 @@
 /** Makes small commits run in time slices, and lets a test act while one is paused. */
 import type { TestContext } from "node:test";
+import { StepMeter } from "../../src/base/steps.ts";
 import { slicedCallLimits } from "../../src/engine/library/sliced-calls.ts";
 import { TopicHolds } from "../../src/models/events/topic-holds.ts";
 import { Scheduler } from "../../src/ports/scheduler.ts";
@@ -12,6 +13,16 @@ export interface SlicedCommits {
   /** The commit stays paused after this slice until `act` has ended. Resolves with its result. */
   afterSlice<T>(slice: number, act: () => T | Promise<T>): Promise<T>;
   restore(): void;
+}
+
+/** Makes each item of a metered loop a step, until the returned function is called. */
+export function stepEachItem(t: TestContext): () => void {
+  const { add } = StepMeter.prototype;
+  const restore = () => void (StepMeter.prototype.add = add);
+  // A mock would record each call.
+  StepMeter.prototype.add = () => true;
+  t.after(restore);
+  return restore;
 }
 
 export function sliceCommits(t: TestContext, sliceStepsMax = 1): SlicedCommits {

@@ -1,6 +1,7 @@
 /** A cancel or reschedule that is one operation. A large one is prepared in time slices first. */
 import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { finishSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { EndsToDraft } from "../../models/events/changes/drafted-ends.ts";
 import type { PreparedChange } from "../../models/events/changes/prepared-change.ts";
@@ -100,11 +101,11 @@ export class AtomicEventChange implements CommitPreparation {
   }
 
   /**
-   * Applies a large change that has no useful draft, usually because earlier calls of the commit have
-   * changed the same events, or whose draft a full disk may refuse. Otherwise, or if it fails, it
+   * Applies a large change from its draft, or without it if that is not useful, usually because
+   * others have changed the same events. If the change is small or fails, it
    * returns undefined and changes nothing.
    */
-  *applyInSteps(tx: Transaction): Steps<number | undefined> {
+  *applyInSteps(tx: Transaction, omitsRows = false): Steps<number | undefined> {
     const { changes } = this.#model;
     // If others have cancelled the events, the change is small by now, but its draft is not.
     const isLarge = this.#prepared !== undefined || this.isNeeded;
@@ -114,24 +115,27 @@ export class AtomicEventChange implements CommitPreparation {
       isMostlyKnown &&
       this.#prepared !== undefined &&
       changes.preparer.isUseful(tx, this.#prepared);
-    if (isUseful && !changes.preparer.isDiskFull) return undefined;
     const result = { count: 0 };
     const isApplied = yield* tryToApply(
       tx,
       { bytesMax: Infinity },
-      this.#changeInSteps(tx, result, isUseful),
+      this.#changeInSteps(tx, result, isUseful ? this.applyDraft(tx, omitsRows) : undefined),
     );
     return isApplied ? result.count : undefined;
   }
 
-  *#changeInSteps(tx: Transaction, result: { count: number }, triesDraft: boolean): Steps<boolean> {
+  *#changeInSteps(
+    tx: Transaction,
+    result: { count: number },
+    draftSteps: Steps<number | undefined> | undefined,
+  ): Steps<boolean> {
     const { at } = this.#request;
     const change =
       at === undefined ? ({ kind: "cancel" } as const) : createRescheduleChange(at, tx.now);
     this.#model.catalog.findOpen(this.#selector.topic);
-    const drafted = triesDraft ? this.applyPrepared(tx) : undefined;
+    const drafted = draftSteps && (yield* draftSteps);
     // The commit may run several times, and should not try a refused draft again.
-    if (triesDraft && drafted === undefined) this.release();
+    if (draftSteps !== undefined && drafted === undefined) this.release();
     result.count =
       drafted ?? (yield* this.#model.changes.changeInSteps(tx, this.#selector, change));
     return true;
@@ -139,8 +143,15 @@ export class AtomicEventChange implements CommitPreparation {
 
   /** Returns undefined, and changes nothing, if the change is not prepared or that is outdated. */
   applyPrepared(tx: Transaction, omitsRows = false): number | undefined {
+    return finishSteps(this.applyDraft(tx, omitsRows));
+  }
+
+  /** Works like applyPrepared(), in steps. */
+  *applyDraft(tx: Transaction, omitsRows = false): Steps<number | undefined> {
     this.#checkSize(tx);
-    return this.#prepared && this.#model.changes.preparer.apply(tx, this.#prepared, omitsRows);
+    return (
+      this.#prepared && (yield* this.#model.changes.preparer.apply(tx, this.#prepared, omitsRows))
+    );
   }
 
   release(): void {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { collectItems } from "../../../test/support/library-database.ts";
+import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
 import { BatchCoordinator } from "../../models/events/results/batches.ts";
@@ -87,8 +88,15 @@ for (const seed of seeds(1, 20)) {
         const at = delayMs === undefined ? undefined : db.clock.now() + delayMs;
         return db.atomicEventChange({ namespaceId: 0, selector, at });
       };
-      const outcomeOf = async (db: Database, change: ReturnType<typeof changeOf>) => {
-        const count = await (db.shardParts.shard as Shard).execute((tx) => change.apply(tx));
+      const outcomeOf = async (
+        db: Database,
+        change: ReturnType<typeof changeOf>,
+        isSliced = false,
+      ) => {
+        const sliced = db.slicedEventCall([0, "t"], (tx) => change.steps(tx));
+        const count = await (db.shardParts.shard as Shard).execute(
+          isSliced ? sliced : (tx) => change.apply(tx),
+        );
         change.release();
         return { count, ...(await stateOf(db)) };
       };
@@ -117,7 +125,10 @@ for (const seed of seeds(1, 20)) {
       await db.clock.advance(1000);
       const reports = t.mock.method(BatchCoordinator.prototype, "count");
       const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
-      const outcome = await outcomeOf(db, drafted);
+      const stepped = t.mock.method(db.shardParts.topics.model.changes, "changeInSteps");
+      const commits = sliceCommits(t);
+      const outcome = await outcomeOf(db, drafted, true);
+      assert.deepEqual([commits.adopted, stepped.mock.callCount()], [1, 0]);
       assert.deepEqual([attempts, direct.mock.callCount()], [1, 0]);
       assert.ok(reports.mock.callCount() <= 6 * disturbances.length);
       reports.mock.restore();

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { collectItems } from "../../../test/support/library-database.ts";
+import { sliceCommits, stepEachItem } from "../../../test/support/sliced-commits.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
 import { batchRowKeys } from "../../models/events/results/batch-rows.ts";
@@ -138,12 +139,22 @@ const changes = {
   "reschedule of runs to now": { selector: all, at: startTime },
 };
 
+const modes = ["drafted", "undrafted", "sliced"] as const;
+
+/** Runs a commit that pauses after each item of the work that its draft leaves. */
+async function inSlices<T>(t: TestContext, commit: () => Promise<T>): Promise<T> {
+  const commits = sliceCommits(t);
+  const restore = stepEachItem(t);
+  return commit().finally(restore).finally(commits.restore);
+}
+
 for (const [name, request] of Object.entries(changes)) {
   for (const seed of [undefined, ...seeds(1, 30)]) {
     const how = seed === undefined ? "undisturbed" : `seed ${seed}`;
     test(`a drafted ${name} has the same effect, ${how}`, async (t) => {
       const outcomes = [];
-      for (const isDrafted of [true, false]) {
+      for (const mode of modes) {
+        const isDrafted = mode !== "undrafted";
         const db = await openWithRuns(t);
         const random = new SeededRandom(seed ?? 0);
         const disturbances = seed === undefined ? 0 : 8;
@@ -152,15 +163,20 @@ for (const [name, request] of Object.entries(changes)) {
         if (isDrafted) await change.prepare();
         for (let n = 0; n < disturbances; n++) await disturb(db, random);
         const undrafted = t.mock.method(db.shardParts.topics.model.results, "changed");
-        const count = await (db.shardParts.shard as Shard).execute((tx) =>
-          isDrafted ? change.applyPrepared(tx) : change.apply(tx),
+        const shard = db.shardParts.shard as Shard;
+        const sliced = db.slicedEventCall([0, request.selector.topic], (tx) =>
+          change.applyDraft(tx),
         );
+        const count = await (mode === "sliced"
+          ? inSlices(t, () => shard.execute(sliced))
+          : shard.execute((tx) => (isDrafted ? change.applyPrepared(tx) : change.apply(tx))));
         change.release();
         const calls = undrafted.mock.calls.filter((it) => it.arguments[1].topic.name !== "joins");
         if (isDrafted && seed === undefined) assert.equal(calls.length, 0);
         outcomes.push({ count, ...(await stateOf(db)) });
       }
       assert.deepEqual(outcomes[0], outcomes[1]);
+      assert.deepEqual(outcomes[2], outcomes[1]);
     });
   }
 }
@@ -197,19 +213,22 @@ for (const undo of [true, false]) {
     const how = seed === undefined ? "undisturbed" : `seed ${seed}`;
     test(`drafted cancelRun calls with undo: ${undo} have the same effect, ${how}`, async (t) => {
       const outcomes = [];
-      for (const isDrafted of [true, false]) {
+      for (const mode of modes) {
+        const isDrafted = mode !== "undrafted";
         const db = await openWithRuns(t);
         const random = new SeededRandom(seed ?? 0);
         const meanwhile = async () => {
           for (let n = seed === undefined ? 0 : 4; n > 0; n--) await disturb(db, random);
         };
         await meanwhile();
-        const { attempts, commands } = await cancelEach(t, db, { isDrafted, undo, meanwhile });
+        const commit = () => cancelEach(t, db, { isDrafted, undo, meanwhile });
+        const { attempts, commands } = await (mode === "sliced" ? inSlices(t, commit) : commit());
         // Only the unknown run, and the batch's four runs that have no row yet, need a command.
-        if (isDrafted && seed === undefined) assert.equal(commands, 5);
+        if (mode === "drafted" && seed === undefined) assert.equal(commands, 5);
         outcomes.push({ attempts, ...(await stateOf(db)) });
       }
       assert.deepEqual(outcomes[0], outcomes[1]);
+      assert.deepEqual(outcomes[2], outcomes[1]);
     });
   }
 }

@@ -1,5 +1,5 @@
 /** Calls that each cancel one run, or events by their ids. They become one cancel for each topic. */
-import { forEachInSteps } from "../../base/steps.ts";
+import { forEachInSteps, wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { RunCancellation } from "../../models/events/runs/run-cancellation.ts";
 import { isWorkflowTopic, readTextRow, runRowKey } from "../../models/events/runs/run-keys.ts";
@@ -50,7 +50,8 @@ export class CancelGroup extends CallGroup {
     if (this.first.kind !== "cancel") return yield* this.#cancelRuns(tx);
     if (this.#selectsParent(tx)) return false;
     for (const [topic, calls] of this.topics) {
-      const count = this.findTopic(topic) && this.#drafted.get(topic)?.change.applyPrepared(tx);
+      const change = this.findTopic(topic) && this.#drafted.get(topic)?.change;
+      const count = change && ((yield* change.applyInSteps(tx)) ?? change.applyPrepared(tx));
       if (count === undefined) this.eventsIn(tx).cancel({ topic, ids: [...calls.keys()] });
       yield;
     }
@@ -88,7 +89,9 @@ export class CancelGroup extends CallGroup {
       if (runs === undefined || runs.topic !== this.findTopic(name) || !runs.topic.isWhole)
         return false;
       tx.useReserve();
-      const count = this.deps.model.runs.whileCancelling(runs, () => change.applyPrepared(tx));
+      const count = yield* wrapEachStep(change.applyDraft(tx), (step) =>
+        this.deps.model.runs.whileCancelling(runs, step),
+      );
       if (count === undefined) return false;
     }
     const events = this.eventsIn(tx);

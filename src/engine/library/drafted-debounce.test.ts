@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
+import { spyOnAppliedDrafts } from "../../../test/support/applied-drafts.ts";
 import { open } from "../open/open.ts";
 
 const event = (id: number) => ({ id: String(id), payload: "x", in: 60_000 });
@@ -36,7 +36,7 @@ for (const [options, isDisturbed] of [
       }
       return drafted;
     });
-    const apply = t.mock.method(ChangePreparer.prototype, "apply");
+    const apply = spyOnAppliedDrafts(t);
     await db.transactAsync(async (tx) => {
       for (const each of eventsOf("t", 90_000)) await tx.events.publish(each, options);
     });

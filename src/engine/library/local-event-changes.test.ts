@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
+import { spyOnAppliedDrafts } from "../../../test/support/applied-drafts.ts";
 import { open } from "../open/open.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
@@ -49,7 +49,7 @@ test("consecutive cancels are drafted together, and do not overtake a publish", 
   t.after(() => engine.close({ timeoutMs: 0 }));
   const ids = Array.from({ length: 1600 }, (_, n) => String(n));
   await engine.events.publishBatch(ids.map(event));
-  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  const apply = spyOnAppliedDrafts(t);
   await engine.transactAsync(async (tx) => {
     for (const id of ids) await tx.events.cancel({ topic: "t", ids: [id] });
     for (const id of ["7", "late"]) await tx.events.publish(event(id));
@@ -81,7 +81,7 @@ for (const isDisturbed of [false, true]) {
       if (isDisturbed) await engine.events.cancel({ topic: "t", ids: ["500"] });
       return drafted;
     });
-    const apply = t.mock.method(ChangePreparer.prototype, "apply");
+    const apply = spyOnAppliedDrafts(t);
     await engine.transactAsync(async (tx) => {
       for (const id of ids)
         await tx.events.publish({ ...event(id), payload: "new" }, { replace: true });

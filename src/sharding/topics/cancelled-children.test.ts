@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { spyOnAppliedDrafts } from "../../../test/support/applied-drafts.ts";
 import { LARGE_BATCH_CHILDREN as COUNT, largeBatch } from "../../../test/support/large-batch.ts";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
@@ -24,7 +25,7 @@ async function start(t: TestContext, shard: number) {
     const { cancelled } = must(await world.done(world.events.getBatch("b")));
     return [cancelled, await world.done(world.events.eventState("joins", "b"))];
   };
-  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  const apply = spyOnAppliedDrafts(t);
   const drafted = () => apply.mock.calls.map(({ result }) => result);
   return { world, startBatch, cancel, outcome, drafted };
 }

@@ -1,4 +1,6 @@
 /** Collects and stores the changes that one operation makes to pending and fired events. */
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
@@ -96,26 +98,29 @@ export class ChangeStep {
     return isPending;
   }
 
-  store(drafted?: DueEvents): EventCountsByState {
+  store(): EventCountsByState {
     const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, this.#change);
-    this.#storeEvents(drafted);
+    finishSteps(this.#storeEvents(undefined));
     onChanged();
     return this.#counts;
   }
 
   /** Works like store(), but leaves the effects on batches and runs to the caller, in `reports`. */
-  storeUnreported(reports: (() => void)[]): EventCountsByState {
-    for (let from = 0; from < this.#changed.length; from += EVENTS_PER_REPORT) {
-      const events = this.#changed.slice(from, from + EVENTS_PER_REPORT);
-      reports.push(this.#hooks.onChanging(this.#tx, events, this.#change));
+  *storeUnreported(reports: (() => void)[], drafted?: DueEvents): Steps<EventCountsByState> {
+    const changed = this.#changed;
+    for (let from = 0, to = 0; from < changed.length; from = to) {
+      if (from > 0) yield;
+      for (let left = EVENTS_PER_REPORT; left > 0 && to < changed.length; to++)
+        if (changed[to]?.isEndDrafted !== true) left--;
+      reports.push(this.#hooks.onChanging(this.#tx, changed.slice(from, to), this.#change));
     }
-    this.#storeEvents(undefined);
+    yield* this.#storeEvents(drafted);
     return this.#counts;
   }
 
-  #storeEvents(drafted: DueEvents | undefined): void {
+  *#storeEvents(drafted: DueEvents | undefined): Steps<void> {
     const change = this.#change;
-    this.#counts.pending += this.#pending.store(drafted);
-    this.#fired.store(change.kind === "cancel" ? undefined : change.at);
+    this.#counts.pending += yield* this.#pending.store(drafted);
+    yield* this.#fired.store(change.kind === "cancel" ? undefined : change.at);
   }
 }

@@ -32,15 +32,15 @@ export interface DraftedEnds {
   readonly add: DraftEnd;
   write(): Steps<void>;
   /** Returns the selected ids whose events the operation must leave as they are. */
-  spare(view: ReadView): ReadonlySet<string>;
+  spare(view: ReadView): Steps<ReadonlySet<string>>;
   /** Receives each event that was published during the draft. */
   onPublished(event: Uint8Array): void;
   /** Drops the ends that are outdated, before the draft is applied. */
-  check(tx: Transaction, kept: readonly DraftedEnd[]): void;
+  check(tx: Transaction, kept: readonly DraftedEnd[]): Steps<void>;
   /** Completes the drafted runs, before anything else in the operation reads a run. */
-  finishRuns(tx: Transaction): void;
+  finishRuns(tx: Transaction): Steps<void>;
   /** Does the remaining work for these ends, after all events were changed. */
-  report(tx: Transaction, kept: readonly DraftedEnd[]): void;
+  report(tx: Transaction, kept: readonly DraftedEnd[]): Steps<void>;
 }
 
 /** Decides which drafted ends one operation applies. */

@@ -103,7 +103,12 @@ export class DraftedFiredEvents {
   }
 
   /** Drops the blocks that are outdated. The draft must have seen the operation's earlier writes. */
-  check(tx: Transaction, states: FiredEventStateReader, ends: CheckedEnds): CheckedFiredEvents {
+  *check(
+    tx: Transaction,
+    states: FiredEventStateReader,
+    ends: CheckedEnds,
+  ): Steps<CheckedFiredEvents> {
+    const meter = new StepMeter();
     const blocks = new RecentBlocks();
     const known = new Map<Partition, DraftedEvent[]>();
     const rest = [...this.#rest];
@@ -128,6 +133,7 @@ export class DraftedFiredEvents {
       }
       if (unfinished.length > 0) known.set(partition, unfinished);
       if (!part.isDropped) added.set(partition, (added.get(partition) ?? 0) + addedBytes);
+      else if (meter.add(events[0]?.block.bytes.length ?? 0)) yield;
     }
     const unsorted = new Set<Partition>();
     const addLate: CheckedFiredEvents["addLate"] = (location, end) => {

@@ -107,10 +107,13 @@ export class DraftedPendingEvents {
   }
 
   /**
-   * Drops the parts that are outdated. Returns a function that writes their rows, which must be
-   * called after the draft was added to the operation.
+   * Drops the parts that are outdated. Returns the steps that write their rows, which must
+   * run after the draft was added to the operation.
    */
-  check(tx: Transaction, { states, ends, onLeft }: PendingCheck): () => WrittenPendingEvents {
+  *check(
+    tx: Transaction,
+    { states, ends, onLeft }: PendingCheck,
+  ): Steps<Steps<WrittenPendingEvents>> {
     const { draft } = this.#options;
     const { partition } = this;
     const found = new PendingEventSet(tx);
@@ -123,6 +126,7 @@ export class DraftedPendingEvents {
           isMoved[at] = 1;
           hasLeft[at] = !states.hasJustFound(location) && found.add(location) ? 0 : 1;
           if (hasLeft[at] === 1) onLeft(location, this.#ends[at]);
+          if (this.#meter.add(0)) yield;
         }
         if (hasLeft[at] === 0) ends.keep(this.#ends[at]);
       }
@@ -135,7 +139,7 @@ export class DraftedPendingEvents {
     dropIfAny(this.#blocks, hasLeft);
     // The present span of a moved event may have the key of its new span, and is deleted first.
     dropIfAny(this.#newSpans, isMoved);
-    return () => this.#writeDropped(tx, found, hasLeft);
+    return this.#writeDropped(tx, found, hasLeft);
   }
 
   *#deleteSpans(selected: OffsetSet): Steps<OffsetSet> {
@@ -235,11 +239,11 @@ export class DraftedPendingEvents {
     return change.kind === "cancel" || isDue ? [] : spansOfOffsets(offsets, change.due);
   }
 
-  #writeDropped(
+  *#writeDropped(
     tx: Transaction,
     found: PendingEventSet,
     hasLeft: Uint8Array,
-  ): WrittenPendingEvents {
+  ): Steps<WrittenPendingEvents> {
     const { partition } = this;
     const remaining = ({ from, to }: Omit<EventsPart, "part">): Float64Array => {
       const offsets = new Float64Array(to - from);
@@ -253,14 +257,18 @@ export class DraftedPendingEvents {
       for (const [key, span] of spans) {
         tx.delete(key);
         for (const rest of spansWithout(span, changed)) writeDueSpanRow(tx, partition, rest);
+        if (this.#meter.add(0)) yield;
       }
     }
     for (const dropped of this.#newSpans.filter(({ part }) => part.isDropped)) {
       for (const span of this.#newSpansOf(remaining(dropped))) writeDueSpanRow(tx, partition, span);
     }
-    const blocks = this.#blocks.flatMap((drafted): Omit<DraftedBlock, keyof EventsPart>[] =>
-      drafted.part.isDropped ? this.#editBlocks(tx, remaining(drafted)) : [drafted],
-    );
+    const blocks: Omit<DraftedBlock, keyof EventsPart>[] = [];
+    for (const drafted of this.#blocks) {
+      const { isDropped } = drafted.part;
+      blocks.push(...(isDropped ? this.#editBlocks(tx, remaining(drafted)) : [drafted]));
+      if (isDropped && this.#meter.add(drafted.block.bytes.length)) yield;
+    }
     return {
       partition,
       offsets: remaining({ from: 0, to: hasLeft.length }),

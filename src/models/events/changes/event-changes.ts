@@ -42,7 +42,7 @@ import type { EventChange } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { ChangePreparer } from "./prepared-change.ts";
 import type { ChangePreparerDependencies } from "./prepared-change.ts";
-import { changeInSteps } from "./stepped-change.ts";
+import { changeInSteps, finishDraftedChange } from "./stepped-change.ts";
 import { currentLookups, locateIds } from "./located-ids.ts";
 import type { LocatedIds } from "./located-ids.ts";
 import { rescheduleEach } from "./reschedule-each.ts";
@@ -116,12 +116,8 @@ export class CancelRescheduleService {
     this.preparer = new ChangePreparer({
       ...options,
       onCancelled,
-      finish: (tx, { known, rest, due }, change) => {
-        const step = new ChangeStep(tx, change, this.#hooks);
-        step.addKnown(known);
-        step.addEach(rest);
-        return step.store(due).changed;
-      },
+      finish: (tx, events, change) =>
+        finishDraftedChange(new ChangeStep(tx, change, this.#hooks), events),
     });
   }
 

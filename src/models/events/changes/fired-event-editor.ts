@@ -9,6 +9,8 @@
  * A rescheduled event is published again with its new time. Groups that had already finished the
  * event skip the new copy.
  */
+import { finishSteps, StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { editAndStoreBlock } from "../topics/edited-block.ts";
@@ -26,6 +28,9 @@ import type { ListedEvent } from "../messages/event-list.ts";
 import { readScheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
+
+/** What rewriting a block counts as in a StepMeter. */
+const BLOCK_BYTES = 2048;
 
 export interface FiredEventEditorHooks {
   /** The deliveries that consumers currently hold. */
@@ -109,7 +114,7 @@ export class FiredEventEditor {
   }
 
   /** Cancels the added events, or reschedules them if `at` is given. */
-  store(at?: number): void {
+  *store(at?: number): Steps<void> {
     for (const partition of new Set([...this.#known.keys(), ...this.#changes.keys()])) {
       const known = this.#known.get(partition) ?? [];
       const added = [...(this.#changes.get(partition)?.values() ?? [])];
@@ -117,7 +122,7 @@ export class FiredEventEditor {
         added.length === 0 ? known : known.concat(added).sort((a, b) => a.offset - b.offset);
       const publishCopies = at === undefined ? undefined : this.#copy(partition, changes, () => at);
       for (const change of changes) if (!this.#recordHistory(change, at)) break;
-      this.#cancel(partition, changes);
+      yield* this.#cancel(partition, changes);
       publishCopies?.();
     }
   }
@@ -130,10 +135,8 @@ export class FiredEventEditor {
     const timeOf = ({ offset }: FiredEvent): number => times.get(offset) as number;
     const publishCopies = this.#copy(partition, changes, timeOf);
     for (const change of changes) if (!this.#recordHistory(change, timeOf(change))) break;
-    this.#cancel(
-      partition,
-      changes.toSorted((a, b) => a.offset - b.offset),
-    );
+    const sorted = changes.toSorted((a, b) => a.offset - b.offset);
+    finishSteps(this.#cancel(partition, sorted));
     publishCopies();
   }
 
@@ -182,7 +185,7 @@ export class FiredEventEditor {
   }
 
   /** `changes` must be in offset order. */
-  #cancel(partition: Partition, changes: readonly KnownFiredEvent[]): void {
+  *#cancel(partition: Partition, changes: readonly KnownFiredEvent[]): Steps<void> {
     const revoked: Delivery[] = [];
     for (const group of partition.positions) {
       for (const { offset } of changes) {
@@ -197,7 +200,11 @@ export class FiredEventEditor {
       for (const delivery of revoked) this.#hooks.revoke(delivery);
     });
     const offsets = changes.filter(({ isDrafted }) => isDrafted !== true).map((it) => it.offset);
-    for (let i = 0; i < offsets.length;) i = this.#emptyBlock(partition, offsets, i);
+    const meter = new StepMeter();
+    for (let i = 0; i < offsets.length;) {
+      i = this.#emptyBlock(partition, offsets, i);
+      if (meter.add(BLOCK_BYTES)) yield;
+    }
     putPartitionCheckpoint(this.#tx, partition);
   }
 

@@ -40,7 +40,7 @@ export function isPending(view: ReadView, { partition, offset }: EventLocation):
 
 /**
  * Looks up the states of fired events and caches what it reads. An instance is valid for one tick
- * of the event loop, and find() must not be called after a block was written.
+ * of the event loop or while its topic is held, and find() must not be called after a block was written.
  */
 export class FiredEventStateReader {
   readonly #view: ReadView;

@@ -7,6 +7,8 @@
  *
  * Other events in the same blocks may have fired; they are not changed here.
  */
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { deleteDueSpan, putDueSpan } from "../topics/due-index.ts";
@@ -83,13 +85,15 @@ export class PendingEventEditor {
    * Writes all collected changes and returns the number of changed events. The events that a draft
    * has made due fire together with these, because an ordered group needs them in publish order.
    */
-  store(drafted?: DueEvents): number {
+  *store(drafted?: DueEvents): Steps<number> {
     const tx = this.#tx;
     const change = blockChangeOf(this.#change, this.#isDue ? tx.now : 0);
     const due = new Map(drafted);
     let count = 0;
     for (const edits of this.#events.partitions()) {
-      const spans = this.#storePartition(edits, change).concat(due.get(edits.partition) ?? []);
+      const spans = (yield* this.#storePartition(edits, change)).concat(
+        due.get(edits.partition) ?? [],
+      );
       due.set(
         edits.partition,
         spans.sort((a, b) => a.offset - b.offset),
@@ -107,7 +111,7 @@ export class PendingEventEditor {
   }
 
   /** Returns the events that must fire now. */
-  #storePartition(edits: PartitionEdits, change: BlockChange): DueSpan[] {
+  *#storePartition(edits: PartitionEdits, change: BlockChange): Steps<DueSpan[]> {
     const tx = this.#tx;
     const hooks = this.#hooks;
     const { partition } = edits;
@@ -117,7 +121,10 @@ export class PendingEventEditor {
       for (const rest of spansWithout(span, offsets)) putDueSpan(tx, partition, rest);
     }
     recordChangeHistory(tx, edits, { change, history: hooks.history });
-    for (const edit of edits.blocks.values()) editAndStoreBlock(tx, partition, { ...edit, change });
+    yield* forEachInSteps(edits.blocks.values(), (edit) => {
+      editAndStoreBlock(tx, partition, { ...edit, change });
+      return edit.block.bytes.length;
+    });
     if (change.kind === "cancel") {
       countCancelled(tx, partition, offsets.length);
       tx.onDurable(() => reportCancelled(edits, hooks));

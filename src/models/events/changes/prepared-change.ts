@@ -10,15 +10,19 @@
  *   the parts that concurrent writes have dropped
  *   events that were published meanwhile   found in the blocks after the partition's former end
  *
+ * This remaining work runs in steps, so a commit that has much of it becomes a sliced commit.
+ *
  * The draft for a debounced publish cancels only pending events, and keeps their times. The publish
  * finds the other events itself, because it may have to spare them.
  */
 import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { savepointInSteps } from "../../../shard/try-to-apply.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Drafted, WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -38,7 +42,6 @@ import type { Topic } from "../topics/topic.ts";
 import { CheckedEnds } from "./drafted-ends.ts";
 import type { DraftedEnds, EndsToDraft } from "./drafted-ends.ts";
 import { DraftedFiredEvents } from "./drafted-fired-events.ts";
-import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
 import { DraftedPendingEvents } from "./drafted-pending-events.ts";
 import type {
   PendingCheck,
@@ -66,6 +69,8 @@ import { spansOfOffsets } from "./pending-event-set.ts";
 import { scanPendingEvents } from "./pending-scan.ts";
 import { compileEventSelector, idMatcher } from "./select.ts";
 import type { EventSelection, EventSelectorInput } from "./select.ts";
+import { withPagedScans } from "./stepped-change.ts";
+import type { RemainingEvents } from "./stepped-change.ts";
 
 /** Fewer events are changed within about 20 ms. */
 export const PREPARED_EVENTS_MIN = 1500;
@@ -94,11 +99,7 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   };
   draftEnds(target: EndsToDraft): DraftedEnds | undefined;
   /** Changes fired events and those that the draft leaves out, and returns their number. */
-  finish(
-    tx: Transaction,
-    events: Pick<CheckedFiredEvents, "known" | "rest"> & { readonly due: DueEvents },
-    change: EventChange,
-  ): number;
+  finish(tx: Transaction, events: RemainingEvents, change: EventChange): Steps<number>;
 }
 
 interface ChangePlan {
@@ -179,11 +180,6 @@ export class ChangePreparer {
     }
   }
 
-  /** Whether apply() may refuse even a useful draft. */
-  get isDiskFull(): boolean {
-    return this.#deps.shard.cause?.code === "DISK_FULL";
-  }
-
   /** Returns whether the draft still saves the running operation most of its work. */
   isUseful(tx: Transaction, { draft, result: plan }: PreparedChange): boolean {
     if (this.#isRefusing || !this.#isCurrent(plan)) return false;
@@ -198,7 +194,7 @@ export class ChangePreparer {
    * A dry run that is undone before anything reads the events needs only the result or the error.
    * With `omitsRows`, the drafted rows are left out.
    */
-  apply(tx: Transaction, prepared: PreparedChange, omitsRows = false): number | undefined {
+  *apply(tx: Transaction, prepared: PreparedChange, omitsRows = false): Steps<number | undefined> {
     const { draft, result: plan } = prepared;
     if (this.#isRefusing || !this.#isCurrent(plan)) return undefined;
     // A full disk decides by the rows, and the runs that are left to the operation read them.
@@ -206,11 +202,7 @@ export class ChangePreparer {
     this.#publishSelectedChildren(tx, plan);
     if (!draft.isValidAfter(tx)) return undefined;
     try {
-      return tx.savepoint(() => {
-        const count = this.#applyValid(tx, prepared, omitsRows);
-        this.#deps.shard.checkDiskSpace(tx);
-        return count;
-      });
+      return yield* savepointInSteps(tx, this.#applyValid(tx, prepared, omitsRows));
     } catch (error) {
       // A draft may write a row twice, so the change may still fit without it.
       if (isCronosError(error, "TOO_LARGE") || isCronosError(error, "DISK_FULL")) return undefined;
@@ -223,31 +215,41 @@ export class ChangePreparer {
     this.#deps.backlog.publishNow(tx, topic, selection.kind === "ids" ? selection.ids : undefined);
   }
 
-  #applyValid(tx: Transaction, prepared: PreparedChange, omitsRows: boolean): number | undefined {
+  *#applyValid(
+    tx: Transaction,
+    prepared: PreparedChange,
+    omitsRows: boolean,
+  ): Steps<number | undefined> {
     const { draft, result: plan } = prepared;
+    const { predecessors, draftedEnds } = plan;
     const states = new FiredEventStateReader(tx, this.#deps.open);
-    const spared = plan.draftedEnds?.spare(tx);
+    const spared = draftedEnds && (yield* draftedEnds.spare(tx));
     const ends = new CheckedEnds(draft, spared);
-    const fired = plan.fired.check(tx, states, ends);
-    const { predecessors } = plan;
+    const fired = yield* plan.fired.check(tx, states, ends);
     predecessors?.beginOperation();
     const onLeft: PendingCheck["onLeft"] = predecessors
       ? (_, end) => ends.drop(end)
       : fired.addLate;
-    const pending = plan.pending.map((events) => events.check(tx, { states, ends, onLeft }));
+    const pending: Steps<WrittenPendingEvents>[] = [];
+    for (const events of plan.pending)
+      pending.push(yield* events.check(tx, { states, ends, onLeft }));
     // Search first, so that events that the draft makes due are not found again.
     const rest =
-      predecessors === undefined ? withoutIds(tx, findRest(tx, plan, fired.rest), spared) : [];
-    plan.draftedEnds?.check(tx, ends.kept);
+      predecessors === undefined
+        ? yield* withoutIds(tx, yield* findRest(tx, plan, fired.rest), spared)
+        : [];
+    if (draftedEnds) yield* draftedEnds.check(tx, ends.kept);
     if (!omitsRows && !draft.applyTo(tx)) return undefined;
-    const written = pending.map((writeDropped) => writeDropped());
+    const written: WrittenPendingEvents[] = [];
+    for (const writingDropped of pending) written.push(yield* writingDropped);
     const count = this.finishPending(tx, plan, written);
     fired.onApplied();
-    plan.draftedEnds?.finishRuns(tx);
+    if (draftedEnds) yield* draftedEnds.finishRuns(tx);
     const due = dueEventsOf(plan, written);
-    const others = this.#deps.finish(tx, { known: fired.known, rest, due }, plan.change);
+    const others = yield* this.#deps.finish(tx, { known: fired.known, rest, due }, plan.change);
     // The last child releases the join, so this must follow a change of the join itself.
-    plan.draftedEnds?.report(tx, ends.kept);
+    if (draftedEnds) yield* draftedEnds.report(tx, ends.kept);
+    this.#deps.shard.checkDiskSpace(tx);
     return count + others;
   }
 
@@ -403,20 +405,28 @@ function* forgetIds(
   }
 }
 
-function withoutIds(
+function* withoutIds(
   view: ReadView,
   events: EventLocation[],
   ids: ReadonlySet<string> | undefined,
-): EventLocation[] {
+): Steps<EventLocation[]> {
   if (ids === undefined || ids.size === 0) return events;
-  return events.filter(({ partition, offset }) => {
-    const event = findStoredEvent(view, partition, offset);
-    return !event || !ids.has(event.bytes.toString("utf8", event.idStart, event.idEnd));
+  const kept: EventLocation[] = [];
+  yield* forEachInSteps(events, (location) => {
+    const event = findStoredEvent(view, location.partition, location.offset);
+    if (!event || !ids.has(event.bytes.toString("utf8", event.idStart, event.idEnd)))
+      kept.push(location);
+    return 0;
   });
+  return kept;
 }
 
 /** Adds the events that the draft has not seen. */
-function findRest(view: ReadView, plan: ChangePlan, rest: EventLocation[]): EventLocation[] {
+function* findRest(
+  view: ReadView,
+  plan: ChangePlan,
+  rest: EventLocation[],
+): Steps<EventLocation[]> {
   const { topic, selection, ends, scanned } = plan;
   const matches = selection.kind === "ids" ? idMatcher(selection.ids) : selection.matches;
   const addAll = (search: EventSearchGenerator): void => {
@@ -435,10 +445,12 @@ function findRest(view: ReadView, plan: ChangePlan, rest: EventLocation[]): Even
       addAll(scanFired(view, { partition, from: Math.max(from, done.to), to }, matches));
       addAll(scanNewRetries(view, done, matches));
     }
-    for (const { offset, event } of eventsFrom(view, partition, ends.get(partition) ?? 0)) {
+    const published = eventsFrom(withPagedScans(view), partition, ends.get(partition) ?? 0);
+    yield* forEachInSteps(published, ({ offset, event }) => {
       plan.draftedEnds?.onPublished(event);
       if (matches(event, 0, event.length)) rest.push({ partition, offset });
-    }
+      return 0;
+    });
   }
   // Neighbouring events share the reads of their block.
   return rest.sort((a, b) => a.partition.number - b.partition.number || a.offset - b.offset);

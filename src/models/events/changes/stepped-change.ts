@@ -5,6 +5,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { getOrCreate } from "../../../base/maps.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -14,13 +15,20 @@ import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import { ChangeStep } from "./change-step.ts";
 import type { StepHooks } from "./change-step.ts";
+import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
 import { searchEvents } from "./event-search.ts";
 import type { EventSearchRequest } from "./event-search.ts";
-import type { EventChange } from "./pending-event-editor.ts";
+import type { DueEvents, EventChange } from "./pending-event-editor.ts";
 
 /** A step takes this many events, and the rest of the last one's block. Only tests change this. */
 export const steppedChangeLimits = { events: 256 };
 const PAGE_ROWS = 256;
+/** What finding the state of an event counts as in a StepMeter. */
+const LOOKUP_BYTES = 1024;
+
+export interface RemainingEvents extends Pick<CheckedFiredEvents, "known" | "rest"> {
+  readonly due: DueEvents;
+}
 
 /** Returns the number of changed events. */
 export function* changeInSteps(
@@ -44,21 +52,41 @@ export function* changeInSteps(
       const step = new ChangeStep(tx, change, hooks);
       for (const offset of offsets)
         if (!step.addIfPending({ partition, offset })) fired.add(offset, 1);
-      count += step.storeUnreported(reports).changed;
+      count += (yield* step.storeUnreported(reports)).changed;
       yield;
     }
     for (const offsets of inWholeBlocks(tx, partition, fired)) {
       const step = new ChangeStep(tx, change, hooks);
       step.add({ partition, offsets });
-      count += step.storeUnreported(reports).changed;
+      count += (yield* step.storeUnreported(reports)).changed;
       yield;
     }
   }
-  for (const report of reports) {
-    report();
-    yield;
-  }
+  yield* reportEach(reports);
   return count;
+}
+
+/** Changes fired events and those that a draft leaves out, and returns their number. */
+export function* finishDraftedChange(
+  step: ChangeStep,
+  { known, rest, due }: RemainingEvents,
+): Steps<number> {
+  step.addKnown(known);
+  yield* forEachInSteps(rest, (location) => {
+    step.addEach([location]);
+    return LOOKUP_BYTES;
+  });
+  const reports: (() => void)[] = [];
+  const { changed } = yield* step.storeUnreported(reports, due);
+  yield* reportEach(reports);
+  return changed;
+}
+
+function* reportEach(reports: readonly (() => void)[]): Steps<void> {
+  for (const report of reports) {
+    if (reports.length > 1) yield;
+    report();
+  }
 }
 
 /** Divides the offsets between blocks, because each rewrite counts toward the operation's size. */
@@ -78,7 +106,7 @@ function* inWholeBlocks(
 }
 
 /** The search pauses inside its scans of retries, but an operation cannot pause with an open scan. */
-function withPagedScans(view: ReadView): ReadView {
+export function withPagedScans(view: ReadView): ReadView {
   return {
     get: (key) => view.get(key),
     range: (start, end, options) =>

@@ -4,7 +4,7 @@
  *
  * The rows are one part of the draft. If it is dropped, the operation sends the messages as usual.
  */
-import { StepMeter } from "../../../base/steps.ts";
+import { finishSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DraftPart, WriteDraft } from "../../../shard/write-draft.ts";
@@ -120,7 +120,7 @@ export class DraftedChildStarts {
   finish(tx: Transaction): void {
     if (this.#part.isDropped) return;
     for (const { topic, events, rehearsed } of this.#topics.values()) {
-      this.#deps.runs.events.publishAll(tx, topic, events.values());
+      finishSteps(this.#deps.runs.events.publishAll(tx, topic, events.values()));
       this.#rehearsal.finish(tx, topic, rehearsed);
     }
   }

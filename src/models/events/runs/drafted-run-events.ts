@@ -124,14 +124,14 @@ export class DraftedRunEvents {
   *flush(tx: Transaction): Steps<void> {
     const queued = this.#queued.splice(0);
     for (let from = 0; from < queued.length; from += STEP_EVENTS) {
-      this.#publish(tx, queued.slice(from, from + STEP_EVENTS));
+      yield* this.#publish(tx, queued.slice(from, from + STEP_EVENTS));
       yield;
     }
   }
 
-  #publish(tx: Transaction, queued: readonly DraftedRunEvent[]): void {
+  *#publish(tx: Transaction, queued: readonly DraftedRunEvent[]): Steps<void> {
     const { runs, results } = this.#deps;
-    runs.events.publishAll(
+    yield* runs.events.publishAll(
       tx,
       this.#topic,
       queued.map(({ fields }) => fields),

@@ -6,7 +6,7 @@
  * of the draft, and the outbox delivers them after the operation.
  */
 import { must } from "../../../base/assert.ts";
-import { forEachInSteps } from "../../../base/steps.ts";
+import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DraftPart } from "../../../shard/write-draft.ts";
@@ -105,8 +105,9 @@ export class EndDrafter implements DraftedEnds {
     });
   }
 
-  spare(view: ReadView): ReadonlySet<string> {
-    return this.#target.runs?.spare(view, this.#draftedIds()) ?? new Set();
+  *spare(view: ReadView): Steps<ReadonlySet<string>> {
+    const { runs } = this.#target;
+    return runs === undefined ? new Set() : yield* runs.spare(view, this.#draftedIds());
   }
 
   onPublished(event: Uint8Array): void {
@@ -114,7 +115,7 @@ export class EndDrafter implements DraftedEnds {
     if (end !== undefined) this.#target.draft.drop(end.part);
   }
 
-  check(tx: Transaction, kept: readonly DraftedEnd[]): void {
+  *check(tx: Transaction, kept: readonly DraftedEnd[]): Steps<void> {
     const { draft, topic, runs } = this.#target;
     // A purge discards messages when they are sent.
     if (this.#messageCount > 0 && areTopicsBeingPurged(tx, topic.namespaceId))
@@ -122,7 +123,7 @@ export class EndDrafter implements DraftedEnds {
     if (runs === undefined) return;
     const progressOf = (id: string) =>
       lastProgressAt(tx, this.#deps.changes.locationsOf(topic, id, tx));
-    runs.begin(this.#draftedIds(), progressOf);
+    yield* runs.begin(this.#draftedIds(), progressOf);
     // The draft cannot leave out an event that is still pending.
     if (kept.some(({ id }) => runs.spared.has(id))) draft.release();
   }
@@ -131,7 +132,7 @@ export class EndDrafter implements DraftedEnds {
     return new Set(this.#runs.filter(({ part }) => !part.isDropped).map(({ id }) => id));
   }
 
-  finishRuns(tx: Transaction): void {
+  *finishRuns(tx: Transaction): Steps<void> {
     if (this.#messageCount > 0) {
       // A cancel must succeed on a full disk.
       tx.useReserve();
@@ -139,20 +140,22 @@ export class EndDrafter implements DraftedEnds {
     }
     const runs = this.#runs.filter(({ part }) => !part.isDropped).map(({ run }) => run);
     this.#rehearsal.finish(tx, this.#target.topic, runs);
-    this.#publishUndoEvents(tx, runs);
+    yield* this.#publishUndoEvents(tx, runs);
   }
 
-  report(tx: Transaction, kept: readonly DraftedEnd[]): void {
+  *report(tx: Transaction, kept: readonly DraftedEnd[]): Steps<void> {
     const { topic, change } = this.#target;
+    const meter = new StepMeter();
     for (const { part, id, partition, offset } of kept as readonly End[]) {
       if (!part.isDropped) continue;
       this.#deps.results.changed(tx, { topic, id, position: { partition, offset } }, change);
+      if (meter.add(RUN_BYTES)) yield;
     }
     const children = this.#children.filter(({ part }) => !part.isDropped).map((it) => it.child);
     this.#deps.results.batches.countDrafted(tx, topic.id, children);
   }
 
-  #publishUndoEvents(tx: Transaction, runs: readonly Rehearsed<RunEffects>[]): void {
+  *#publishUndoEvents(tx: Transaction, runs: readonly Rehearsed<RunEffects>[]): Steps<void> {
     const { topic } = this.#target;
     const events: EventFields[] = [];
     const reports = new Map<string, ResultRow>();
@@ -162,10 +165,11 @@ export class EndDrafter implements DraftedEnds {
       if (progress !== undefined) reports.set(event.id, progress);
     }
     const firstOffsets = topic.partitions.map((it) => [it, it.nextOffset] as const);
-    this.#deps.runs.events.publishAll(tx, topic, events);
+    yield* this.#deps.runs.events.publishAll(tx, topic, events);
     if (reports.size === 0) return;
     // Reading the new blocks is much faster than looking up each id.
     const blocks = new RecentBlocks();
+    const meter = new StepMeter();
     for (const [partition, first] of firstOffsets) {
       for (let offset = first; offset < partition.nextOffset; offset++) {
         const { bytes, idStart, idEnd } = must(
@@ -173,6 +177,7 @@ export class EndDrafter implements DraftedEnds {
         );
         const report = reports.get(bytes.toString("utf8", idStart, idEnd));
         if (report !== undefined) putResultRow(tx, { partition, offset }, report);
+        if (meter.add(report?.progress?.length ?? 0)) yield;
       }
     }
   }

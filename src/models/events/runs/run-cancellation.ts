@@ -3,6 +3,8 @@
  * can be retried, whereas these runs get the command's stop.
  */
 import { must } from "../../../base/assert.ts";
+import { mapInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
 import { putResultRow } from "../results/result-row.ts";
@@ -42,16 +44,17 @@ export class RunCancellation {
   }
 
   /** Finds the runs that have changed since they were selected, and must now keep their event. */
-  spare(view: ReadView, drafted: ReadonlySet<string>): ReadonlySet<string> {
+  *spare(view: ReadView, drafted: ReadonlySet<string>): Steps<ReadonlySet<string>> {
     const others = [...this.ids].filter((id) => !drafted.has(id));
-    return (this.spared = new Set(others.filter((id) => !this.#acceptsStored(view, id))));
+    const accepted = yield* mapInSteps(others, (id) => this.#acceptsStored(view, id));
+    return (this.spared = new Set(others.filter((_, at) => !accepted[at])));
   }
 
   /** Begins an operation, after spare(). */
-  begin(drafted: Set<string>, progressOf: (id: string) => ResultRow | undefined): void {
+  *begin(drafted: Set<string>, progressOf: (id: string) => ResultRow | undefined): Steps<void> {
     this.cancelled = drafted;
     const others = [...this.ids].filter((id) => !drafted.has(id) && !this.spared.has(id));
-    this.#reports = new Map(others.map((id) => [id, progressOf(id)]));
+    this.#reports = new Map(yield* mapInSteps(others, (id) => [id, progressOf(id)] as const));
   }
 
   stop(run: OpenRun): void {

@@ -1,4 +1,5 @@
 /** What workflow runs need from the events model. */
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
@@ -31,7 +32,7 @@ export interface RunEvents {
     tx: Transaction,
     topic: Topic,
     events: Iterable<EventFields & { isNewWork?: boolean }>,
-  ): void;
+  ): Steps<void>;
   /** Cancels the unfinished events with this id. */
   cancel(tx: Transaction, topic: Topic, id: string): void;
   /** Like cancel() and publish(), but the new event keeps the last progress report. */

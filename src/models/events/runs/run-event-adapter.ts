@@ -2,6 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
@@ -60,7 +61,7 @@ export class RunEventAdapter implements RunEvents {
       if (list.error[at] !== eventErrorNumber.none) throw list.refusal(at, event);
   }
 
-  publishAll(tx: Transaction, { namespaceId }: Topic, events: Iterable<NewEvent>): void {
+  *publishAll(tx: Transaction, { namespaceId }: Topic, events: Iterable<NewEvent>): Steps<void> {
     let chunk: NewEvent[] = [];
     const publishChunk = (): void => {
       this.#encode(chunk);
@@ -72,7 +73,9 @@ export class RunEventAdapter implements RunEvents {
     const meter = new StepMeter();
     for (const event of events) {
       chunk.push(event);
-      if (meter.add(typeof event.payload === "string" ? event.payload.length : 0)) publishChunk();
+      if (!meter.add(typeof event.payload === "string" ? event.payload.length : 0)) continue;
+      publishChunk();
+      yield;
     }
     if (chunk.length > 0) publishChunk();
   }

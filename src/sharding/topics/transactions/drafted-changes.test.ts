@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { spyOnAppliedDrafts } from "../../../../test/support/applied-drafts.ts";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { must } from "../../../base/assert.ts";
-import { ChangePreparer } from "../../../models/events/changes/prepared-change.ts";
 import { STAGED_WRITES_MIN } from "../../../shard/staged-commits.ts";
 
 const COUNT = 1_600;
@@ -30,7 +30,7 @@ async function start(t: TestContext, shard: number) {
 for (const shard of [0, 1]) {
   test(`a transaction drafts its cancel of many events on shard ${shard}`, async (t) => {
     const { world, transact, pending } = await start(t, shard);
-    const apply = t.mock.method(ChangePreparer.prototype, "apply");
+    const apply = spyOnAppliedDrafts(t);
     await world.done(transact((events) => events.cancel(selector)));
     const counts = apply.mock.calls.map(({ result }) => result);
     assert.deepEqual(counts, shard === 0 ? [COUNT + 1] : [COUNT + 1, COUNT + 1]);
@@ -42,7 +42,7 @@ for (const shard of [0, 1]) {
 
 test("a publish after a drafted cancel may use the id of a cancelled event", async (t) => {
   const { world, transact, pending, state } = await start(t, 1);
-  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  const apply = spyOnAppliedDrafts(t);
   const committed = transact(async (events) => {
     await events.cancel(selector);
     await events.publish({ topic: "t", id: "t-5", payload: "x" });
@@ -75,7 +75,7 @@ test("each shard of a divided topic drafts the cancel of its fired events", asyn
   const world = await TopicShards.start(t);
   await world.divide("t", [0, 1]);
   await world.publish("t", 2 * COUNT);
-  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  const apply = spyOnAppliedDrafts(t);
   await world.done(world.transact((events) => events.cancel(selector)));
   assert.deepEqual(
     apply.mock.calls.map(({ result = 0 }) => result > 1500),
@@ -121,7 +121,7 @@ for (const [draft, when] of ["before", "after"].entries()) {
 for (const shard of [0, 1]) {
   test(`a transaction drafts the replacement of many events on shard ${shard}`, async (t) => {
     const { world, transact, pending, state } = await start(t, shard);
-    const apply = t.mock.method(ChangePreparer.prototype, "apply");
+    const apply = spyOnAppliedDrafts(t);
     const committed = transact(async (events) => {
       for (let at = 0; at < COUNT; at++)
         await events.publish({ topic: "t", id: `t-${at}`, payload: "x" }, { replace: true });
@@ -146,7 +146,7 @@ test("a drafted debounce keeps the times if its shard is killed after the decisi
     if (++count === 2) queueMicrotask(() => void world.all.kill(1));
     return build(...args);
   });
-  const apply = t.mock.method(ChangePreparer.prototype, "apply");
+  const apply = spyOnAppliedDrafts(t);
   const options = { replace: true, keepTime: true };
   const committed = transact(async (events) => {
     for (let at = 0; at < COUNT; at++)

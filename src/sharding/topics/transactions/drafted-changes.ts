@@ -29,7 +29,7 @@ interface DraftableChange {
   isNeeded(): boolean;
   prepare(): Promise<void>;
   apply(tx: Transaction, omitsRows: boolean): TopicChangeResult | undefined;
-  applyInSteps?(tx: Transaction): Steps<number | undefined> | undefined;
+  applyInSteps?(tx: Transaction, omitsRows: boolean): Steps<number | undefined> | undefined;
   release(): void;
 }
 
@@ -86,11 +86,12 @@ export class DraftedTopicChanges implements CommitPreparation {
 
   /**
    * Must precede apply(). Applies the group of calls that begins at this position, if any. If it returns
-   * a result, it has applied a large change that has no useful draft, and apply() must not follow.
+   * a result, it has applied a large cancel or reschedule, and apply() must not follow.
    */
   *applyInSteps(tx: Transaction, at: number): Steps<TopicChangeResult | undefined> {
     yield* this.#grouped.apply(tx, at);
-    const steps = this.#changes.get(at)?.applyInSteps?.(tx);
+    const change = this.#changes.get(at);
+    const steps = change?.applyInSteps?.(tx, mayOmitRows(tx, change));
     const count = steps && (yield* steps);
     return count === undefined ? undefined : { count };
   }
@@ -100,8 +101,7 @@ export class DraftedTopicChanges implements CommitPreparation {
     const change = this.#changes.get(at);
     if (change === undefined) return this.#grouped.isApplied(at) ? {} : undefined;
     this.#deps.model.catalog.findOpen(change.topic);
-    // A dry run needs the drafted rows only if a later change could read them.
-    return change.apply(tx, tx.atFinish !== undefined && !change.isReadLater);
+    return change.apply(tx, mayOmitRows(tx, change));
   }
 
   release(): void {
@@ -123,7 +123,8 @@ export class DraftedTopicChanges implements CommitPreparation {
         const count = atomic.applyPrepared(tx, omitsRows);
         return count === undefined ? undefined : { count };
       },
-      applyInSteps: (tx) => (this.#isLeftOut(change) ? undefined : atomic.applyInSteps(tx)),
+      applyInSteps: (tx, omitsRows) =>
+        this.#isLeftOut(change) ? undefined : atomic.applyInSteps(tx, omitsRows),
       release: () => atomic.release(),
     };
   }
@@ -150,6 +151,11 @@ export class DraftedTopicChanges implements CommitPreparation {
       release: () => replacement.release(),
     };
   }
+}
+
+/** A dry run needs the drafted rows only if a later change could read them. */
+function mayOmitRows(tx: Transaction, change: DraftableChange): boolean {
+  return tx.atFinish !== undefined && !change.isReadLater;
 }
 
 /** Returns undefined if the change may read the events of any topic. */
