@@ -82,13 +82,13 @@ export class SlicedCalls<T = void> {
     const { model, clock } = this.#options;
     if (this.#wasLong || !model.sliced.isAvailable) return finishSteps(call);
     const steps = onChildrenNeeded(model.largeBatches.backlog, call, () => this.#startAgain());
-    // Few calls of one step each need no timing.
-    const first = this.length < 2 * slicedCallLimits.stepsMin ? steps.next() : undefined;
-    if (first?.done === true) return first.value;
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const { writtenBytes } = tx;
       const began = clock.monotonic();
       const step = steps.next();
+      // Few calls of one step each need no timing.
+      if (isFirst && step.done === true && this.length < 2 * slicedCallLimits.stepsMin)
+        return step.value;
       const ms = clock.monotonic() - began;
       const isLong =
         (ms >= WORKING_STEP_MS || tx.writtenBytes !== writtenBytes) && this.#count(ms, at);
