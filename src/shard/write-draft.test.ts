@@ -122,3 +122,21 @@ for (const count of [2, STAGED_WRITES_MIN]) {
     assert.deepEqual(stored, [earlier, undefined, other, value]);
   });
 }
+
+test("a draft that loses too many parts stops observing, and is not built again", async (t) => {
+  const shard = await openShard(t);
+  const rows = [0, 1, 2, 3, 4].map(row);
+  const dropped: number[] = [];
+  const drafted = await shard.drafts.build(function* (draft) {
+    draft.droppedPartsMax = 2;
+    for (const key of rows) {
+      draft.beginPart();
+      draft.put(key, value);
+    }
+    shard.run((tx) => rows.forEach((key) => tx.delete(key)));
+    dropped.push(draft.droppedParts);
+    yield;
+    return true;
+  });
+  assert.deepEqual([drafted, dropped], [undefined, [3]]);
+});

@@ -62,6 +62,9 @@ interface Part {
 export class WriteDraft implements ReadView {
   /** The number of parts that earlier writes of the applying operation have dropped. */
   overwrittenParts = 0;
+  /** If writes drop more parts, the draft is abandoned: it becomes invalid, and is not built again. */
+  droppedPartsMax = Infinity;
+  isAbandoned = false;
   readonly #deps: DraftDependencies;
   /** The drafts that observe writes. A draft leaves the set when it becomes invalid. */
   readonly #valid: Set<WriteDraft>;
@@ -236,10 +239,11 @@ export class WriteDraft implements ReadView {
   }
 
   #written(key: Key): void {
-    if (!this.#keys.has(key)) return;
+    if (this.isAbandoned || !this.#keys.has(key)) return;
     const part = this.#keys.get(key);
-    if (part === undefined) this.release();
-    else this.drop(part);
+    if (part !== undefined) this.drop(part);
+    this.isAbandoned = this.#dropped.length > this.droppedPartsMax;
+    if (part === undefined || this.isAbandoned) this.release();
   }
 
   #rangeDeleted(start: Key, end: Key | undefined): void {
@@ -307,8 +311,9 @@ export class DraftRegistry {
     nextSlice: () => Promise<void>,
   ): Promise<Drafted<T> | undefined> {
     const { clock, longWrites } = this.#deps;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const draft = new WriteDraft(this.#deps, this.#valid);
+    let draft: WriteDraft | undefined;
+    for (let attempt = 0; attempt < ATTEMPTS_MAX && draft?.isAbandoned !== true; attempt++) {
+      draft = new WriteDraft(this.#deps, this.#valid);
       const steps = write(draft);
       let isKept = false;
       try {

@@ -17,7 +17,7 @@ import { createRescheduleChange } from "./event-lookup-and-change.ts";
 import type { EventSelector } from "./events-api.ts";
 import { createTransactionEventsApi } from "./events-scope.ts";
 
-/** The operation that applies a draft examines the events that were published since in one step. */
+/** If more events were published since the draft, the change may consist mostly of those. */
 const UNDRAFTED_EVENTS_MAX = 5000;
 
 export interface AtomicEventChangeRequest {
@@ -39,6 +39,7 @@ export class AtomicEventChange implements CommitPreparation {
   readonly #now: () => number;
   #prepared: PreparedChange | undefined;
   #publishedAtDraft = 0;
+  #wasLarge = false;
   #sizeError: CronosError | undefined;
   #predecessors: DraftedPredecessorIndex | undefined;
 
@@ -77,6 +78,7 @@ export class AtomicEventChange implements CommitPreparation {
       draftEnds,
     };
     const prepared = request && (await this.#model.changes.preparer.prepare(request));
+    this.#wasLarge = true;
     this.#publishedAtDraft = this.#publishedEvents;
     if (!(prepared instanceof CronosError)) this.#prepared = prepared;
     else if (!isReplacing) this.#sizeError = prepared;
@@ -107,8 +109,8 @@ export class AtomicEventChange implements CommitPreparation {
    */
   *applyInSteps(tx: Transaction, omitsRows = false): Steps<number | undefined> {
     const { changes } = this.#model;
-    // If others have cancelled the events, the change is small by now, but its draft is not.
-    const isLarge = this.#prepared !== undefined || this.isNeeded;
+    // If others have cancelled the events, the change is small by now, but it scans their deleted rows.
+    const isLarge = this.#wasLarge || this.isNeeded;
     if (this.#sizeError !== undefined || !isLarge) return undefined;
     const isMostlyKnown = this.#publishedEvents - this.#publishedAtDraft <= UNDRAFTED_EVENTS_MAX;
     const isUseful =

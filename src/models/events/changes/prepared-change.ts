@@ -78,9 +78,9 @@ export const PREPARED_EVENTS_MIN = 1500;
 export const PREPARED_RUNS_MIN = 100;
 /** A plan is made again if its topic has changed meanwhile, for example by getting its first batch. */
 const PLANS_MAX = 3;
-/** The operation does the work of these parts in one step. */
+/** Earlier calls of a commit that overwrite more parts have usually changed most of the events. */
 const OVERWRITTEN_PARTS_MAX = 32;
-/** Concurrent writes mostly drop the parts of single events. So many take about 100 ms. */
+/** The operation restores the rows of all dropped parts in one step. */
 export const DROPPED_PARTS_MAX = 10_000;
 
 export interface ChangePreparerDependencies extends PendingEventEditorHooks {
@@ -258,6 +258,8 @@ export class ChangePreparer {
     { selector, change, isReplacing, newCollector, draftEnds }: ChangeToPrepare,
   ): Steps<ChangePlan | undefined> {
     const { shard, catalog } = this.#deps;
+    // Replacements and commands on runs use their draft however little is left of it.
+    if (!isReplacing && draftEnds === undefined) draft.droppedPartsMax = DROPPED_PARTS_MAX;
     const selection = compileEventSelector(selector);
     const topic = catalog.find(selector.topic);
     if (topic === undefined || topic.away !== undefined) return undefined;
