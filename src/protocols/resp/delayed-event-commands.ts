@@ -1,5 +1,6 @@
 /** Keeps due work from overtaking a command on events that waits for a transaction. */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
@@ -45,6 +46,9 @@ export function roomForEventCommand(
   if (ref === undefined) return room;
   // The command waits on the shard of its topic, because only that shard can delay the due work.
   if (topics?.isAway(ref) === true) return undefined;
+  // Other commands return from the meta shard as new calls, so a signal would lose its time here.
+  const shard = client.router?.shards?.links.own ?? META_SHARD;
+  if (shard !== META_SHARD && !command.spec.name.startsWith("EVENT.")) return undefined;
   const pause = () => nextSlice(session.sliceClock);
   // The transaction may have locked the topic meanwhile.
   const started = room

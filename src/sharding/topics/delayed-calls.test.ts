@@ -93,6 +93,7 @@ const changes: Record<string, Call> = {
 const signals: Record<string, Call> = {
   "signalRun()": (world) => world.eventsAt(2).signalRun({ ...run, name: "go", data: "1" }),
   "WORKFLOW.SIGNAL": command("WORKFLOW.SIGNAL w r go 1"),
+  "WORKFLOW.SIGNAL in the topic's process": command("WORKFLOW.SIGNAL w r go 1", OWNER),
 };
 
 async function start(t: TestContext, topic: string): Promise<Scene> {
