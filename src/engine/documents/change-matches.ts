@@ -131,10 +131,11 @@ export function changeMatches(
     const written: (() => void)[] = [];
     part.batch?.applyDraft(tx, writer);
     for (const { document, applied } of matches) {
-      if (part.mayStop === true && writer.isFull) break;
-      if (part.onSlow && isSlow(writer, written.length / matches.length)) part.onSlow();
       const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
       written.push(prepared.change(writer, document, changed));
+      // An update takes time even if it changes nothing, which `isFull` would miss.
+      if (written.length === matches.length || (part.mayStop === true && writer.load >= 1)) break;
+      if (part.onSlow && isSlow(writer, written.length / matches.length)) part.onSlow();
     }
     return written;
   });

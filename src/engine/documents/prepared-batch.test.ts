@@ -52,6 +52,14 @@ test("an update or delete of many shapes is one short operation, and keeps the o
   assert.deepEqual(loads.map(Math.floor), [0, 0]);
 });
 
+test("a slow update is prepared even if it changes nothing", async (t) => {
+  const { bucket } = await fixture(t, "shapes");
+  const loads = recordWriterLoads(t);
+  const $unset = Object.fromEntries(Array.from({ length: 3_000 }, (_, at) => [`f${at}`, 1]));
+  await bucket.updateMany({}, { $unset });
+  assert.deepEqual(loads.map(Math.floor), [0]);
+});
+
 test("inserts and transactions write shapes in short steps", async (t) => {
   const { engine, documents, bucket, insert } = await fixture(t, "shapes");
   const loads = recordWriterLoads(t);

@@ -123,17 +123,16 @@ export class BucketWriter {
     this.#order = limits && new CappedInsertionOrder(options.tx, options.bucket.id, limits);
   }
 
-  /** The work so far, as a multiple of what one step should do. It is 0 before the first document. */
+  /** The work so far, as a multiple of what one step should do. */
   get load(): number {
-    const { inserted, updated, deleted } = this.counts;
-    if (inserted + updated + deleted === 0) return 0;
     const work = cpuWorkMeter.done - this.#workBefore;
     return Math.max(this.#entries / STEP_ENTRIES_MAX, work / STEP_WORK_MAX);
   }
 
   /** Whether further documents should wait for a new step. */
   get isFull(): boolean {
-    return this.load >= 1;
+    const { inserted, updated, deleted } = this.counts;
+    return inserted + updated + deleted > 0 && this.load >= 1;
   }
 
   /**
