@@ -76,13 +76,18 @@ export function changeTogether(
   const { modification, bucket, prepared } = target;
   const { preparer } = modification;
   const batch = preparer.batchOf(bucket);
-  const matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch));
+  // Expressions can take minutes, and the client's other calls would wait for their preparation.
+  const matches =
+    prepared.update?.hasExpressions || prepared.validator?.hasExpressions
+      ? withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch))
+      : found.map((document) => batch?.find(document) ?? { document });
   if (batch?.covers(matches) === true)
     return changeMatches(deps, tx, { ...target, matches, batch });
   if (!preparer.mayPause) return changeMatches(deps, tx, { ...target, matches });
-  const onSlow = (): never => preparer.prepareBatch(bucket, prepared.update, matches);
+  const onSlow = (): never => preparer.prepareBatch(bucket, prepared, matches);
   const large = found.filter((document) => preparer.accepts(prepared, document));
-  if (large.length > 0 && preparer.mayBeSlow(bucket, prepared, large)) onSlow();
+  if (large.length > 0 && (prepared.validator || preparer.mayBeSlow(bucket, prepared, large)))
+    onSlow();
   return changeMatches(deps, tx, { ...target, matches, onSlow });
 }
 

@@ -191,13 +191,13 @@ export class LargeWritePreparer {
   /** Aborts an operation on several documents in autocommit, which runs again when they are prepared. */
   prepareBatch(
     bucket: Bucket,
-    update: CompiledUpdate | undefined,
+    rules: CompiledUpdateOrDelete,
     matches: readonly MatchedDocument[],
   ): never {
     const earlier = this.batchOf(bucket);
     this.#batch?.release();
     this.#batch = new PreparedBatch(bucket);
-    throw new PreparationNeeded(this.#batch.prepare(matches, update, earlier));
+    throw new PreparationNeeded(this.#batch.prepare(matches, rules, earlier));
   }
 
   /** Must be called when a write of several documents has made progress. */

@@ -141,7 +141,7 @@ function modifyUnlocked(
       const match = matches.length === 1 ? matches[0] : undefined;
       if (match !== undefined && isLargePipelineResult(prepared, match))
         matches = [preparer.prepareComputed(bucket, prepared, match)];
-      const onSlow = context.transaction?.mayPause === true ? abandonOperation : undefined;
+      const onSlow = preparer.mayPause ? abandonOperation : undefined;
       return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
     });
   } catch (error) {

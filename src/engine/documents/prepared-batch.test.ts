@@ -32,7 +32,7 @@ async function fixture(t: TestContext, kind: "shapes" | "entries") {
   const spare = kind === "shapes" ? manyShapes : numbers;
   await database.insert(...numberedDocuments(COUNT, (n) => ({ n, spare })));
   const checkRows = () => checkDocumentRows(documents.shardParts.parts.shard.tip);
-  return { ...database, bucket, checkRows };
+  return { ...database, clock, bucket, checkRows };
 }
 
 function countDrafts(t: TestContext): () => number {
@@ -60,6 +60,22 @@ test("a slow update is prepared even if it changes nothing", async (t) => {
   assert.deepEqual(loads.map(Math.floor), [0]);
 });
 
+test("an update with a slow schema is prepared, and stays atomic", async (t) => {
+  const { engine, documents, session, clock } = await fixture(t, "shapes");
+  const items = { allOf: Array.from({ length: 40 }, (_, at) => ({ minimum: -at })) };
+  const validator = documentOf({
+    $jsonSchema: { properties: { a: { items }, n: { maximum: COUNT } } },
+  });
+  documents.createBucket(session.context, "checked", { validator });
+  const bucket = engine.bucket("checked", new CallGate(clock));
+  await bucket.insertMany(Array.from({ length: COUNT }, (_, n) => ({ _id: n, n, a: numbers })));
+  const loads = recordWriterLoads(t);
+  await assert.rejects(bucket.updateMany({}, { $inc: { n: 2 } }), hasMongoCode(121));
+  assert.equal(await bucket.count({ n: 0 }), 1);
+  await bucket.updateMany({}, { $inc: { n: 1 } });
+  assert.deepEqual(loads.map(Math.floor), [0]);
+});
+
 test("inserts and transactions write shapes in short steps", async (t) => {
   const { engine, documents, bucket, insert } = await fixture(t, "shapes");
   const loads = recordWriterLoads(t);
@@ -70,6 +86,7 @@ test("inserts and transactions write shapes in short steps", async (t) => {
     bucket: "b",
     filter: documentOf({ n: { $lt: 0 } }),
     isMulti: true,
+    pausesIfLarge: true,
   });
   await own.commit(own.transaction ?? assert.fail());
   assert.equal(await bucket.count(), COUNT);

@@ -9,12 +9,14 @@ import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { writeEntries } from "../../models/documents/prepared-entries.ts";
 import type { EntryChange } from "../../models/documents/prepared-entries.ts";
+import type { DocumentValidator } from "../../models/documents/validator.ts";
+import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { CompiledUpdate } from "../../mql/update/update.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Drafted } from "../../shard/write-draft.ts";
-import type { MatchedDocument } from "./pausable-evaluator.ts";
+import type { CompiledUpdateOrDelete, MatchedDocument } from "./pausable-evaluator.ts";
 import { preparedChangesOf, prepareKeys } from "./prepared-keys.ts";
 
 /** An update can make each document much larger. Further results are left to the operation. */
@@ -42,7 +44,7 @@ export class PreparedBatch {
   /** Matches that come from `earlier` are not computed again. */
   *prepare(
     matches: readonly MatchedDocument[],
-    update: CompiledUpdate | undefined,
+    { update, validator }: CompiledUpdateOrDelete,
     earlier: PreparedBatch | undefined,
   ): Pausable<void> {
     let bytes = 0;
@@ -53,7 +55,7 @@ export class PreparedBatch {
         document: given.document.subarray(),
       };
       if (bytes < RESULT_BYTES_MAX) {
-        if (update && !match.applied) match = yield* withResult(match, update);
+        if (update && !match.applied) match = yield* withResult(match, update, validator);
         const after = match.applied?.changed?.document;
         if (!update || after) yield* this.#prepareEntries(match.document, after);
         bytes += after?.length ?? 0;
@@ -111,12 +113,18 @@ export class PreparedBatch {
   }
 }
 
-function* withResult(match: MatchedDocument, update: CompiledUpdate): Pausable<MatchedDocument> {
+function* withResult(
+  match: MatchedDocument,
+  update: CompiledUpdate,
+  validator: DocumentValidator | undefined,
+): Pausable<MatchedDocument> {
   const { document } = match;
   try {
     const changed = update.applyInSteps
       ? yield* update.applyInSteps(document)
       : update.apply(document);
+    if (validator && changed)
+      yield* computeYieldingIfSlow((after) => validator.prepare(after, document), changed.document);
     return { document, applied: { changed } };
   } catch (error) {
     // The operation reports the error if it finds this version of the document.

@@ -8,6 +8,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
+import { hasExpressionOrScript } from "../../mql/filter/filter-node.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { sameBytes } from "../../shard/read-refresh.ts";
 import type {
@@ -72,7 +73,7 @@ function idKeyInEntry(key: Key, { before, after }: ReadAndCommitViews): Key | un
  */
 function quickTestOf(filter: Filter | undefined): (document: Buffer) => boolean | undefined {
   if (filter === undefined) return () => true;
-  const isWhole = !isCostly(filter.node);
+  const isWhole = !hasExpressionOrScript(filter.node);
   const checked = isWhole ? filter : compileFilterNode(cheapPart(filter.node), { now: 0 });
   return (document) => {
     try {
@@ -82,11 +83,6 @@ function quickTestOf(filter: Filter | undefined): (document: Buffer) => boolean 
       return undefined;
     }
   };
-}
-
-function isCostly(node: FilterNode): boolean {
-  if ("filters" in node) return node.filters.some(isCostly);
-  return node.kind === "expression" || node.kind === "script";
 }
 
 function cheapPart(node: FilterNode): FilterNode {

@@ -8,6 +8,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
+import { hasExpressionOrScript } from "../../mql/filter/filter-node.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import type { MismatchExplanation } from "../../mql/filter/reasons/explain-mismatch.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
@@ -36,6 +37,10 @@ export class DocumentValidator {
     this.#collation = settings.collation && makeCollation(settings.collation);
     this.#filter = compileFilter(spec, { now: 0, collation: this.#collation });
     this.#settings = settings;
+  }
+
+  get hasExpressions(): boolean {
+    return hasExpressionOrScript(this.#filter.node);
   }
 
   readonly matches = (document: Buffer): boolean => this.#filter.matches(document);

@@ -48,3 +48,9 @@ export type FilterNode =
   | { readonly kind: "geo"; readonly path: string; readonly shape: BsonDocument }
   | { readonly kind: "text"; readonly search: BsonDocument }
   | { readonly kind: "always" | "never" };
+
+/** Whether the filter has $expr or $where, which can take long even on a small document. */
+export function hasExpressionOrScript(node: FilterNode): boolean {
+  if ("filters" in node) return node.filters.some(hasExpressionOrScript);
+  return node.kind === "expression" || node.kind === "script";
+}

@@ -161,7 +161,9 @@ export class UpdateOrDeleteCursor implements BucketCursor {
         return change(
           inner,
           found,
-          inner.isAtomic ? { slowDocumentBytes: OWN_TRANSACTION_BYTES_MIN } : {},
+          inner.isAtomic
+            ? { slowDocumentBytes: OWN_TRANSACTION_BYTES_MIN }
+            : { pausesIfLarge: true },
         );
       });
       return ids instanceof Promise ? ids.catch(ifSlow) : ids;
