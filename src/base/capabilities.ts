@@ -35,8 +35,6 @@ export const announcedCapabilities = [
   "deadLettersByName",
   /** Clients send their calls to the shard that has the data. */
   "directCalls",
-  /** A shard delays due work for an atomic change of a divided topic. */
-  "dividedTopicChanges",
   /** Every process accepts audited calls and listings of events, and forwards its audit log. */
   "eventCallsAtHome",
   /** A transaction sends its events to a shard in groups. */

@@ -2,7 +2,6 @@
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import type { CompactionRequest, CompactionStatus } from "../common/compaction.ts";
-import type { AtomicEventChangeRequest } from "../events/atomic-event-change.ts";
 import type { EventCounts } from "../events/event-counts.ts";
 import type { NamespaceEventsApi } from "../events/events-service.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
@@ -39,11 +38,6 @@ export interface CrossShardTopicsApi {
   readonly events: NamespaceEventsApi;
   counts(): Promise<EventCounts>;
   isAway(topic: TopicRef): boolean;
-  /**
-   * Changes events of a divided topic atomically, and returns their number. Returns undefined, and
-   * changes nothing, for another topic, for a single id, or if a node runs an earlier release.
-   */
-  changeDivided?(request: AtomicEventChangeRequest): Promise<number> | undefined;
   /** Whether the topic is wholly on this shard, and a transaction has locks on it. */
   isLocked?(topic: TopicRef): boolean;
   /**

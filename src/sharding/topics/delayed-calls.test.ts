@@ -24,7 +24,7 @@ type Delay = (scene: Scene, during: () => Promise<void>) => Promise<unknown>;
 /** The commit's first attempt is discarded, so the second delays all writers. */
 async function inSlicedCommit({ t, world, topic }: Scene, during: () => Promise<void>) {
   const event = { topic, payload: "1", in: 1e7 };
-  const model = world.model(Math.max(...world.homesOf(topic)));
+  const model = world.model(world.shardOf(topic));
   const commits = sliceCommits(t);
   const acts = [
     commits.afterSlice(1, () => model.sliced.invalidate()),
@@ -96,10 +96,10 @@ const signals: Record<string, Call> = {
   "WORKFLOW.SIGNAL in the topic's process": command("WORKFLOW.SIGNAL w r go 1", OWNER),
 };
 
-async function start(t: TestContext, topic: string, homes?: readonly number[]): Promise<Scene> {
+async function start(t: TestContext, topic: string): Promise<Scene> {
   const world = await TopicShards.start(t, { delayMsMax: 2 });
   for (const shard of [0, 1, 2]) await world.create(`on-${shard}`, shard);
-  await (homes ? world.divide(topic, homes) : world.create(topic, OWNER));
+  await world.create(topic, OWNER);
   return { t, world, topic };
 }
 
@@ -124,14 +124,6 @@ for (const [cause, delay] of Object.entries(delays)) {
       assert.deepEqual(inbox.ids, ["t-1"]);
     });
   }
-
-  test(`events of a divided topic do not overtake EVENT.CANCEL during ${cause}`, async (t) => {
-    const scene = await start(t, "t", [OWNER, 2]);
-    const { inbox } = await scene.world.subscribe({ topic: "t", group: "g" });
-    await scene.world.publish("t", 11, { from: 9, in: DUE_MS });
-    await callInTime(scene, delay, command("EVENT.CANCEL t PREFIX t-1"));
-    assert.deepEqual(inbox.ids, ["t-9"]);
-  });
 
   for (const [name, signal] of Object.entries(signals)) {
     test(`${name} counts from its arrival during ${cause}`, async (t) => {

@@ -21,7 +21,6 @@ import type { BatchHomesDependencies } from "./batches/batch-homes.ts";
 import { BatchReader } from "./batches/batch-reader.ts";
 import { TopicLocks } from "./routing/topic-locks.ts";
 import { TopicStreamService } from "./streams/topic-stream-service.ts";
-import { DividedTopicChanges } from "./transactions/divided-changes.ts";
 import { OutboxSender } from "./transactions/outbox-sender.ts";
 import { serveDividedTopicShardCalls } from "./divided/divided-topic-shard-calls.ts";
 import { EventTransactionParticipant } from "./transactions/event-transaction-participant.ts";
@@ -64,7 +63,6 @@ export class ShardedTopicService {
   readonly outboxes: OutboxSender;
   readonly reservations: ChildReservationCalls;
   readonly counts: EventStatisticsAggregator["read"];
-  readonly changeDivided: DividedTopicChanges["change"];
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #deps: TopicRoutingDependencies;
   readonly #metrics: MetricsCollector;
@@ -121,8 +119,6 @@ export class ShardedTopicService {
       placement,
       preparedEvents: new EventTransactionParticipant(parts),
     };
-    const divided = new DividedTopicChanges({ ...this.#changing, host: parts.host });
-    this.changeDivided = (request) => divided.change(request);
     const checked = new DeduplicatingPublisher(shared);
     const checks = parts.links.offer<Pick<DeduplicatingPublisher, "publish">>("checked publishes", {
       publish: (_from, topic, request) => checked.publish(topic, request),

@@ -1,6 +1,5 @@
 /** Runs a parsed EVENT.CANCEL or EVENT.RESCHEDULE. See "Drafts" in docs/design/scheduler.md. */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
-import { outcomeOfFailedCall } from "../../../base/outcome.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { AtomicEventChange } from "../../../engine/events/atomic-event-change.ts";
@@ -56,8 +55,6 @@ export class EventChangeCommand {
       transaction.prepareCommit(atomic);
       return this.#reply.queued();
     }
-    const divided = this.#isAlone ? this.#applyIfDivided() : undefined;
-    if (divided !== undefined) return divided;
     if (this.#isAlone && (atomic.isNeeded || this.#isLocked()))
       return this.#runWithPauses().finally(() => atomic.release());
     return this.#apply((tx) => this.#reportWhenDurable(tx, atomic.apply(tx)));
@@ -108,7 +105,7 @@ export class EventChangeCommand {
   #apply(operation: (tx: Transaction) => number): Done {
     const { server, session } = this.#client;
     if (!session.isAtomic && server.engine.shards?.topics.isAway(this.#topic) === true)
-      return this.#applyIfDivided() ?? this.#applyInParts();
+      return this.#applyInParts();
     try {
       return this.#reply.integer(session.write(operation));
     } catch (error) {
@@ -120,27 +117,9 @@ export class EventChangeCommand {
   /** Release 0.2.0 accepts a change of any size, except on the meta shard. */
   #mayFitInParts(error: unknown): boolean {
     const shard = this.#client.router?.shards?.links.own ?? META_SHARD;
-    return this.#isAlone && shard !== META_SHARD && this.#isRefusedAsWhole(error);
-  }
-
-  #isRefusedAsWhole(error: unknown): boolean {
+    if (!this.#isAlone || shard === META_SHARD) return false;
     const freesSpace = this.#change.at === undefined;
     return isCronosError(error, "TOO_LARGE") || (freesSpace && isCronosError(error, "DISK_FULL"));
-  }
-
-  #applyIfDivided(): Promise<void> | undefined {
-    const { engine } = this.#client.server;
-    const request = { ...this.#change, namespaceId: this.#namespace.id };
-    const done = (count: number): void => {
-      this.#report(count);
-      this.#reply.integer(count);
-    };
-    return engine.shards?.topics.changeDivided?.(request)?.then(done, (error: unknown) => {
-      // OVERLOADED means that too many transactions are open.
-      const mayRunInParts = this.#isRefusedAsWhole(error) || isCronosError(error, "OVERLOADED");
-      if (!mayRunInParts || outcomeOfFailedCall(error) === "unknown") throw error;
-      return this.#applyInParts();
-    });
   }
 
   async #applyInParts(): Promise<void> {
@@ -158,14 +137,12 @@ export class EventChangeCommand {
   }
 
   #reportWhenDurable(tx: Transaction, count: number): number {
-    tx.onDurable(() => this.#report(count));
+    tx.onDurable(() => {
+      this.#audit(count);
+      if (this.#isAlone && this.#change.at === undefined)
+        this.#client.server.engine.countCancelledEvents?.(count);
+    });
     return count;
-  }
-
-  #report(count: number): void {
-    this.#audit(count);
-    if (this.#isAlone && this.#change.at === undefined)
-      this.#client.server.engine.countCancelledEvents?.(count);
   }
 
   #audit(count: number): void {

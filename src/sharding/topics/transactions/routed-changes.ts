@@ -57,7 +57,6 @@ import type { ReservedBatch } from "../../../models/events/results/batches.ts";
 /** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;
 const SLICED_CHANGES_MIN = 500;
-const LINK_CHECK_MS = 100;
 
 export interface TopicChangeRouterDependencies extends TopicRoutingDependencies {
   readonly routes: TopicCallGate;
@@ -225,12 +224,11 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
     const sent = Array.from(shares, async ([shard, own]) => {
       if (this.#isLocked) await this.#coordinator.join(shard);
       const answer = this.#call(shard, "atCommit", own);
-      const wantsResults = own.some(([{ wantsResult }]) => wantsResult);
-      // If possible, do not wait for the shard's reply, so that the prepare request can follow
-      // immediately.
-      if (!this.#isLocked && !wantsResults) return void answer.catch(() => {});
+      // Unless the transaction holds key locks, do not wait for the shard's reply, so that the
+      // prepare request can follow immediately.
+      if (!this.#isLocked) return void answer.catch(() => {});
       const name = `${shard} ${(await answer).id}`;
-      if (!wantsResults) return undefined;
+      if (!own.some(([{ wantsResult }]) => wantsResult)) return undefined;
       const received = new Promise<true>((resolve) => {
         preparedEvents.listeners.set(name, (results) => {
           for (const [at, [added]] of own.entries()) added.results.set(shard, must(results[at]));
@@ -274,11 +272,13 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
   async #results(): Promise<void> {
     const { clock, links } = this.#deps;
     for (const { shard, link, heard } of this.#awaited) {
-      const isLinked = (): boolean => link !== undefined && links.linkToken(shard) === link;
-      // A transaction without key locks is finished in slices, which can take any time.
-      while (!this.#isLocked && isLinked())
-        if (await awaitWithTimeout(clock, LINK_CHECK_MS, heard)) break;
-      if (await awaitWithTimeout(clock, isLinked() ? SHARD_RESTART_WAIT_MS_MAX : 0, heard))
+      if (
+        await awaitWithTimeout(
+          clock,
+          links.linkToken(shard) === link ? SHARD_RESTART_WAIT_MS_MAX : 0,
+          heard,
+        )
+      )
         continue;
       const text = `Transaction was committed, but shard ${shard} did not send its results`;
       throw unknownOutcomeError(text);
