@@ -228,6 +228,23 @@ test("the limit on tag values does not read all series of a known value", async 
   assert.equal(mock.callCount(), 1);
 });
 
+test("the limit on tag values needs few lookups, and follows drafts and removals", async (t) => {
+  const { fixture, db, commit } = await start(t);
+  fixture.engine.seriesWrites.changeMaxima({ series: 0, valuesPerTag: 1000 });
+  const { mock } = t.mock.method(fixture.engine.seriesModels.index, "hasTagValue");
+  const write = (count: number, tag: string) =>
+    db().write(hosts(count).replaceAll(",r=", `,${tag}=`));
+  await write(900, "a");
+  await write(950, "b");
+  assert.ok(mock.callCount() < 600, `${mock.callCount()} lookups`);
+  await commit(hosts(1000));
+  await write(1000, "c");
+  await assert.rejects(write(1001, "c"), /max-values.*dropped=1$/);
+  await db().query("DROP SERIES WHERE h = 'h0'");
+  await db().write("m,h=other v=1 1");
+  await assert.rejects(write(1000, "d"), /value="h0" dropped=1$/);
+});
+
 test("a conflict leaves no field type, and the retry has its own draft", async (t) => {
   const db = await openLibrary(t);
   await db.series("db").createDatabase();

@@ -8,6 +8,8 @@ import type { Measurement } from "../catalog/measurement.ts";
 import type { SeriesToCreate } from "./new-series.ts";
 import type { SeriesIndex } from "./series-index.ts";
 import { fromBinaryString } from "./series-tags.ts";
+import { TagValueCache } from "./tag-value-cache.ts";
+import type { MeasurementTagValue } from "./tag-value-cache.ts";
 
 /** The cardinality limits. A value of 0 means unlimited. */
 export interface CardinalityLimits {
@@ -51,12 +53,16 @@ export class CardinalityLimiter {
   /** The number of values per measurement and tag key, including the current operation's values. */
   readonly #values = new Map<string, number>();
   /** The tag values that the current operation adds, which are not in any row yet. */
-  readonly #added = new Set<string>();
+  readonly #added = new Map<string, MeasurementTagValue>();
+  readonly #stored: TagValueCache;
+  /** The version of the index if its only changes are the series that refusal() has allowed. */
+  #expectedVersion = 0;
 
   constructor(parts: { catalog: Catalog; index: SeriesIndex; max: CardinalityLimits }) {
     this.#catalog = parts.catalog;
     this.#index = parts.index;
     this.#max = parts.max;
+    this.#stored = new TagValueCache(parts.index);
   }
 
   /** Changes the limits for series that are created from now on. */
@@ -99,7 +105,7 @@ export class CardinalityLimiter {
   countCreated(values: readonly NewTagValues[], areExact: boolean): void {
     this.#series.clear();
     for (const { measurementId, key, count } of values) {
-      const name = JSON.stringify([measurementId, key]);
+      const name = `${measurementId} ${key}`;
       const known = this.#values.get(name);
       if (known !== undefined && areExact) this.#values.set(name, known + count);
       else this.#values.delete(name);
@@ -114,6 +120,7 @@ export class CardinalityLimiter {
 
   /** Must be called once the rows of the counted series have been written. */
   endSlice(): void {
+    for (const added of this.#added.values()) this.#stored.add(added);
     this.#added.clear();
   }
 
@@ -121,16 +128,19 @@ export class CardinalityLimiter {
   clear(): void {
     this.#series.clear();
     this.#values.clear();
+    this.#stored.clear();
     this.#added.clear();
   }
 
   #valuesRefusal({ view, measurement }: LimitScope, { tags }: SeriesToCreate): string | undefined {
     const max = this.#max.valuesPerTag;
-    const fresh: (readonly [key: string, tag: string])[] = [];
+    if (this.#index.version !== this.#expectedVersion) this.#stored.clear();
+    this.#expectedVersion = this.#index.version;
+    const fresh: (readonly [id: string, tag: MeasurementTagValue])[] = [];
     for (const [key, value] of tags) {
-      const tag = JSON.stringify([measurement.id, key, value]);
-      if (this.#added.has(tag)) continue;
-      if (this.#index.hasTagValue(view, measurement.id, { key, value })) continue;
+      const id = `${measurement.id} ${key.length} ${key}${value}`;
+      const tag = { measurementId: measurement.id, key, value };
+      if (this.#added.has(id) || this.#stored.has(view, tag)) continue;
       const count = this.#valuesOf(view, measurement.id, key);
       if (count >= max) {
         const own = this.#index.tagName(measurement.id, key);
@@ -138,18 +148,19 @@ export class CardinalityLimiter {
         const where = `measurement=${JSON.stringify(measurement.name)} tag=${name} value=${text}`;
         return `max-values-per-tag limit exceeded (${count}/${max}): ${where}`;
       }
-      fresh.push([key, tag]);
+      fresh.push([id, tag]);
     }
-    for (const [key, tag] of fresh) {
-      this.#added.add(tag);
-      const name = JSON.stringify([measurement.id, key]);
+    for (const [id, tag] of fresh) {
+      this.#added.set(id, tag);
+      const name = `${measurement.id} ${tag.key}`;
       this.#values.set(name, (this.#values.get(name) ?? 0) + 1);
     }
+    this.#expectedVersion++;
     return undefined;
   }
 
   #valuesOf(view: ReadView, measurementId: number, key: string): number {
-    const name = JSON.stringify([measurementId, key]);
+    const name = `${measurementId} ${key}`;
     let count = this.#values.get(name);
     if (count === undefined) {
       count = 0;

@@ -227,7 +227,7 @@ export class SeriesIndex implements DerivedState {
       const tags = this.#stored.get(view, measurementId, seriesId);
       if (tags?.some(([key]) => key === stored) === true) return true;
     }
-    const values = this.#valuesOf(view, measurementId, stored);
+    const values = this.valuesOfStored(view, measurementId, stored);
     if (!values.next()) return false;
     if (this.#sampleSeries.size >= SAMPLE_SERIES_MAX) this.#sampleSeries.clear();
     this.#sampleSeries.set(name, values.firstId);
@@ -236,10 +236,11 @@ export class SeriesIndex implements DerivedState {
 
   /** Returns a cursor over the values of a tag, as binary strings in byte order. */
   valuesOf(view: ReadView, measurementId: number, key: string): TagValueCursor {
-    return this.#valuesOf(view, measurementId, this.#storedName(measurementId, key));
+    return this.valuesOfStored(view, measurementId, this.#storedName(measurementId, key));
   }
 
-  #valuesOf(view: ReadView, measurementId: number, stored: string): TagValueCursor {
+  /** Works like valuesOf(), for the stored name of a tag. */
+  valuesOfStored(view: ReadView, measurementId: number, stored: string): TagValueCursor {
     const segments = readTagSegments(view, tagSegmentsPrefix(measurementId, stored));
     return new TagValueCursor(view, segments, readSeriesTombstones(view, measurementId).ids);
   }
