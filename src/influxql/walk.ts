@@ -43,3 +43,9 @@ export function someSubexpression(
     test(expression) || childExpressions(expression).some((part) => someSubexpression(part, test))
   );
 }
+
+export function countNodes(expression: Expression): number {
+  const nodes = [expression];
+  for (const node of nodes) for (const child of childExpressions(node)) nodes.push(child);
+  return nodes.length;
+}

@@ -55,7 +55,7 @@ export function createPointReader(
         () => new SeriesStreamFactory(metric.spec, scanning),
       );
       for (const points of factory.of(id, undefined)?.read(bounds) ?? []) {
-        if (!consume(serializePoints(points))) break;
+        if (points !== undefined && !consume(serializePoints(points))) break;
         if (pacer.isDue()) await pacer.pause();
       }
     },

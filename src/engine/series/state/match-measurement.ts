@@ -32,6 +32,7 @@ export function* matchMeasurement(
   const { operator, left, right } = condition;
   if (operator !== "AND" && operator !== "OR") return yield* compare(condition, measurement, state);
   const isLeft = yield* matchMeasurement(left, measurement, state);
+  yield;
   const isRight = yield* matchMeasurement(right, measurement, state);
   return operator === "AND" ? isLeft && isRight : isLeft || isRight;
 }

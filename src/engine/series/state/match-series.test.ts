@@ -31,6 +31,8 @@ test("findMatchingSeriesIds() finds exactly the series for which a condition hol
   for (const [text, ids] of cases) {
     assert.deepEqual([...findMatchingSeriesIds(parseCondition(text), place)], ids, text);
   }
+  const steps = findMatchingSeriesIdsPausable(parseCondition("h IN ('a', 'b') OR r = 'us'"), place);
+  assert.equal([...steps].length, 3, "It can pause between the lookups");
   const strict = { ...place, needsTag: true };
   assert.deepEqual([...findMatchingSeriesIds(parseCondition("h != 'a'"), strict)], [2]);
   for (const text of ["v > 3", "h = 3", "h < 'a'", "h"]) {

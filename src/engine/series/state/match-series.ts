@@ -49,8 +49,10 @@ export function* findMatchingSeriesIdsPausable(
     case "in": {
       const { operand, items, isNegated } = condition;
       const sets: SeriesIds[] = [];
-      for (const right of items)
+      for (const right of items) {
         sets.push(yield* findMatchingSeriesIdsPausable(comparison(operand, right), context));
+        yield;
+      }
       const found = unionIds(sets);
       return isNegated ? subtractIds(all(context), found) : found;
     }
@@ -76,6 +78,7 @@ function* matchBinary(
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
     const one = yield* findMatchingSeriesIdsPausable(left, context);
+    yield;
     const two = yield* findMatchingSeriesIdsPausable(right, context);
     return operator === "AND" ? intersectIds(one, two) : unionIds([one, two]);
   }

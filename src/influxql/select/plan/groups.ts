@@ -7,21 +7,23 @@ import { must } from "../../../base/assert.ts";
 import { compareKeys } from "../../../base/key.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Expression, Reference } from "../../ast.ts";
-import type { PointBatch, SeriesReadView } from "../../../models/series/columns/series-scan.ts";
+import type { SeriesReadView } from "../../../models/series/columns/series-scan.ts";
 import { POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { MeasurementReadSpec } from "../../shard-point-reader.ts";
 import type { SelectContext } from "../../result.ts";
 import type { FieldInfo, Tags } from "../../select-data-source.ts";
-import { someSubexpression } from "../../walk.ts";
+import { countNodes, someSubexpression } from "../../walk.ts";
 import type { MixedTypeColumn } from "./cast-column.ts";
 import { castPreservesValues } from "./cast-column.ts";
 import type { SourceColumns } from "./expand.ts";
+import { filterBatch, filterBatchInSteps, filterRowsPerStep } from "./filter-batch.ts";
+import type { StreamFilter } from "./filter-batch.ts";
 import type { RandomAccessList } from "./list.ts";
 import { LazyList } from "./list.ts";
 import type { PausableWork } from "./pacer.ts";
 import type { MeasurementInput, SubqueryOrJoinInput, SelectPlan, InputColumn } from "./plan.ts";
-import type { InputColumnBinding } from "./points.ts";
-import { QueryPointBatch, RowSubsetBatch, findTagValue } from "./points.ts";
+import type { InputColumnBinding, QueryPointBatch } from "./points.ts";
+import { findTagValue } from "./points.ts";
 import type { PointFilter, FilterInputColumn } from "./predicate.ts";
 import { compilePointFilter, isTagReference, evaluateTagComparisons } from "./predicate.ts";
 import { QueryError } from "../compile/query-error.ts";
@@ -33,10 +35,15 @@ import { windowContaining } from "../compile/windows.ts";
 
 /** The number of series processed between two chances to yield to the event loop. */
 const SERIES_PER_STEP = 64;
+/** A step has fewer series if it would evaluate more nodes of the condition than this. */
+const NODES_PER_STEP = 4096;
 /** The default number of series above which stream objects are created lazily. */
 const FEW_SERIES = 10_000;
 /** The estimated memory usage of a stream object, including its tags. */
 const STREAM_BYTES = 700;
+
+/** The next points of a stream, or undefined after work without a result, so the reader can pause. */
+export type StreamStep = QueryPointBatch | undefined;
 
 export interface PointStream {
   readonly tags: Tags;
@@ -51,7 +58,7 @@ export interface PointStream {
   readonly rowTies: readonly number[] | "streams" | undefined;
   /** The stored series that the stream reads. It is absent for the rows of a subquery. */
   readonly series?: SeriesReadPlan;
-  read(bounds: ScanTimeBounds): Iterable<QueryPointBatch> | AsyncIterable<QueryPointBatch>;
+  read(bounds: ScanTimeBounds): Iterable<StreamStep> | AsyncIterable<StreamStep>;
 }
 
 export interface SeriesReadPlan {
@@ -83,6 +90,7 @@ export interface GroupPlanningSettings {
 /** The members of an input: the series of a measurement, or the row groups of a subquery. */
 interface Members {
   readonly count: number;
+  readonly perStep: number;
   nameOf(member: number): string;
   tagsOf(member: number): Tags;
   /** Returns a member's stream, or undefined if the condition excludes all of its points. */
@@ -118,7 +126,7 @@ function* groupFew(
   for (const input of inputs) {
     context.memory.hold(input.count * STREAM_BYTES);
     for (let member = 0; member < input.count; member++) {
-      if (++seen % SERIES_PER_STEP === 0) yield;
+      if (++seen % input.perStep === 0) yield;
       const tags = input.tagsOf(member);
       const stream = input.streamOf(member, tags);
       if (stream === undefined) continue;
@@ -156,7 +164,7 @@ function* groupMany(
   let seen = 0;
   for (const [place, input] of inputs.entries()) {
     for (let member = 0; member < input.count; member++) {
-      if (++seen % SERIES_PER_STEP === 0) yield;
+      if (++seen % input.perStep === 0) yield;
       const tags = input.tagsOf(member);
       if (input.streamOf(member, tags) === undefined) continue;
       table.add(input.nameOf(member), tags);
@@ -204,6 +212,7 @@ function dimensionTags(dimensions: readonly string[], tags: Tags): Tags {
 
 const noMembers: Members = {
   count: 0,
+  perStep: SERIES_PER_STEP,
   nameOf: () => "",
   tagsOf: () => [],
   streamOf: () => undefined,
@@ -235,6 +244,7 @@ function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): Pausable
   }
   return {
     count: ids.length,
+    perStep: filters.seriesPerStep,
     nameOf: () => info.name,
     tagsOf: (member) => (needsTags ? context.data.tagsOf(info, ids[member] ?? 0) : []),
     streamOf: (member, tags) => streams.of(ids[member] ?? 0, tags),
@@ -253,6 +263,8 @@ interface Names {
  * uses no tags, all series share one filter.
  */
 class SeriesFilterCompiler {
+  readonly seriesPerStep: number;
+  readonly rowsPerStep: number;
   readonly needsTags: boolean;
   readonly isField: IsField;
   readonly #condition: Expression | undefined;
@@ -269,6 +281,9 @@ class SeriesFilterCompiler {
     this.#binding = binding;
     this.#columns = columns;
     this.isField = isField;
+    const nodes = condition === undefined ? 1 : countNodes(condition);
+    this.seriesPerStep = Math.min(SERIES_PER_STEP, Math.ceil(NODES_PER_STEP / nodes));
+    this.rowsPerStep = filterRowsPerStep(nodes);
     this.needsTags =
       condition !== undefined &&
       someSubexpression(
@@ -387,7 +402,11 @@ export class SeriesStream implements PointStream, SeriesReadPlan {
   readonly rowTies = undefined;
   readonly #factory: SeriesStreamFactory;
 
-  constructor(of: SeriesStreamFactory, id: number, { filter, tags }: Omit<Filtered, "binding">) {
+  constructor(
+    of: SeriesStreamFactory,
+    id: number,
+    { filter, tags }: Omit<StreamFilter, "binding">,
+  ) {
     this.#factory = of;
     this.id = id;
     this.tags = tags;
@@ -409,8 +428,8 @@ export class SeriesStream implements PointStream, SeriesReadPlan {
     isAscending,
     takesFew = false,
     isAgain,
-  }: ScanTimeBounds): Iterable<QueryPointBatch> {
-    const { source, reader } = this.#factory;
+  }: ScanTimeBounds): Iterable<StreamStep> {
+    const { source, reader, filters } = this.#factory;
     const { policyId, measurementId } = source;
     const range = { from, to, descending: !isAscending, takesFew };
     const location = { policyId, measurementId, seriesId: this.id };
@@ -418,32 +437,11 @@ export class SeriesStream implements PointStream, SeriesReadPlan {
     for (const batch of reader.view.scan(location, this.binding.fieldIds, range)) {
       if (!isCounted) reader.countPoints(batch.count);
       isCounted = false;
-      const points = filtered(batch, this);
-      if (points !== undefined) yield points;
+      yield batch.count > filters.rowsPerStep
+        ? yield* filterBatchInSteps(batch, this, filters.rowsPerStep)
+        : filterBatch(batch, this);
     }
   }
-}
-
-interface Filtered {
-  readonly binding: InputColumnBinding;
-  readonly filter: PointFilter | "all";
-  readonly tags: Tags;
-}
-
-function filtered(
-  batch: PointBatch,
-  { binding, filter, tags }: Filtered,
-): QueryPointBatch | undefined {
-  const points = new QueryPointBatch(batch, binding, tags);
-  if (filter === "all") return points;
-  const mask = filter(points);
-  let count = 0;
-  for (let i = 0; i < mask.length; i++) count += mask[i] ?? 0;
-  if (count === mask.length) return points;
-  if (count === 0) return undefined;
-  const rows = new Uint32Array(count);
-  for (let i = 0, at = 0; i < mask.length; i++) if (mask[i] === 1) rows[at++] = i;
-  return new QueryPointBatch(new RowSubsetBatch(batch, rows), binding, tags);
 }
 
 function* rowsOf(input: SubqueryOrJoinInput, { plan, settings }: Scope): PausableWork<Members> {
@@ -457,6 +455,7 @@ function* rowsOf(input: SubqueryOrJoinInput, { plan, settings }: Scope): Pausabl
   const slotOf = (name: string): number => settings.slots.findIndex((slot) => slot.name === name);
   return {
     count: groups.length,
+    perStep: filters.seriesPerStep,
     nameOf: (member) => must(groups.at(member)).name,
     tagsOf: (member) => must(groups.at(member)).tags,
     streamOf: (member, tags) => {
@@ -471,8 +470,9 @@ function* rowsOf(input: SubqueryOrJoinInput, { plan, settings }: Scope): Pausabl
         async *read(bounds) {
           for await (const batch of rows.batches(boundsOfRows(bounds, plan))) {
             settings.countPoints(batch.count);
-            const points = filtered(batch, { binding, filter, tags });
-            if (points !== undefined) yield points;
+            yield batch.count > filters.rowsPerStep
+              ? yield* filterBatchInSteps(batch, { binding, filter, tags }, filters.rowsPerStep)
+              : filterBatch(batch, { binding, filter, tags });
           }
         },
       };

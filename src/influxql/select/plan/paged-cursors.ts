@@ -11,7 +11,7 @@ import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-tim
 import type { ColumnType } from "../../column-type.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { CellValue } from "../../result.ts";
-import type { PointStream } from "./groups.ts";
+import type { PointStream, StreamStep } from "./groups.ts";
 import type { RandomAccessList } from "./list.ts";
 import type { InputColumnBinding } from "./points.ts";
 import { bindingForCopiedPoints, QueryPointBatch } from "./points.ts";
@@ -119,19 +119,27 @@ export class PagedStreamCursors implements StreamCursors {
   ): boolean | Promise<boolean> {
     const source = stream.read(bounds);
     const copy = new PageBuilder(this.#options, this.#length);
-    if (Symbol.iterator in source) {
-      for (const points of source) if (copy.isFullWith(points)) break;
-      return this.#put(streamIndex, copy);
+    if (!(Symbol.iterator in source)) return this.#readLater(streamIndex, source, copy);
+    const steps = source[Symbol.iterator]();
+    for (let step = steps.next(); step.done !== true; step = steps.next()) {
+      if (step.value === undefined) {
+        if (this.#options.pacer.isDue())
+          return this.#readLater(streamIndex, { [Symbol.iterator]: () => steps }, copy);
+      } else if (copy.isFullWith(step.value)) break;
     }
-    return this.#readLater(streamIndex, source, copy);
+    steps.return?.();
+    return this.#put(streamIndex, copy);
   }
 
   async #readLater(
     streamIndex: number,
-    source: AsyncIterable<QueryPointBatch>,
+    source: Iterable<StreamStep> | AsyncIterable<StreamStep>,
     copy: PageBuilder,
   ): Promise<boolean> {
+    const { pacer } = this.#options;
     for await (const points of source) {
+      if (pacer.isDue()) await pacer.pause();
+      if (points === undefined) continue;
       // Copy all rows of a subquery. They may share a time, so the stream cannot be resumed by
       // time.
       if (points.isRows) copy.addAll(points);

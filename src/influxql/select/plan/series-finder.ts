@@ -59,6 +59,7 @@ function* candidatesOf(
           options,
         );
         all = all && set ? unite(all, set) : undefined;
+        yield;
       }
       return all;
     }
@@ -76,6 +77,7 @@ function* candidatesOfBinary(
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
     const one = yield* candidatesOf(left, options);
+    yield;
     const two = yield* candidatesOf(right, options);
     if (operator === "OR") return one && two ? unite(one, two) : undefined;
     return one && two ? intersect(one, two) : (one ?? two);

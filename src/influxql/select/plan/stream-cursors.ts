@@ -1,12 +1,14 @@
 /** Cursors that track the current batch and row of each stream during a merge. */
 import type { CellValue } from "../../result.ts";
-import type { PointStream } from "./groups.ts";
+import type { PointStream, StreamStep } from "./groups.ts";
+import type { EventLoopPacer } from "./pacer.ts";
 import type { QueryPointBatch } from "./points.ts";
 import { hasValueAt } from "./points.ts";
 import type { StreamMergeHeap } from "./stream-heap.ts";
 import type { ScanTimeBounds } from "../compile/time-bounds.ts";
 
 export interface StreamCursorOptions {
+  readonly pacer: EventLoopPacer;
   readonly bounds: ScanTimeBounds;
   /**
    * A stored point is included only if it has a value in at least one of the input columns with
@@ -50,6 +52,7 @@ export function hasQueriedValue(
   return false;
 }
 
+/** Returns the next batch of a stream, or undefined at its end. */
 type Next = () => QueryPointBatch | undefined | Promise<QueryPointBatch | undefined>;
 
 /** Keeps every stream open with its current batch, which is fast but suits only few streams. */
@@ -57,20 +60,22 @@ export class UnpagedStreamCursors implements StreamCursors {
   readonly #heap: StreamMergeHeap;
   readonly #bounds: ScanTimeBounds;
   readonly #driving: readonly number[];
+  readonly #pacer: EventLoopPacer;
   readonly #step: 1 | -1;
   readonly #next: Next[] = [];
   readonly #points: QueryPointBatch[] = [];
   readonly #rows: number[] = [];
 
-  constructor(heap: StreamMergeHeap, { bounds, driving }: StreamCursorOptions) {
+  constructor(heap: StreamMergeHeap, { bounds, driving, pacer }: StreamCursorOptions) {
     this.#heap = heap;
     this.#bounds = bounds;
     this.#driving = driving;
+    this.#pacer = pacer;
     this.#step = bounds.isAscending ? 1 : -1;
   }
 
   open(streamIndex: number, stream: PointStream): boolean | Promise<boolean> {
-    this.#next[streamIndex] = reader(stream, this.#bounds);
+    this.#next[streamIndex] = reader(stream, this.#bounds, this.#pacer);
     return this.#nextBatch(streamIndex);
   }
 
@@ -135,18 +140,31 @@ export class UnpagedStreamCursors implements StreamCursors {
   }
 }
 
-function reader(stream: PointStream, bounds: ScanTimeBounds): Next {
+function reader(stream: PointStream, bounds: ScanTimeBounds, pacer: EventLoopPacer): Next {
   const source = stream.read(bounds);
-  if (Symbol.iterator in source) {
-    const iterator = source[Symbol.iterator]();
-    return () => {
-      const { done, value } = iterator.next();
-      return done === true ? undefined : value;
-    };
+  if (!(Symbol.iterator in source)) {
+    const steps = source[Symbol.asyncIterator]();
+    return () => nextBatchOf(steps, pacer);
   }
-  const iterator = source[Symbol.asyncIterator]();
-  return async () => {
-    const { done, value } = await iterator.next();
-    return done === true ? undefined : value;
+  const steps = source[Symbol.iterator]();
+  return () => {
+    do {
+      const { done, value } = steps.next();
+      if (done === true) return undefined;
+      if (value !== undefined) return value;
+    } while (!pacer.isDue());
+    return pacer.pause().then(() => nextBatchOf(steps, pacer));
   };
+}
+
+async function nextBatchOf(
+  steps: Iterator<StreamStep> | AsyncIterator<StreamStep>,
+  pacer: EventLoopPacer,
+): Promise<QueryPointBatch | undefined> {
+  for (;;) {
+    const { done, value } = await steps.next();
+    if (done === true) return undefined;
+    if (value !== undefined) return value;
+    if (pacer.isDue()) await pacer.pause();
+  }
 }

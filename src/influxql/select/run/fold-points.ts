@@ -30,6 +30,10 @@ export interface WindowAggregationScan {
   readonly leaves: ColumnAccumulator[];
 }
 
+type ScanPart = Pick<WindowAggregationScan, "buckets" | "leaves">;
+
+const LEAVES_PER_STEP = 16;
+
 interface FoldOptions {
   readonly pacer: EventLoopPacer;
   readonly tieSlots: readonly number[];
@@ -43,27 +47,39 @@ export async function accumulateStreams(
   const isInOrder = streams.length === 1 && scan.bounds.isAscending;
   if (scan.isByTime && !isInOrder) return foldByTime(streams, scan, options);
   const { pacer } = options;
+  const parts = divideScan(scan);
   for (const stream of streams) {
     const source = stream.read(scan.bounds);
     if (Symbol.iterator in source) {
       for (const points of source) {
-        accumulatePoints(points, scan);
-        if (pacer.isDue()) await pacer.pause();
+        for (const part of parts) {
+          if (points !== undefined) accumulatePoints(points, part);
+          if (pacer.isDue()) await pacer.pause();
+        }
       }
     } else {
       for await (const points of source) {
-        accumulatePoints(points, scan);
-        if (pacer.isDue()) await pacer.pause();
+        for (const part of parts) {
+          if (points !== undefined) accumulatePoints(points, part);
+          if (pacer.isDue()) await pacer.pause();
+        }
       }
     }
     if (pacer.isDue()) await pacer.pause();
   }
 }
 
-export function accumulatePoints(
-  points: QueryPointBatch,
-  { buckets, leaves }: Pick<WindowAggregationScan, "buckets" | "leaves">,
-): void {
+/** Divides the functions of a scan into parts that can each take a batch without a pause. */
+export function divideScan(scan: ScanPart): readonly ScanPart[] {
+  const { buckets, leaves } = scan;
+  if (leaves.length <= LEAVES_PER_STEP) return [scan];
+  const parts: ScanPart[] = [];
+  for (let at = 0; at < leaves.length; at += LEAVES_PER_STEP)
+    parts.push({ buckets, leaves: leaves.slice(at, at + LEAVES_PER_STEP) });
+  return parts;
+}
+
+export function accumulatePoints(points: QueryPointBatch, { buckets, leaves }: ScanPart): void {
   const slot = buckets.locate(points.startHour, points.firstOffset);
   if (points.lastOffset < buckets.endOffset) {
     foldWhole(points, slot, leaves);

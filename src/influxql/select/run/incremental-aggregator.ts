@@ -178,7 +178,8 @@ export class IncrementalAggregator {
     if (span.start >= span.end) return false;
     // Assume that a subquery has points, because checking would cost as much as running it.
     if (this.#settings.plan.inputs.some(({ kind }) => kind === "rows")) return true;
-    return (await firstTimeOfAnyStream(group.streams, this.#boundsOf(span))) !== undefined;
+    const { pacer } = this.#settings;
+    return (await firstTimeOfAnyStream(group.streams, this.#boundsOf(span), pacer)) !== undefined;
   }
 
   #aggregate(

@@ -36,7 +36,6 @@ const OPEN_BYTES = 10_000;
 const CLOSED_BYTES = 50;
 
 export interface PointMergeOptions extends StreamCursorOptions {
-  readonly pacer: EventLoopPacer;
   /**
    * The indexes of the string columns that order points with equal times. Remaining ties follow the
    * heap's order. If undefined, the order of the streams decides.
@@ -86,10 +85,12 @@ export async function forEachColumnValue(
 export async function firstTimeOfAnyStream(
   streams: RandomAccessList<PointStream>,
   bounds: ScanTimeBounds,
+  pacer: EventLoopPacer,
 ): Promise<bigint | undefined> {
   for (const stream of streams) {
     for await (const points of stream.read({ ...bounds, takesFew: true })) {
-      return windowOffsetToEpochNs(points.startHour, points.firstOffset);
+      if (points !== undefined) return windowOffsetToEpochNs(points.startHour, points.firstOffset);
+      if (pacer.isDue()) await pacer.pause();
     }
   }
   return undefined;

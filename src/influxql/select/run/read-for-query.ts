@@ -18,11 +18,12 @@ import type {
   PushedDownAggregateCall,
 } from "../../shard-point-reader.ts";
 import { SeriesStreamFactory } from "../plan/groups.ts";
+import type { StreamStep } from "../plan/groups.ts";
 import type { PacingContext, EventLoopPacer } from "../plan/pacer.ts";
 import type { QueryPointBatch } from "../plan/points.ts";
 import type { AggregateResult } from "./accumulators.ts";
 import { TimeBuckets } from "./buckets.ts";
-import { accumulatePoints } from "./fold-points.ts";
+import { accumulatePoints, divideScan } from "./fold-points.ts";
 import type { ColumnAccumulator } from "./fold-points.ts";
 import { makeAccumulator } from "./make-accumulator.ts";
 import type { ScanTimeBounds } from "../compile/time-bounds.ts";
@@ -46,6 +47,8 @@ export async function scanSeries(
     let left = 0;
     let next: bigint | undefined;
     for (const points of reader.read(requested, bounds)) {
+      if (pacer.isDue()) await pacer.pause();
+      if (points === undefined) continue;
       const count = Math.min(points.count, remainingPoints);
       const first = bounds.isAscending ? 0 : points.count - count;
       left = points.count - count;
@@ -56,7 +59,6 @@ export async function scanSeries(
         next = bounds.isAscending ? points.time(count - 1) + 1n : points.time(first) - 1n;
         break;
       }
-      if (pacer.isDue()) await pacer.pause();
     }
     const { batches, points } = reader.takeCount();
     pages.push({ sent, next, batches, points: points - left });
@@ -74,15 +76,19 @@ export async function computePartialAggregates(
   const leaves = request.calls.map((shared) => leafOf(shared, request, memory));
   const choosing = leaves.filter(({ shared }) => shared?.sends === "points");
   const saving = leaves.filter((leaf) => !choosing.includes(leaf));
+  const parts = divideScan({ buckets, leaves });
   const results: PartialAggregate[] = [];
   for (const group of request.groups) {
     const origins = new WeakMap<QueryPointBatch, Origin>();
     let order = 0;
     for (const [place, asked] of group.entries()) {
       for (const points of reader.read(asked, request.buckets.bounds)) {
-        if (choosing.length > 0) origins.set(points, { place, order: order++, rows: new Set() });
-        accumulatePoints(points, { buckets, leaves });
-        if (pacer.isDue()) await pacer.pause();
+        if (points !== undefined && choosing.length > 0)
+          origins.set(points, { place, order: order++, rows: new Set() });
+        for (const part of parts) {
+          if (points !== undefined) accumulatePoints(points, part);
+          if (pacer.isDue()) await pacer.pause();
+        }
       }
       if (pacer.isDue()) await pacer.pause();
     }
@@ -174,7 +180,7 @@ class CountingReader {
     this.#streams = sources.map((source) => new SeriesStreamFactory(source, { view, countPoints }));
   }
 
-  read([source, id, tags]: RequestedSeries, bounds: ScanTimeBounds): Iterable<QueryPointBatch> {
+  read([source, id, tags]: RequestedSeries, bounds: ScanTimeBounds): Iterable<StreamStep> {
     return this.#streams[source]?.of(id, tags)?.read(bounds) ?? [];
   }
 

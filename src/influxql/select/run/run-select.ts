@@ -268,7 +268,8 @@ export class SelectExecution {
     if (plan.calls.some((call) => call.args[0]?.kind === "call")) return;
     const all = this.#bounds;
     const first = all.isAscending
-      ? (plan.compiled.range.from ?? (await firstTimeOfAnyStream(group.streams, all)))
+      ? (plan.compiled.range.from ??
+        (await firstTimeOfAnyStream(group.streams, all, this.#settings.pacer)))
       : all.to;
     if (first === undefined) return;
     const length = interval.ns * BigInt(wanted);
