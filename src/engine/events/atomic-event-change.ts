@@ -104,7 +104,7 @@ export class AtomicEventChange implements CommitPreparation {
 
   /**
    * Applies a large change from its draft, or without it if that is not useful, usually because
-   * others have changed the same events. If the change is small or fails, it
+   * others have changed the same events. If the change is small, or fails without a draft, it
    * returns undefined and changes nothing.
    */
   *applyInSteps(tx: Transaction, omitsRows = false): Steps<number | undefined> {
@@ -117,29 +117,23 @@ export class AtomicEventChange implements CommitPreparation {
       isMostlyKnown &&
       this.#prepared !== undefined &&
       changes.preparer.isUseful(tx, this.#prepared);
+    if (isUseful) {
+      const count = yield* this.applyDraft(tx, omitsRows);
+      if (count !== undefined) return count;
+      // The commit may run several times, and should not try a refused draft again.
+      this.release();
+    }
     const result = { count: 0 };
-    const isApplied = yield* tryToApply(
-      tx,
-      { bytesMax: Infinity },
-      this.#changeInSteps(tx, result, isUseful ? this.applyDraft(tx, omitsRows) : undefined),
-    );
-    return isApplied ? result.count : undefined;
+    const steps = this.#changeInSteps(tx, result);
+    return (yield* tryToApply(tx, { bytesMax: Infinity }, steps)) ? result.count : undefined;
   }
 
-  *#changeInSteps(
-    tx: Transaction,
-    result: { count: number },
-    draftSteps: Steps<number | undefined> | undefined,
-  ): Steps<boolean> {
+  *#changeInSteps(tx: Transaction, result: { count: number }): Steps<boolean> {
     const { at } = this.#request;
     const change =
       at === undefined ? ({ kind: "cancel" } as const) : createRescheduleChange(at, tx.now);
     this.#model.catalog.findOpen(this.#selector.topic);
-    const drafted = draftSteps && (yield* draftSteps);
-    // The commit may run several times, and should not try a refused draft again.
-    if (draftSteps !== undefined && drafted === undefined) this.release();
-    result.count =
-      drafted ?? (yield* this.#model.changes.changeInSteps(tx, this.#selector, change));
+    result.count = yield* this.#model.changes.changeInSteps(tx, this.#selector, change);
     return true;
   }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { spyOnAppliedDrafts } from "../../../test/support/applied-drafts.ts";
+import { CronosError } from "../../base/errors.ts";
 import { open } from "../open/open.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
@@ -120,3 +121,22 @@ for (const options of [
     assert.deepEqual(await pendingOf("t"), await pendingOf("u"));
   });
 }
+
+test("a drafted reschedule that a quota refuses is not repeated", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  await db.events.publishBatch(
+    Array.from({ length: 1600 }, (_, n) => ({ topic: "t", id: String(n), payload: "x" })),
+  );
+  let refusals = 0;
+  db.shardParts.topics.model.onStored = () => {
+    refusals++;
+    throw new CronosError("LIMIT_EXCEEDED", "Too many pending events");
+  };
+  const at = db.clock.now() + 60_000;
+  await assert.rejects(
+    db.transactAsync((tx) => tx.events.reschedule({ topic: "t", prefix: "" }, at)),
+    { code: "LIMIT_EXCEEDED" },
+  );
+  assert.equal(refusals, 1);
+});
