@@ -3,7 +3,7 @@
  * field are combined first, so that a filter finds all of its fields in one pass.
  */
 import { unreachable } from "../../base/assert.ts";
-import { endOfValue, readDocument } from "../../bson/read.ts";
+import { readDocument } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
@@ -15,6 +15,7 @@ import {
   compileNearDistance,
   compileTextScore,
 } from "./document-rank.ts";
+import { indexOfPassingElement } from "./element-search.ts";
 import { compileFieldsTest } from "./field-test.ts";
 import type { Filter } from "./filter.ts";
 import type { FilterNode } from "./filter-node.ts";
@@ -23,7 +24,7 @@ import { isNearCondition, compileNearTest } from "./geo/near-distance.ts";
 import { compileMembershipTest } from "./in-test.ts";
 import { isTruthy, operatorError } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
-import { compilePathTest, afterElements } from "./path-test.ts";
+import { compilePathTest } from "./path-test.ts";
 import type { MatchPosition } from "./path-test.ts";
 import {
   compileBitsTest,
@@ -34,14 +35,7 @@ import {
 import { compileRegexTest } from "./regex-test.ts";
 import { compileSchemaTest } from "./schema/schema-test.ts";
 import { compileTextSearch } from "./text/text-search.ts";
-import {
-  offsetAfterName,
-  allOf,
-  matchAlways,
-  anyOf,
-  MISSING_TYPE,
-  matchNever,
-} from "./value-test.ts";
+import { allOf, matchAlways, anyOf, MISSING_TYPE, matchNever } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
 import { compileWhereScript } from "./where/compile-script.ts";
 
@@ -232,17 +226,9 @@ class FilterCompiler {
     const matchPosition = this.#matchPosition;
     return (bytes, type, at) => {
       if (type !== bsonTypes.array) return false;
-      let next = at + 4;
-      for (let each = 0; ; each++) {
-        const element = bytes[next] as number;
-        if (element === 0) return afterElements(each, false);
-        const valueAt = offsetAfterName(bytes, next + 1);
-        if (test(bytes, element, valueAt)) {
-          matchPosition.position = each;
-          return afterElements(each, true);
-        }
-        next = endOfValue(bytes, element, valueAt);
-      }
+      const position = indexOfPassingElement(bytes, at, test);
+      if (position >= 0) matchPosition.position = position;
+      return position >= 0;
     };
   }
 

@@ -69,7 +69,7 @@ function nestedTest({ inDocument, inArray }: RemainingPathTests, test: ValueTest
  * Counts the work on an array, which each condition reads again, and returns `result`. Counting
  * inside the loop would double its time.
  */
-export function afterElements(count: number, result: boolean): boolean {
+export function afterElements<T>(count: number, result: T): T {
   countCpuWork(count / 2);
   return result;
 }
