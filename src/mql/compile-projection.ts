@@ -8,6 +8,7 @@ import type { BsonDocument, BsonValue } from "../bson/types.ts";
 import { compileExpression } from "./expression/compile-expression.ts";
 import type { Expression } from "./expression/expression.ts";
 import { compileFilter } from "./filter/compile-filter.ts";
+import { countConditions } from "./filter/filter-node.ts";
 import { createMetadataGetter } from "./meta-operator.ts";
 import type { MetaOperatorContext } from "./meta-operator.ts";
 import { toEncodedDocument, topLevelValue } from "./mql-document.ts";
@@ -27,6 +28,9 @@ import { parseProjection } from "./projection-spec.ts";
 import type { ProjectionEntry, ProjectionSpec } from "./projection-spec.ts";
 import type { Projection } from "./projection.ts";
 import { formatValueForError } from "./format-value-for-error.ts";
+
+/** Testing this many conditions costs about as much as decoding the array. */
+const QUICK_CONDITIONS_MAX = 8;
 
 /**
  * Returns undefined for an empty projection. The positional operator "$" refers to the element that
@@ -50,16 +54,17 @@ interface ArrayChange {
 }
 
 class FindProjection implements Projection {
-  readonly hasExpressions: boolean;
+  readonly mayBeSlow: boolean;
   readonly #context: MetaOperatorContext;
   readonly #steps: readonly ((document: MqlDocument) => MqlDocument)[];
   readonly #changes: readonly ArrayChange[];
   /** The current input document. Computed fields read it in its unprojected form. */
   #original: Buffer = Buffer.alloc(0);
+  /** The number of conditions that $elemMatch and "$" test on the elements of arrays. */
+  #conditions = 0;
 
   constructor({ type, parts }: ProjectionSpec, context: MetaOperatorContext) {
     this.#context = context;
-    this.hasExpressions = parts.some(({ kind }) => kind === "expression");
     const listed = newProjectionNode();
     const computed = newProjectionNode();
     const isInclusion = type === "inclusion";
@@ -84,6 +89,10 @@ class FindProjection implements Projection {
     this.#changes = parts
       .map((part) => this.#arrayChange(part))
       .filter((each) => each !== undefined);
+    if (context.filter && parts.some(({ kind }) => kind === "position"))
+      this.#conditions += countConditions(context.filter.node);
+    this.mayBeSlow =
+      this.#conditions > QUICK_CONDITIONS_MAX || parts.some(({ kind }) => kind === "expression");
   }
 
   apply(document: Buffer): Buffer {
@@ -110,6 +119,7 @@ class FindProjection implements Projection {
       }
       case "element": {
         const filter = compileFilter(part.filter, this.#context);
+        this.#conditions += countConditions(filter.node);
         const [name = ""] = part.path;
         return this.#ofOriginal((document) => {
           const index = filter.matches(document) ? filter.positionIn(document) : undefined;

@@ -131,7 +131,7 @@ function findWithFilter(
   const projection = hasProjection
     ? compileProjection(spec, { ...environment, filter: selection.filter })
     : undefined;
-  const few = projection?.hasExpressions === true ? undefined : findFew(context, request, compiled);
+  const few = projection?.mayBeSlow === true ? undefined : findFew(context, request, compiled);
   if (few !== undefined) {
     deps.use?.recordReturned(few.length);
     return new InMemoryCursor(projection ? few.map((document) => projection.apply(document)) : few);
@@ -188,7 +188,7 @@ function findDirectly(
   const projection = spec && spec.size > 0 ? projectionOf(deps, bucket, request) : undefined;
   // Use the general cursor if the projection has expressions, because `SingleRangeCursor` cannot
   // yield to the event loop while it evaluates them.
-  if (projection?.hasExpressions === true) return undefined;
+  if (projection?.mayBeSlow === true) return undefined;
   const { shard, clock, use } = deps;
   const isUnchanged = unchangedSince(shard, context);
   return new SingleRangeCursor({

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
+import { compileProjection } from "../compile-projection.ts";
 import {
   computeYieldingIfSlow,
   UNYIELDING_WORK_UNITS_MAX,
@@ -54,4 +55,16 @@ test("many conditions on a long array pause within the document", () => {
 test("the position of a match survives pauses", () => {
   const filter = compile({ b: { $elemMatch: { $or: list(100, (n) => ({ n: 1_900 + n })) } } });
   assert.equal(withPauses(filter.positionIn), 1_900);
+});
+
+test("a projection with many conditions asks for pauses, and has the same result with them", () => {
+  const wide = { b: { $elemMatch: { $or: list(100, (n) => ({ n: 1_900 + n })) } } };
+  for (const spec of [wide, { "b.$": 1 }]) {
+    const projection = compileProjection(documentOf(spec), { now: 0, filter: compile(wide) });
+    assert.equal(projection?.mayBeSlow, true);
+    assert.deepEqual(
+      withPauses((each) => projection.apply(each)),
+      encodeObject({ b: [{ n: 1_900 }] }),
+    );
+  }
 });

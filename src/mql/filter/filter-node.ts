@@ -54,3 +54,9 @@ export function hasExpressionOrScript(node: FilterNode): boolean {
   if ("filters" in node) return node.filters.some(hasExpressionOrScript);
   return node.kind === "expression" || node.kind === "script";
 }
+
+export function countConditions(node: FilterNode): number {
+  if ("filters" in node) return node.filters.reduce((sum, each) => sum + countConditions(each), 0);
+  if ("filter" in node) return countConditions(node.filter);
+  return node.kind === "in" ? 1 + node.regexes.length : 1;
+}
