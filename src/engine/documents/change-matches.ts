@@ -81,14 +81,13 @@ export function changeTogether(
     prepared.update?.hasExpressions || prepared.validator?.hasExpressions
       ? withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch))
       : found.map((document) => batch?.find(document) ?? { document });
-  if (batch?.covers(matches) === true)
+  if (batch?.covers(matches) || batch?.isContended(matches) || !preparer.mayPause)
     return changeMatches(deps, tx, { ...target, matches, batch });
-  if (!preparer.mayPause) return changeMatches(deps, tx, { ...target, matches });
   const onSlow = (): never => preparer.prepareBatch(bucket, prepared, matches);
   const large = found.filter((document) => preparer.accepts(prepared, document));
   if (large.length > 0 && (prepared.validator || preparer.mayBeSlow(bucket, prepared, large)))
     onSlow();
-  return changeMatches(deps, tx, { ...target, matches, onSlow });
+  return changeMatches(deps, tx, { ...target, matches, batch, onSlow });
 }
 
 /**
@@ -120,8 +119,8 @@ interface MatchedBatch {
   readonly mayStop?: boolean;
   /** Aborts the operation if the remaining matches would take long. */
   readonly onSlow?: (() => never) | undefined;
-  /** The preparation of exactly these matches. */
-  readonly batch?: PreparedBatch;
+  /** The preparation of these matches, or of earlier versions. */
+  readonly batch?: PreparedBatch | undefined;
 }
 
 export function changeMatches(
@@ -134,9 +133,10 @@ export function changeMatches(
   const { namespace, skipsValidator, keyChange } = modification;
   const notes = buckets.write(tx, { namespace, bucket, skipsValidator, keyChange }, (writer) => {
     const written: (() => void)[] = [];
-    part.batch?.applyDraft(tx, writer);
+    if (part.batch?.covers(matches)) part.batch.applyDraft(tx, writer);
     for (const { document, applied } of matches) {
       const changed = applied === undefined ? prepared.update?.apply(document) : applied.changed;
+      part.batch?.lendKeys(document, changed?.document);
       written.push(prepared.change(writer, document, changed));
       // An update takes time even if it changes nothing, which `isFull` would miss.
       if (written.length === matches.length || (part.mayStop === true && writer.load >= 1)) break;

@@ -76,6 +76,26 @@ test("an update with a slow schema is prepared, and stays atomic", async (t) => 
   assert.deepEqual(loads.map(Math.floor), [0]);
 });
 
+test("a preparation is not repeated if others change all documents, and its keys serve where they can", async (t) => {
+  const { bucket, update, checkRows } = await fixture(t, "shapes");
+  const { prepare } = PreparedBatch.prototype;
+  const writes: Promise<unknown>[] = [];
+  function* disturbed(this: PreparedBatch, ...args: Parameters<typeof prepare>) {
+    yield* prepare.apply(this, args);
+    writes.push(
+      update({}, { $inc: { views: 1 } }, true),
+      update({ _id: 3 }, { $set: { spare: [1, 1] } }),
+    );
+  }
+  t.mock.method(PreparedBatch.prototype, "prepare", disturbed);
+  const loads = recordWriterLoads(t);
+  await bucket.updateMany({}, intoIndex);
+  await Promise.all(writes);
+  assert.deepEqual(loads.map(Math.floor), [0, 0, 0]);
+  assert.equal(await bucket.count({ views: 1, a: { $exists: true } }), COUNT);
+  checkRows();
+});
+
 test("inserts and transactions write shapes in short steps", async (t) => {
   const { engine, documents, bucket, insert } = await fixture(t, "shapes");
   const loads = recordWriterLoads(t);

@@ -4,6 +4,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -57,6 +58,7 @@ export class PreparedBatch {
       if (bytes < RESULT_BYTES_MAX) {
         if (update && !match.applied) match = yield* withResult(match, update, validator);
         const after = match.applied?.changed?.document;
+        earlier?.lendKeys(match.document, after);
         if (!update || after) yield* this.#prepareEntries(match.document, after);
         bytes += after?.length ?? 0;
       }
@@ -95,10 +97,29 @@ export class PreparedBatch {
     return match?.document.equals(document) === true ? match : undefined;
   }
 
+  /** Passes the prepared keys on to a newer version of a document, where its indexed fields are the same. */
+  lendKeys(before: Buffer, after: Buffer | undefined): void {
+    const match = this.#matches.get(documentIdKey(before));
+    if (match === undefined || match.document === before) return;
+    const earlier = { before: match.document, after: match.applied?.changed?.document };
+    for (const rules of compiledRulesOfBucket(this.bucket).withEntries)
+      rules.reuse(earlier, { before, after });
+  }
+
+  /** Whether others have changed so many of the matches that another preparation would be wasted too. */
+  isContended(matches: readonly MatchedDocument[]): boolean {
+    return this.#countPrepared(matches) < matches.length / 2;
+  }
+
+  #countPrepared(matches: readonly MatchedDocument[]): number {
+    const own = new Set(this.#matches.values());
+    return matches.filter((match) => own.has(match)).length;
+  }
+
   /** Whether exactly these matches, as find() has returned them, are prepared. */
   covers(matches: readonly MatchedDocument[]): boolean {
-    const own = new Set(this.#matches.values());
-    return matches.length === own.size && matches.every((match) => own.has(match));
+    const { size } = this.#matches;
+    return matches.length === size && this.#countPrepared(matches) === size;
   }
 
   /** Writes the entries if they have a valid draft. `writer` must then write all the matches. */
