@@ -171,6 +171,25 @@ for (const end of ["is durable", "fails", "takes too long"]) {
   });
 }
 
+test("requests get short turns while an urgent write is overdue, but not for long", async () => {
+  const { scheduler, spend, now } = setUp();
+  const hasShortTurnAfter = async (ms: number): Promise<boolean> => {
+    await nextTurn();
+    spend("waiting", ms);
+    assert.equal(scheduler.admit(workOf("GET")), undefined);
+    spend("GET", 2);
+    return scheduler.areRequestsOver(now());
+  };
+  const timers = { after: () => assert.fail() };
+  let end = () => {};
+  scheduler.expedite(new Promise((resolve) => (end = resolve)), timers);
+  assert.deepEqual([await hasShortTurnAfter(5), await hasShortTurnAfter(20)], [false, true]);
+  end();
+  assert.equal(await hasShortTurnAfter(0), false);
+  scheduler.expedite(new Promise(() => {}), timers);
+  assert.deepEqual([await hasShortTurnAfter(30), await hasShortTurnAfter(200)], [true, false]);
+});
+
 test("work that continues after I/O can be named, and a request keeps its name", async () => {
   const { scheduler, spend } = setUp();
   const names: string[] = [];

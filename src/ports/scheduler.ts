@@ -20,6 +20,11 @@ import { ProcessorStopwatch } from "./processor-stopwatch.ts";
 /** How long any long work may run before it awaits nextSlice() or nextUpkeepSlice(). */
 export const TIME_SLICE_MS = 4;
 const REQUESTS_MS = 10;
+/**
+ * A write that begins a log file needs a dozen turns. So while an urgent write has an age in this
+ * range, requests get short turns. An older write waits for the disk or the network, not for turns.
+ */
+const OVERDUE_WRITE = { fromMs: 20, toMs: 150, requestsMs: 1 };
 /** Work that holds the thread for longer than this is reported. */
 export const STALL_MS = 100;
 /** The first slices of a request go first, so that light queries overtake heavy ones. */
@@ -112,6 +117,8 @@ export class Scheduler {
   #freeUntil = 0;
   /** The newest write that due events wait for, until it has settled. */
   #urgentWrite: UrgentWrite | undefined;
+  /** When the urgent write that is being timed began. Newer ones are not timed until it has settled. */
+  #urgentSince: number | undefined;
   /** Until when slices may wait for an urgent write, because of the last long slice. */
   #yieldsUntil = 0;
   /** It is set while slices wait for an urgent write. */
@@ -134,7 +141,13 @@ export class Scheduler {
 
   /** Whether requests have used up this turn, so that a pipeline must be admitted again. */
   areRequestsOver(now: number): boolean {
-    return this.#mustRequestsWait() || now - (this.#requestsSince ?? now) >= REQUESTS_MS;
+    return this.#mustRequestsWait() || now - (this.#requestsSince ?? now) >= this.#requestsMs(now);
+  }
+
+  #requestsMs(now: number): number {
+    const age = now - (this.#urgentSince ?? now);
+    const isOverdue = age >= OVERDUE_WRITE.fromMs && age < OVERDUE_WRITE.toMs;
+    return isOverdue ? OVERDUE_WRITE.requestsMs : REQUESTS_MS;
   }
 
   /** While requests are held, none begins. Urgent work and running requests continue. */
@@ -157,7 +170,10 @@ export class Scheduler {
    * a new file, and must not wait for a long slice in each of them.
    */
   expedite(written: Promise<void>, timers: UrgentWrite["timers"]): void {
+    const isTimed = this.#urgentSince === undefined;
+    if (isTimed) this.#urgentSince = this.#clock.monotonic();
     const end = (): void => {
+      if (isTimed) this.#urgentSince = undefined;
       if (this.#urgentWrite === write) this.#urgentWrite = undefined;
     };
     const write = { ended: written.then(end, end), timers };
