@@ -1,11 +1,11 @@
 /**
  * Fastify joins the chunks of a body when it ends, which takes about a millisecond for each megabyte.
- * So that many large bodies do not end in one turn of the event loop, each waits like a request.
+ * So that a turn of the event loop has only one such step, each large body waits for a time slice.
  */
 import { PassThrough } from "node:stream";
 import type { Readable } from "node:stream";
 import type { FastifyRequest } from "fastify";
-import { waitForTurn } from "./open-request.ts";
+import { waitForSlice } from "./open-request.ts";
 
 const SMALL_BODY_BYTES = 1024 * 1024;
 
@@ -17,7 +17,7 @@ export function endingInTurn(request: FastifyRequest, body: Readable, bytesMax: 
   // Nothing listens for errors if the request is answered without reading its body.
   delayed.on("error", () => {});
   body.on("error", (error) => delayed.destroy(error));
-  body.on("end", () => void Promise.resolve(waitForTurn(request)).then(() => delayed.end()));
+  body.on("end", () => void Promise.resolve(waitForSlice(request)).then(() => delayed.end()));
   // The body stays unread until Fastify reads it.
   delayed.once("resume", () => body.pipe(delayed, { end: false }));
   return delayed;

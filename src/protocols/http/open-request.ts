@@ -58,6 +58,11 @@ export function waitForTurn(request: FastifyRequest, isUrgent = false): Promise<
   return listed.get(request)?.takeTurn(isUrgent);
 }
 
+/** Returns a promise to await before a long step of a request that has not had its turn yet. */
+export function waitForSlice(request: FastifyRequest): Promise<void> | undefined {
+  return listed.get(request)?.takeSlice();
+}
+
 class OpenRequest implements Client {
   readonly id: number;
   readonly protocol = "http";
@@ -124,6 +129,11 @@ class OpenRequest implements Client {
     const scheduler = schedulerOf(this.#options.clock);
     const work = new ClientWork(this);
     return isUrgent ? void scheduler.enter(work) : scheduler.admit(work);
+  }
+
+  async takeSlice(): Promise<void> {
+    await this.takeTurn(false);
+    await schedulerOf(this.#options.clock).nextSlice();
   }
 
   end(): void {
