@@ -23,6 +23,10 @@ export const slicedCallLimits = { ms: 50, stepsMin: 4, stepsMax: 2_000, sliceSte
 
 /** A step that is faster, and writes nothing, belongs to a call that was applied with its group. */
 const WORKING_STEP_MS = 0.1;
+/** So many calls predict the time of the others; fewer do beside another sliced commit. */
+const SAMPLE_CALLS = { alone: 64, besideOther: 16 };
+/** The first calls are slower than the others, so a prediction must exceed the limit by this factor. */
+const PREDICTION_MARGIN = 6;
 
 /** It must leave no scan open and no shared buffer filled when it yields. */
 export type SlicedCall<T = void> = (tx: Transaction) => Steps<T>;
@@ -111,8 +115,17 @@ export class SlicedCalls<T = void> {
     spent.longestMs = Math.max(spent.longestMs, ms);
     // Commits that have waited for a sliced one begin in the same turn, so they must give up sooner.
     const isEarly = this.#options.model.sliced.ended !== undefined && at * 20 < this.length;
-    const isSlow = spent.ms - spent.longestMs >= slicedCallLimits.ms / (isEarly ? 5 : 1);
+    const isSlow =
+      spent.ms - spent.longestMs >= slicedCallLimits.ms / (isEarly ? 5 : 1) || this.#willBeSlow(at);
     return ++spent.steps >= (isSlow ? slicedCallLimits.stepsMin : slicedCallLimits.stepsMax);
+  }
+
+  #willBeSlow(at: number): boolean {
+    const { steps, ms, longestMs } = this.#spent;
+    const isAlone = this.#options.model.sliced.ended === undefined;
+    // A group does the work of its later calls too, so it predicts nothing.
+    if (steps < at || at < (isAlone ? SAMPLE_CALLS.alone : SAMPLE_CALLS.besideOther)) return false;
+    return ((ms - longestMs) / at) * this.length >= PREDICTION_MARGIN * slicedCallLimits.ms;
   }
 
   #startAgain(): void {
