@@ -23,12 +23,21 @@ export function runSlice<T>(
   return step;
 }
 
+/** Something that must know about the pauses of its work, such as a transaction with time limits. */
+export interface PauseOwner {
+  pause(nextSlice: () => Promise<void>): Promise<void>;
+}
+
 /** Runs all steps, with pauses. The steps must not read the store, whose views do not last. */
-export async function runInSlices<T>(steps: Steps<T>, clock: SchedulerClock): Promise<T> {
+export async function runInSlices<T>(
+  steps: Steps<T>,
+  clock: SchedulerClock,
+  owner?: PauseOwner,
+): Promise<T> {
   const nextSlice = schedulerOf(clock).join();
   for (;;) {
     const step = runSlice(steps, clock);
     if (step.done === true) return step.value;
-    await nextSlice();
+    await (owner?.pause(nextSlice) ?? nextSlice());
   }
 }

@@ -4,6 +4,8 @@ export interface CommitPreparation {
   readonly isNeeded: boolean;
   /** Whether prepare() waits for no other writer, so that a cross-shard commit may run it. */
   readonly mayHoldLocks?: boolean;
+  /** Whether it waits only with InteractiveTransaction.pause(), so that an exclusive commit may run it. */
+  readonly keepsPriority?: boolean;
   prepare(): Promise<void>;
   /** Called when the write has been applied, or never will be. */
   release(): void;

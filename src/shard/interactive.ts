@@ -94,6 +94,8 @@ export class InteractiveTransaction implements Transaction {
   overtakesStartingRetries = false;
   /** Completes a write that has paused. It is called before any other use of the transaction. */
   completePausedWrite: (() => void) | undefined;
+  /** Called at each pause of a long call, so that other shards keep the transaction alive. */
+  onPause: (() => void) | undefined;
   readonly #stagedWritesMin: number;
   /** Who has begun the transaction, for the report of a long commit. */
   clientAddress: string | undefined;
@@ -159,9 +161,11 @@ export class InteractiveTransaction implements Transaction {
     return this.#priority !== undefined && this.#host.turns.exclusive === this.#priority;
   }
 
-  /** Pauses would use up the time limit of an exclusive transaction. */
-  get mayPause(): boolean {
-    return this.hasProtectedPauses || !this.holdsWrites;
+  /** Waits between two time slices of a long call, which counts toward none of the time limits. */
+  pause(nextSlice: () => Promise<void>): Promise<void> {
+    this.#idle.reset();
+    this.onPause?.();
+    return this.#priority === undefined ? nextSlice() : this.#host.turns.nextSlice(this.#priority);
   }
 
   /**
@@ -178,6 +182,12 @@ export class InteractiveTransaction implements Transaction {
     const { turns } = this.#host;
     if (this.#reads.isTooOld) await this.#reads.catchUp();
     while (turns.exclusive !== undefined && !this.holdsWrites) await turns.exclusive.ended;
+  }
+
+  /** Resets the idle timeouts. Unlike a call, it lets a paused write continue in slices. */
+  keepAlive(): void {
+    this.#idle.reset();
+    this.keepPriority();
   }
 
   /** Keeps the retry priority from expiring as idle. */
@@ -534,11 +544,10 @@ export class InteractiveTransaction implements Transaction {
         return this.#host.commitPosition();
       });
     };
-    const { stager } = this.#host;
-    const stage = () => (this.#isStaged() ? stager.run(this.#rows.stage(), finish) : finish());
+    const stage = () => (this.#isStaged() ? this.#stage(finish) : finish());
     try {
-      const prepared = this.holdsWrites ? undefined : this.#hooks.prepare(through !== undefined);
-      return await (prepared === undefined ? stage() : stager.after(prepared, stage));
+      const prepared = this.#hooks.prepare(through !== undefined, this.holdsWrites);
+      return await (prepared === undefined ? stage() : this.#host.stager.after(prepared, stage));
     } catch (error) {
       if (isCronosError(error, "CONFLICT")) {
         const reads = this.#reads.toKeySet();
@@ -599,7 +608,19 @@ export class InteractiveTransaction implements Transaction {
   }
 
   #isStaged(): boolean {
-    return this.#rows.writeCount >= this.#stagedWritesMin && this.mayPause;
+    return this.#rows.writeCount >= this.#stagedWritesMin;
+  }
+
+  /** Staging waits only for time slices and flushes, so the priority is kept until it has ended. */
+  #stage<T>(finish: (staged: StagedWrites) => Promise<T>): Promise<T> {
+    const { stager, turns, clock } = this.#host;
+    const since = clock.monotonic();
+    const resume = turns.suspend(this.#priority);
+    const apply = (staged: StagedWrites): Promise<T> => {
+      resume?.(clock.monotonic() - since);
+      return finish(staged);
+    };
+    return stager.run(this.#rows.stage(), apply, this);
   }
 
   #apply(tx: Transaction, staged: StagedWrites | undefined): void {
@@ -623,8 +644,7 @@ export class InteractiveTransaction implements Transaction {
   #use(): void {
     this.completePausedWrite?.();
     if (this.#ended !== undefined) throw this.#ended;
-    this.#idle.reset();
-    this.keepPriority();
+    this.keepAlive();
   }
 
   #release(): void {

@@ -17,6 +17,7 @@
  */
 import type { Key } from "../base/key.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 import type { KeyRange } from "./commit-history.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
@@ -190,6 +191,7 @@ interface PriorityState {
   begunAt: number;
   usedAt: number;
   timer: Timer | undefined;
+  suspensions: number;
 }
 
 export class RetryPriorityRegistry {
@@ -232,6 +234,7 @@ export class RetryPriorityRegistry {
       begunAt: 0,
       usedAt: 0,
       timer: undefined,
+      suspensions: 0,
     });
     return priority;
   }
@@ -267,18 +270,41 @@ export class RetryPriorityRegistry {
     return false;
   }
 
-  /** Keeps a priority from expiring, until the result is called with the time that does not count. */
+  /**
+   * Keeps a priority from expiring, until the result is called with the time that does not count.
+   * If suspensions overlap, only the time of the one that ends last is deducted.
+   */
   suspend(priority: RetryPriority | undefined): ((pausedMs: number) => void) | undefined {
     const state = priority && this.#priorities.get(priority);
     if (priority === undefined || state === undefined) return undefined;
     state.timer?.cancel();
+    state.suspensions++;
     return (pausedMs) => {
-      if (!this.#priorities.has(priority)) return;
+      if (--state.suspensions > 0 || !this.#priorities.has(priority)) return;
       state.begunAt += pausedMs;
       this.markUsed(priority);
       // A transaction that is about to end must not be reported as overdue.
       state.timer = this.#clock.after(0, () => this.#watch(priority));
     };
+  }
+
+  /**
+   * Waits without using up the time limits of a priority. `wait` must not depend on a writer, which
+   * may be waiting for the priority.
+   */
+  async excuse(priority: RetryPriority, wait: Promise<void>): Promise<void> {
+    const since = this.#clock.monotonic();
+    const resume = this.suspend(priority);
+    try {
+      await wait;
+    } finally {
+      resume?.(this.#clock.monotonic() - since);
+    }
+  }
+
+  /** Waits for a time slice. Others wait for the priority, so the slice overtakes long queries. */
+  nextSlice(priority: RetryPriority): Promise<void> {
+    return this.excuse(priority, schedulerOf(this.#clock).join()());
   }
 
   /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */

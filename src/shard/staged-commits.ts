@@ -1,5 +1,6 @@
 /** Prepares large commits in time slices, and paces them by the flushes that they cause. */
 import { runInSlices } from "../ports/run-slice.ts";
+import type { PauseOwner } from "../ports/run-slice.ts";
 import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Store } from "../store/store.ts";
@@ -27,11 +28,15 @@ export class CommitStager {
   }
 
   /** Runs the steps that stage the writes, and then `apply`. Closing the shard waits for both. */
-  run<T>(steps: Steps<StagedWrites>, apply: (staged: StagedWrites) => Promise<T>): Promise<T> {
+  run<T>(
+    steps: Steps<StagedWrites>,
+    apply: (staged: StagedWrites) => Promise<T>,
+    owner?: PauseOwner,
+  ): Promise<T> {
     const { clock, longWrites } = this.#deps;
     return longWrites.run(async () => {
-      const staged = await runInSlices(steps, clock);
-      if (this.inspect !== undefined) await runInSlices(this.inspect(staged), clock);
+      const staged = await runInSlices(steps, clock, owner);
+      if (this.inspect !== undefined) await runInSlices(this.inspect(staged), clock, owner);
       await this.whenStackable();
       return apply(staged);
     });

@@ -34,8 +34,9 @@ export class TransactionHooks {
   }
 
   /** Returns a function that runs the needed preparations, or undefined if there are none. */
-  prepare(holdsLocks: boolean): (() => Promise<void>) | undefined {
+  prepare(holdsLocks: boolean, isExclusive: boolean): (() => Promise<void>) | undefined {
     const needed = this.preparations.filter((each) => {
+      if (isExclusive && each.keepsPriority !== true) return false;
       return (!holdsLocks || each.mayHoldLocks === true) && each.isNeeded;
     });
     if (needed.length === 0) return undefined;

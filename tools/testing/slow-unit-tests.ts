@@ -156,6 +156,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/resp/sliced-collections.test.ts",
   "src/protocols/resp/sliced-events.test.ts",
   "src/protocols/resp/sliced-in-place.test.ts",
+  "src/protocols/resp/sliced-transactions.test.ts",
   "src/protocols/resp/sliced-run-cancel.test.ts",
   "src/protocols/resp/sliced-streams.test.ts",
   "src/protocols/resp/transaction-failure.test.ts",

@@ -335,8 +335,8 @@ export class DocumentService extends BucketDefinitionService {
     const { buckets, shard } = this.#parts;
     const atOnce = () => this.atomically(context, bucket, (own) => work(own, false));
     const sliced: AtomicCallback<T> = (own) => work(own, true);
-    const priority = context.transaction?.priority ?? shard.retryPriorities.exclusive;
-    if (context.isAtomic || priority !== undefined) return atOnce();
+    const isBlocked = context.isAutocommit && shard.retryPriorities.exclusive !== undefined;
+    if (context.isAtomic || isBlocked) return atOnce();
     if (!buckets.router && !context.isAutocommit) return context.asOneStatement(sliced);
     const tried = buckets.router
       ? buckets.router.tryInSlices(context, bucket, sliced)

@@ -162,9 +162,9 @@ function mayPauseAtomicInsert(
   { documents, once, mayPause, newIds }: InsertRequest,
 ): boolean {
   if (documents.length <= 1 || isAtomic || mayPause === false || once !== undefined) return false;
-  // An exclusive transaction blocks all writes, and may be waiting for a call behind the gate.
-  if (transaction !== undefined) return transaction.mayPause;
-  // The check of `newIds` is bound to the caller's context, which has no transaction.
+  if (transaction !== undefined) return true;
+  // The check of `newIds` is bound to the caller's context, which has no transaction. An exclusive
+  // transaction may be waiting for a call behind the gate.
   return mayPause === true && newIds === undefined && shard.retryPriorities.exclusive === undefined;
 }
 

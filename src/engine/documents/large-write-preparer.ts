@@ -98,12 +98,8 @@ export class LargeWritePreparer {
     if (!this.#request.pausesIfLarge || isAtomic || this.#pauses >= PAUSES_MAX) return false;
     // A change of the shard key must lock the document in the step in which it reads it.
     if (this.#request.keyChange !== undefined) return false;
-    // The priority of a retried transaction could expire during a pause, and the function of an
-    // exclusive transaction may be waiting for a call behind the gate.
-    return (
-      transaction?.priority === undefined &&
-      this.#deps.shard.retryPriorities.exclusive === undefined
-    );
+    // The function of an exclusive transaction may be waiting for a call behind the gate.
+    return transaction !== undefined || this.#deps.shard.retryPriorities.exclusive === undefined;
   }
 
   /** If so, the attempt must end after one document, because its index entries follow later. */
@@ -328,7 +324,7 @@ export class LargeWritePreparer {
         this.#checkDeadline();
         return isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, clock);
       };
-      return continueStepsInTransaction(advance, clock, () => {});
+      return continueStepsInTransaction(must(transaction), clock, { advance });
     });
   }
 

@@ -4,12 +4,21 @@ import type { Steps } from "../../base/steps.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
 
+export interface SlicedReadDependencies {
+  readonly shard: Shard;
+  readonly clock: SchedulerClock;
+  /** The client's open transaction. The read is not part of it, but must not let it time out. */
+  readonly transaction?: InteractiveTransaction | undefined;
+}
+
 export async function executeReadInSlices<T>(
-  { shard, clock }: { readonly shard: Shard; readonly clock: SchedulerClock },
+  { shard, clock, transaction }: SlicedReadDependencies,
   read: (view: ReadView) => Steps<T>,
 ): Promise<T> {
   const nextSlice = schedulerOf(clock).join();
@@ -17,8 +26,10 @@ export async function executeReadInSlices<T>(
   const keepState = (): void => {
     snapshot = shard.pending === undefined ? shard.snapshot() : shard.tipSnapshot();
   };
+  const execute = <R>(operation: (tx: Transaction) => R): Promise<R> =>
+    transaction?.holdsWrites === true ? shard.executeNow(operation) : shard.execute(operation);
   try {
-    const { view, steps, first } = await shard.execute((tx) => {
+    const { view, steps, first } = await execute((tx) => {
       const resumable = new ResumableView(tx);
       const started = read(resumable);
       const step = runSlice(started, clock);
@@ -28,7 +39,7 @@ export async function executeReadInSlices<T>(
     });
     let step = first;
     while (step.done !== true) {
-      await nextSlice();
+      await (transaction?.pause(nextSlice) ?? nextSlice());
       view.resume(must(snapshot));
       step = runSlice(steps, clock);
       view.pause();

@@ -30,6 +30,7 @@ import type { NamespaceMove, NamespaceRowRanges } from "../../models/namespaces/
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -62,6 +63,8 @@ export interface TreeChange {
   readonly to?: string | undefined;
   readonly guard: TreeGuard;
   readonly mayPause: boolean;
+  /** The client's open transaction, which the change is not part of. */
+  readonly transaction?: InteractiveTransaction | undefined;
 }
 
 type Operation = (tx: Transaction) => void;
@@ -241,8 +244,14 @@ export class NamespacesService {
    * Returns the operation that checks the permissions and makes the change. If that would take long,
    * returns a promise, and first checks the tree in slices.
    */
-  prepareChange({ from, to, guard, mayPause }: TreeChange): Operation | Promise<Operation> {
-    const check = this.#checkOf(from, guard);
+  prepareChange({
+    from,
+    to,
+    guard,
+    mayPause,
+    transaction,
+  }: TreeChange): Operation | Promise<Operation> {
+    const check = this.#checkOf(from, guard, transaction);
     const checked = (operation: Operation): Operation => {
       return (tx) => {
         check.finish(tx);
@@ -251,21 +260,39 @@ export class NamespacesService {
     };
     const prepare = (): Operation | Promise<Operation> => {
       if (to === undefined) return checked((tx) => this.remove(tx, from));
-      const prepared = mayPause ? this.#prepareMove({ from, to }) : undefined;
+      const prepared = mayPause ? this.#prepareMove({ from, to }, transaction) : undefined;
       return prepared?.then(checked) ?? checked((tx) => this.#move(tx, { from, to }));
     };
     return (mayPause ? check.prepare() : undefined)?.then(prepare) ?? prepare();
   }
 
+  /** Lists the children in the newest state, for a client that has an open transaction. */
+  listApart(
+    path: string | undefined,
+    transaction?: InteractiveTransaction,
+  ): Promise<readonly string[]> {
+    const deps = { shard: this.#shard, clock: this.#clock, transaction };
+    return executeReadInSlices(deps, (view) => listNamespacesInSteps(view, path));
+  }
+
   /** Checks the permissions on a tree like prepareChange(), but changes nothing. */
-  async checkTree(path: string, guard: TreeGuard): Promise<void> {
-    const check = this.#checkOf(path, guard);
+  async checkTree(
+    path: string,
+    guard: TreeGuard,
+    transaction?: InteractiveTransaction,
+  ): Promise<void> {
+    const check = this.#checkOf(path, guard, transaction);
     await check.prepare();
     check.finish(this.#shard.tip);
   }
 
-  #checkOf(path: string, guard: TreeGuard): TreeCheck {
-    const deps = { shard: this.#shard, clock: this.#clock, additions: this.#additions };
+  #checkOf(path: string, guard: TreeGuard, transaction?: InteractiveTransaction): TreeCheck {
+    const deps = {
+      shard: this.#shard,
+      clock: this.#clock,
+      transaction,
+      additions: this.#additions,
+    };
     return new TreeCheck(deps, path, guard);
   }
 
@@ -279,9 +306,13 @@ export class NamespacesService {
    * Returns undefined if #move() takes less than a time slice. Otherwise checks the depth of the
    * subtree in slices, and resolves with an operation that repeats the check only if it has changed.
    */
-  #prepareMove(move: NamespaceMove): Promise<Operation> | undefined {
+  #prepareMove(
+    move: NamespaceMove,
+    transaction?: InteractiveTransaction,
+  ): Promise<Operation> | undefined {
     if (!this.#isLongMove(move)) return undefined;
-    const checked = executeReadInSlices({ shard: this.#shard, clock: this.#clock }, (view) => {
+    const deps = { shard: this.#shard, clock: this.#clock, transaction };
+    const checked = executeReadInSlices(deps, (view) => {
       this.#checkedMoves.add(move);
       return fitsAfterMove(view, move);
     });

@@ -6,12 +6,11 @@
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Steps } from "../../base/steps.ts";
 import { descendantNamespacePaths } from "../../models/namespaces/namespaces.ts";
-import type { SchedulerClock } from "../../ports/scheduler.ts";
-import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { UserPermissions } from "../auth/access.ts";
 import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
 import { executeReadInSlices } from "./execute-read.ts";
+import type { SlicedReadDependencies } from "./execute-read.ts";
 
 /** A larger tree is checked in slices. */
 const TREE_CHECK_STEP = 256;
@@ -70,9 +69,7 @@ export class NamespaceAdditions {
   }
 }
 
-export interface TreeCheckDependencies {
-  readonly shard: Shard;
-  readonly clock: SchedulerClock;
+export interface TreeCheckDependencies extends SlicedReadDependencies {
   readonly additions: NamespaceAdditions;
 }
 

@@ -59,6 +59,7 @@ export function writeSeriesAtCommit(
 
 class DeferredSeries implements CommitPreparation {
   readonly mayHoldLocks = true;
+  readonly keepsPriority = true;
   readonly #transaction: InteractiveTransaction;
   readonly #deps: Dependencies;
   readonly #groups: WriteGroup[] = [];
@@ -110,11 +111,10 @@ class DeferredSeries implements CommitPreparation {
   async prepare(): Promise<void> {
     this.#deps.beforeDraft?.();
     const draft = (this.#draft = this.#deps.series.newDraft());
-    const onSlice = () => this.#transaction.keepPriority();
-    await draft.build(() => this.#sources(true), onSlice);
+    await draft.build(() => this.#sources(true), this.#transaction);
     // The message and the counts must be those of the first call that is rejected.
     if (draft.hasRejectedLine && this.#last?.isJoined === true)
-      await draft.build(() => this.#sources(false), onSlice);
+      await draft.build(() => this.#sources(false), this.#transaction);
   }
 
   release(): void {

@@ -216,7 +216,7 @@ export class LibrarySession {
     const { transaction } = this;
     const nextSlice = schedulerOf(this.#deps.session.sliceClock).join();
     return async () => {
-      await nextSlice();
+      await (transaction?.pause(nextSlice) ?? nextSlice());
       this.#checkCurrent(transaction);
       // The transaction is not idle.
       this.#deps.spread?.useOwn();

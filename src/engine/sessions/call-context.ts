@@ -142,11 +142,6 @@ export class SessionCallContext {
     return this.transaction === undefined && this.#state.operation === undefined;
   }
 
-  /** Whether work that is not part of the transaction may pause before its writeApart(). */
-  get mayPauseApart(): boolean {
-    return !this.isAtomic && this.transaction?.holdsWrites !== true;
-  }
-
   /**
    * If the call's transaction has ended, throws the error that says why. Reads and writes already
    * check this.

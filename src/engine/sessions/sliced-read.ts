@@ -3,6 +3,7 @@
  * reads end there. A longer read continues on a snapshot of the same state, at the same time of
  * expiry. An interactive transaction has its own snapshot. A read in a script never pauses.
  */
+import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -47,9 +48,8 @@ export function readInSlices<T>(
   return continueRead(context, { view, steps }, clock);
 }
 
-/** An exclusive transaction blocks all writes, so a pause would only delay them further. */
-function mayPause({ isAtomic, hasSnapshot, transaction }: SessionCallContext): boolean {
-  return !isAtomic && !hasSnapshot && transaction?.mayPause !== false;
+function mayPause({ isAtomic, hasSnapshot }: SessionCallContext): boolean {
+  return !isAtomic && !hasSnapshot;
 }
 
 interface PausedRead<T> {
@@ -90,9 +90,10 @@ function continueInTransaction<T>(
     }
   };
   view.pause();
-  return continueStepsInTransaction(advance, clock, (complete) => {
+  const onPause = (complete: () => void): void => {
     forget = context.beforeWrite(complete);
-  });
+  };
+  return continueStepsInTransaction(must(context.transaction), clock, { advance, onPause });
 }
 
 async function continueOnSnapshot<T>(

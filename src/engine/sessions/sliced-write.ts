@@ -25,8 +25,7 @@ export function writeKeysInSlices<T>(
 ): T | Promise<T> {
   const { context } = session;
   const { transaction } = context;
-  // An exclusive transaction blocks all writes, so a pause would only delay them further.
-  if (context.isAtomic || transaction?.mayPause === false) return writeKeysAtOnce(session, write);
+  if (context.isAtomic) return writeKeysAtOnce(session, write);
   if (transaction !== undefined) {
     const keys = keysAtFixedTime(session.keys());
     return writeInOpenTransaction(context, session.sliceClock, (tx) => write.steps(tx, keys));
@@ -77,7 +76,8 @@ export function writeInOpenTransaction<T>(
   };
   const first = advance(false);
   if (first.done === true) return first.value;
-  return continueStepsInTransaction(advance, sliceClock, (complete) => {
+  const onPause = (complete: () => void): void => {
     transaction.completePausedWrite = complete;
-  });
+  };
+  return continueStepsInTransaction(transaction, sliceClock, { advance, onPause });
 }

@@ -1,24 +1,21 @@
 /** Continues a long call of an interactive transaction in time slices. */
 import type { Clock } from "../../ports/clock.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
+import type { InteractiveTransaction } from "../../shard/interactive.ts";
 
-/**
- * After this long, the call ends without further pauses. The transaction may hold locks on other
- * shards, which expire after twice this time.
- */
-const TRANSACTION_PAUSES_MS_MAX = 5_000;
+export interface LongTransactionCall<T> {
+  /** Runs one slice, or all remaining steps. */
+  readonly advance: (isLast: boolean) => IteratorResult<undefined, T>;
+  /** Receives a function that completes the call at once, for when another call cannot wait. */
+  readonly onPause?: (complete: () => void) => void;
+}
 
-/**
- * `advance` runs one slice, or all remaining steps. `onPause` receives a function that completes
- * the call at once, for when another call of the transaction cannot wait.
- */
 export async function continueStepsInTransaction<T>(
-  advance: (isLast: boolean) => IteratorResult<undefined, T>,
+  transaction: InteractiveTransaction,
   clock: Clock,
-  onPause: (complete: () => void) => void,
+  { advance, onPause }: LongTransactionCall<T>,
 ): Promise<T> {
   const nextSlice = schedulerOf(clock).join();
-  const deadline = clock.monotonic() + TRANSACTION_PAUSES_MS_MAX;
   let outcome: (() => T) | undefined;
   const run = (isLast: boolean): void => {
     if (outcome !== undefined) return;
@@ -32,9 +29,9 @@ export async function continueStepsInTransaction<T>(
     }
   };
   for (;;) {
-    onPause(() => run(true));
-    await nextSlice();
-    run(clock.monotonic() >= deadline);
+    onPause?.(() => run(true));
+    await transaction.pause(nextSlice);
+    run(false);
     if (outcome !== undefined) return outcome();
   }
 }

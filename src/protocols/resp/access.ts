@@ -115,7 +115,7 @@ export function findClientCommandDenial(
   const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
   const attempt = { spec, args, session, events: server.engine.encoded };
-  if (spec.group !== "namespace" || client.queue !== undefined || !session.context.mayPauseApart)
+  if (spec.group !== "namespace" || client.queue !== undefined || session.context.isAtomic)
     return findAccountCommandDenial(account, attempt);
   // The handler checks the rest of a large tree in slices, with namespaceTreeGuard().
   const namesBelow = (path: string) => firstDescendants(session.namespacesBelow(path));
@@ -146,13 +146,15 @@ export async function findTreeDenial(
   attempt: CommandToAuthorize,
 ): Promise<AccessDenial | undefined> {
   let denial: AccessDenial | undefined;
-  const checked = session.namespaces.checkTree(String(attempt.args[1] ?? ""), {
+  const guard: TreeGuard = {
     permissions: () => account.access,
     check(namesBelow) {
       denial = findAccountCommandDenial(account, withDescendants(attempt, namesBelow));
       if (denial !== undefined) throw new ReplyError("NOPERM");
     },
-  });
+  };
+  const path = String(attempt.args[1] ?? "");
+  const checked = session.namespaces.checkTree(path, guard, session.context.transaction);
   await checked.catch((error: unknown) => {
     if (denial === undefined) throw error;
   });

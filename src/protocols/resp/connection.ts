@@ -304,8 +304,7 @@ export class RespServerConnection implements ClientConnection {
           this.#startCommand();
           if (!this.#waiting && !this.#admitQueue()) break;
         } else if (this.#parser.wantsPause) {
-          // An exclusive transaction blocks all writes, so a pause would only delay them further.
-          if (this.client.session.transaction?.holdsWrites !== true) void this.#pauseParser();
+          void this.#pauseParser();
         } else {
           this.#closing = this.#inputEnded;
           this.#awaitInput();
@@ -341,7 +340,8 @@ export class RespServerConnection implements ClientConnection {
 
   async #pauseParser(): Promise<void> {
     this.#isParserPaused = true;
-    await nextSlice(this.#server.clock);
+    const next = () => nextSlice(this.#server.clock);
+    await (this.client.session.transaction?.pause(next) ?? next());
     this.#isParserPaused = false;
     if (!this.#isClosed) this.#work();
   }

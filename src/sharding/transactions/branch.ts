@@ -60,6 +60,8 @@ import { whenLocksUnreserved } from "./reserved-locks.ts";
  * How long a transaction keeps its key lock on this shard without a message from its coordinator.
  */
 const LOCK_MS_MAX = 10_000;
+/** How often a long call reports to the other shards. An idle priority expires after four times this. */
+const PROLONG_MS = 250;
 /**
  * The memory limit of a transaction that locks all keys or at least `keys` of them. It lets a shard
  * accept as large a part of an MSET as a single process accepts.
@@ -182,6 +184,7 @@ export class TransactionBranch {
       // The lock's timer ends an idle transaction.
       const transaction = shard.begin({ ...size, idleTimeoutMs: 2 * LONG_LOCK_MS_MAX });
       this.session.useTransaction(transaction);
+      this.#prolongInPauses(open, transaction);
       transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     }
     return open.purpose === "exec" && this.session.watchedChanged();
@@ -199,6 +202,7 @@ export class TransactionBranch {
       this.#failedRows = undefined;
       this.#beforeSnapshot(open);
       const transaction = this.session.beginWithoutPriority();
+      this.#prolongInPauses(open, transaction);
       transaction.checkAtCommit(() => this.admission.checkSlotMap(open.version, open));
     } catch (error) {
       this.rollback();
@@ -271,11 +275,22 @@ export class TransactionBranch {
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
     this.#stillOpen(open);
+    if (transaction !== undefined) this.#prolongInPauses(open, transaction);
     transaction?.checkAtCommit(() => this.admission.checkSlotMap(open.version, open));
     if (shard.reservations.isHeldBy(transaction?.priority)) await this.#awaitKeyWriters(open);
     if (open.isExclusive !== true) return this.#awaitPredecessor(open);
     // An exclusive transaction that times out loses its lock, and continues optimistically.
     void shard.retryPriorities.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+  }
+
+  /** The other shards receive no message during a long call, and would consider the client idle. */
+  #prolongInPauses({ id }: OpenTransaction, transaction: InteractiveTransaction): void {
+    let prolongedAtAgeMs = 0;
+    transaction.onPause = () => {
+      if (transaction.ageMs - prolongedAtAgeMs < PROLONG_MS) return;
+      prolongedAtAgeMs = transaction.ageMs;
+      this.#host.prolongEverywhere(id);
+    };
   }
 
   /** A reservation holds back only later writers, so those that already have locks must end first. */
@@ -339,8 +354,7 @@ export class TransactionBranch {
 
   /** Resets the idle timeouts, because the client is active, possibly on another shard. */
   keepAlive(): void {
-    const { transaction } = this.session;
-    if (transaction?.endedBy === undefined) transaction?.savepoint(() => {});
+    this.session.transaction?.keepAlive();
     const open = this.#open;
     if (open?.lock === undefined) return;
     open.timer?.cancel();
@@ -556,7 +570,6 @@ export class TransactionBranch {
     if (open.claimsAll === true)
       rows?.reading.deleteRange(allDocumentRowsRange.start, allDocumentRowsRange.end);
     const start = () => findKeyLocks(transaction, { rows, held: open.lock, next });
-    if (transaction.holdsWrites) return finishSteps(start());
     const found = this.#inSlices(open, start(), () => this.#ending());
     if (!(found instanceof Promise)) return found;
     const size = transaction.approximateSize;
@@ -577,7 +590,7 @@ export class TransactionBranch {
     const nextSlice = schedulerOf(clock).join();
     prolongEverywhere(open.id);
     for (;;) {
-      await nextSlice();
+      await (this.session.transaction?.pause(nextSlice) ?? nextSlice());
       this.#stillOpen(open);
       check?.();
       const step = runSlice(steps, clock);

@@ -187,13 +187,14 @@ export class CrossShardCoordinator implements TransactionControl {
 
   /**
    * Waits for the next time slice. The open transaction keeps its locks meanwhile, and this throws
-   * if it has ended. An exclusive transaction does not wait, because it blocks all other writes.
+   * if it has ended.
    */
   async pause(): Promise<void> {
     const open = this.#open;
-    if (this.branch.session.transaction?.holdsWrites === true) return;
+    const { transaction } = this.branch.session;
+    const next = () => nextSlice(this.#host.clock);
     if (open?.isLong === false) void open.prolong();
-    await nextSlice(this.#host.clock);
+    await (transaction?.pause(next) ?? next());
     if (this.#isClosed || this.#open !== open)
       throw transactionAbortedError(abortReasonAlreadyEnded);
     if (this.failure !== undefined) throw this.failure;

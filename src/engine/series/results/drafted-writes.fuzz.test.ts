@@ -61,9 +61,12 @@ async function outcomeOf(t: TestContext, seed: number, isDrafted: boolean): Prom
   };
   const outcomes: unknown[] = [await query(create)];
   const seen = new Set<DraftedWrites>();
-  async function disturbed(this: DraftedWrites, sources: () => Iterable<LineIngestInput>) {
+  async function disturbed(
+    this: DraftedWrites,
+    ...[sources, transaction]: Parameters<typeof build>
+  ) {
     // A rejected line can cause a second call, which must not draw random numbers.
-    if (seen.has(this)) return build.call(this, sources, () => {});
+    if (seen.has(this)) return build.call(this, sources, transaction);
     seen.add(this);
     const other = randomWrite(random, random.below(3));
     let left = random.below(8);
@@ -74,7 +77,7 @@ async function outcomeOf(t: TestContext, seed: number, isDrafted: boolean): Prom
         yield source;
       }
     }
-    if (isDrafted) await build.call(this, interrupted, () => {});
+    if (isDrafted) await build.call(this, interrupted, transaction);
     outcomes.push(await (written ?? write(other)));
     const statement = statements[random.below(2 * statements.length)];
     if (statement !== undefined) outcomes.push(await query(statement));

@@ -42,6 +42,15 @@ async function start(t: TestContext) {
   };
 }
 
+test("an exclusive transaction drafts its points too", async (t) => {
+  const { fixture, count, applied } = await start(t);
+  const session = fixture.engine.converse();
+  await session.begin(true);
+  session.writeSeries({ database: "db", lines: Buffer.from(hosts(9000)) });
+  await session.commit().finally(() => session.close());
+  assert.deepEqual([applied(), await count()], [[true], 9000]);
+});
+
 test("new series are renumbered if others create series before the commit", async (t) => {
   const { fixture, db, value, count, commit, applied } = await start(t);
   await db().write(hosts(10));

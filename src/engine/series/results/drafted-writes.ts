@@ -10,6 +10,7 @@ import type { LineIngestInput } from "../../../models/series/lines/line-ingest-i
 import type { LineProtocolIngester } from "../../../models/series/lines/line-protocol-ingester.ts";
 import { runSlice } from "../../../ports/run-slice.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
+import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { isInternalError } from "../../../shard/operation.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -39,22 +40,24 @@ export class DraftedWrites {
   }
 
   /**
-   * `sources` is called for each attempt, and `onSlice` after each pause. An attempt ends with the
-   * first source that has a rejected line. An earlier draft is discarded.
+   * `sources` is called for each attempt. An attempt ends with the first source that has a rejected
+   * line. An earlier draft is discarded.
    */
-  async build(sources: () => Iterable<LineIngestInput>, onSlice: () => void): Promise<void> {
+  async build(
+    sources: () => Iterable<LineIngestInput>,
+    transaction: Pick<InteractiveTransaction, "pause">,
+  ): Promise<void> {
     const { shard, models } = this.#deps;
     this.release();
     const nextSlice = schedulerOf(models.clock).join();
     const steps = this.#attempts(sources);
     try {
       while (runSlice(steps, models.clock).done !== true) {
-        await nextSlice();
+        await transaction.pause(nextSlice);
         shard.longWrites.checkTime();
-        onSlice();
       }
       // The commit gets a slice of its own.
-      await nextSlice();
+      await transaction.pause(nextSlice);
     } catch (error) {
       this.release();
       if (!isCronosError(error) || isInternalError(error)) throw error;

@@ -298,7 +298,7 @@ function dryDenial(
   checkSubcommand(spec, args);
   if (spec.flags.includes("no-auth")) return undefined;
   const attempt = { spec, args, session, events: server.engine.encoded };
-  return spec.group === "namespace" && session.context.mayPauseApart
+  return spec.group === "namespace" && !session.context.isAtomic
     ? findTreeDenial(client, account, attempt)
     : findAccountCommandDenial(account, attempt);
 }

@@ -117,7 +117,7 @@ function childrenOf(
   if (context.isAutocommit)
     return readInSlices(context, sliceClock, (view) => listNamespacesInSteps(view, path));
   // An open transaction has a snapshot of its own, whereas NAMESPACE uses the newest state.
-  if (context.mayPauseApart) return namespaces.api.list(path);
+  if (!context.isAtomic) return namespaces.listApart(path, context.transaction);
   return session.readApart((view) => listNamespaces(view, path));
 }
 
@@ -130,7 +130,8 @@ function changeTree(client: RespClient, args: readonly Buffer[], reply: ReplyWri
     reply.ok();
   };
   const guard = guardOf(client, args);
-  const prepared = namespaces.prepareChange({ from, to, guard, mayPause: context.mayPauseApart });
+  const { isAtomic, transaction } = context;
+  const prepared = namespaces.prepareChange({ from, to, guard, mayPause: !isAtomic, transaction });
   if (typeof prepared === "function") return apply(prepared);
   return prepared.then(async (operation) => {
     await waitUntilWritesAllowed(client);

@@ -23,14 +23,11 @@ for (const shard of [0, 1]) {
       await reply("MULTI");
       assert.match(await reply(command), /NOPERM/);
       await reply("DISCARD");
-      for (const [begin, pauses] of [
-        ["BEGIN", 1],
-        ["BEGIN EXCLUSIVE", 0],
-      ] as const) {
+      for (const begin of ["BEGIN", "BEGIN EXCLUSIVE"]) {
         assert.equal(await reply(begin), "OK");
         slicedChecks.mock.resetCalls();
         assert.match(await reply(command), /NOPERM/);
-        assert.equal(slicedChecks.mock.callCount(), pauses);
+        assert.equal(slicedChecks.mock.callCount(), 1);
         assert.equal(await reply("NAMESPACE LIST"), "a,global");
         await reply("ROLLBACK");
       }

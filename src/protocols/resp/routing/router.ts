@@ -205,7 +205,8 @@ export class ShardCommandRouter implements CommandRouter {
   }
 
   async #retryEncoded(command: CommandWithStats, reply: ReplyWriter): Promise<void> {
-    const encoding = runInSlices(encodeCommandInSteps(command), this.#client.session.sliceClock);
+    const { sliceClock, transaction } = this.#client.session;
+    const encoding = runInSlices(encodeCommandInSteps(command), sliceClock, transaction);
     await this.#executor.waitUnlessReset(encoding);
     return this.run({ ...command, encoded: await encoding }, reply);
   }
@@ -261,9 +262,7 @@ export class ShardCommandRouter implements CommandRouter {
     if (idle !== undefined) return this.#retryAfter(idle, command, reply);
     const isForwarded = shard !== parts.links.own && shard !== MULTIPLE_SHARDS_SENTINEL;
     const isLong = command.args.length > ARGUMENTS_AT_ONCE_MAX && command.encoded === undefined;
-    // An exclusive transaction blocks all writes, so a pause would only delay them further.
-    if (isForwarded && isLong && client.session.transaction?.holdsWrites !== true)
-      return this.#retryEncoded(command, reply);
+    if (isForwarded && isLong) return this.#retryEncoded(command, reply);
     const mayWait = command.spec.flags.includes("blocking") && !parts.coordinator.isOpen;
     if (mayWait) return this.#blocking(shard, command, reply);
     if (shard === MULTIPLE_SHARDS_SENTINEL)
