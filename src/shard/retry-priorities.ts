@@ -155,6 +155,8 @@ export class RetryPriority {
   hasBegun = false;
   /** Whether its transaction has yet to take a snapshot. */
   isStarting = false;
+  /** The number of waits that keep it from expiring. Only the registry may change it. */
+  suspensions = 0;
   /** Called when the priority expires, with the time for which it was held. */
   onOverdue: ((heldMs: number) => void) | undefined;
   readonly #priorities: RetryPriorityRegistry;
@@ -191,7 +193,6 @@ interface PriorityState {
   begunAt: number;
   usedAt: number;
   timer: Timer | undefined;
-  suspensions: number;
 }
 
 export class RetryPriorityRegistry {
@@ -234,7 +235,6 @@ export class RetryPriorityRegistry {
       begunAt: 0,
       usedAt: 0,
       timer: undefined,
-      suspensions: 0,
     });
     return priority;
   }
@@ -278,9 +278,9 @@ export class RetryPriorityRegistry {
     const state = priority && this.#priorities.get(priority);
     if (priority === undefined || state === undefined) return undefined;
     state.timer?.cancel();
-    state.suspensions++;
+    priority.suspensions++;
     return (pausedMs) => {
-      if (--state.suspensions > 0 || !this.#priorities.has(priority)) return;
+      if (--priority.suspensions > 0 || !this.#priorities.has(priority)) return;
       state.begunAt += pausedMs;
       this.markUsed(priority);
       // A transaction that is about to end must not be reported as overdue.

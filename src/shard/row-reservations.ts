@@ -43,9 +43,12 @@ export class RowReservations {
     // The transaction may be awaiting a write that it blocks. Its priority then expires, but not on
     // a simulated clock that nobody moves.
     const since = this.#clock.monotonic();
-    const timer = realClock.after(STANDSTILL_MS, () => {
-      if (this.#clock.monotonic() - since < STANDSTILL_MS / 2) priority.expire(STANDSTILL_MS);
-    });
+    const check = (): void => {
+      if (this.#clock.monotonic() - since >= STANDSTILL_MS / 2) return;
+      if (priority.suspensions > 0) timer = realClock.after(STANDSTILL_MS, check);
+      else priority.expire(STANDSTILL_MS);
+    };
+    let timer = realClock.after(STANDSTILL_MS, check);
     void priority.ended.then(() => {
       timer.cancel();
       this.#active.delete(priority);

@@ -6,7 +6,8 @@
  *
  * Invariant: a slice runs only if the write's keys are as its first slice saw them. So the write
  * takes effect as if all of it had run in its last slice. If a key has changed, it starts again.
- * Other writers can avoid causing that by waiting for whenFree().
+ * Other writers can avoid causing that by waiting for whenFree(). Those that cannot, such as the
+ * commits of transactions, wait for the further attempts (attempt-priority.ts).
  */
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -18,9 +19,11 @@ import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runInSlices, runSlice } from "../../ports/run-slice.ts";
 import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
+import type { KeyRangeSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import { notWritableError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { PackedKeySet } from "../../store/packed-key-set.ts";
+import { rowsOfKeys, takeAttemptPriority } from "./attempt-priority.ts";
 import { HiddenCollectionCleaner } from "./hidden-collection-cleaner.ts";
 import { KeyChangeDetector } from "./key-change-detector.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute } from "./sliced-key-write.ts";
@@ -31,7 +34,7 @@ import type { TransactionWrite } from "./transaction-write.ts";
 export type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute };
 
 /** After this many attempts, the write runs without pauses, so that nothing can interfere. */
-const PAUSED_ATTEMPTS_MAX = 3;
+const PAUSED_ATTEMPTS_MAX = 5;
 /** Starting to watch more keys than this takes longer than a slice. */
 const WATCHED_KEYS_MAX = 1_024;
 /** A transaction costs more and causes a flush, so an operation first gets this long to end. */
@@ -64,6 +67,10 @@ interface Running<T> {
   /** The attempt that the next slice continues, unless its keys have changed. */
   paused?: PausedAttempt<T> | undefined;
   attempts: number;
+  /** It protects the current attempt, unless that is the first. */
+  priority?: RetryPriority | undefined;
+  /** The rows of the last attempt in a transaction, which include the keys that it could not name. */
+  conflictedRows?: KeyRangeSet | undefined;
   transaction: "possible" | "needed" | "impossible";
 }
 
@@ -157,9 +164,7 @@ export class SlicedKeyWriter {
       };
       await runInSlices(visitHeaderRows(write, caller.keys(), add), clock);
       for (;;) {
-        const room = shard.roomForBulk();
-        if (room !== undefined) await room;
-        await nextSlice();
+        await this.#beforeSlice(running, nextSlice);
         const result = await (running.transaction === "needed"
           ? this.#inTransaction(running, { shard, clock, caller, write, nextSlice, whenWritable })
           : whenWritable(slice));
@@ -170,11 +175,37 @@ export class SlicedKeyWriter {
     }
   }
 
+  async #beforeSlice<T>(running: Running<T>, nextSlice: () => Promise<void>): Promise<void> {
+    const { shard } = this.#options;
+    const { retryPriorities } = shard;
+    if (running.paused === undefined && running.transaction !== "needed")
+      await this.#protect(running);
+    const { priority } = running;
+    const room = shard.roomForBulk();
+    if (room !== undefined) await (priority ? retryPriorities.excuse(priority, room) : room);
+    await (priority ? retryPriorities.nextSlice(priority) : nextSlice());
+  }
+
+  /** Must be called before an attempt starts. */
+  async #protect<T>(running: Running<T>): Promise<void> {
+    const { shard, clock } = this.#options;
+    const { attempts, caller, write } = running;
+    if (attempts === 0) return;
+    const spaces = spacesOf(write, caller.keys()).map((it) => it.space);
+    const rows =
+      running.conflictedRows ?? (await runInSlices(rowsOfKeys(spaces, write.keys), clock));
+    running.priority = await takeAttemptPriority(shard, { attempts, rows, spaces });
+  }
+
   async #inTransaction<T>(running: Running<T>, request: TransactionWrite<T>): Promise<Result<T>> {
-    const outcome = await this.#transactions.run(() =>
-      request.nextSlice().then(() => writeInTransaction(request)),
-    );
-    if (typeof outcome === "object") return outcome;
+    const outcome = await this.#transactions.run(async () => {
+      await request.nextSlice();
+      await this.#protect(running);
+      return writeInTransaction({ ...request, priority: running.priority });
+    });
+    this.#endAttempt(running);
+    if (outcome !== "unsuitable" && "value" in outcome) return outcome;
+    if (outcome !== "unsuitable") running.conflictedRows = outcome.conflict;
     if (outcome === "unsuitable" || ++running.attempts >= PAUSED_ATTEMPTS_MAX)
       running.transaction = "impossible";
     return undefined;
@@ -186,8 +217,8 @@ export class SlicedKeyWriter {
     const { shard, clock, capabilities } = this.#options;
     const keys = caller.keys();
     const { paused } = running;
-    if (paused !== undefined && isOutdated(paused, keys)) this.#endAttempt(running);
-    let attempt = running.paused?.attempt;
+    if (paused !== undefined && isOutdated(paused, keys)) return void this.#endAttempt(running);
+    let attempt = paused?.attempt;
     let isSliced = attempt !== undefined;
     let step: IteratorResult<undefined, T>;
     try {
@@ -232,7 +263,8 @@ export class SlicedKeyWriter {
 
   #endAttempt<T>(running: Running<T>): void {
     const { paused } = running;
-    running.paused = undefined;
+    running.priority?.end();
+    running.paused = running.priority = undefined;
     paused?.watch.close();
     const hidden = paused?.attempt.tx.hidden;
     if (hidden !== undefined) this.#cleaner.release(hidden);

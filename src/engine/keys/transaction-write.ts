@@ -8,6 +8,7 @@ import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { KeyRangeSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller } from "./sliced-key-write.ts";
 
@@ -22,20 +23,31 @@ export interface TransactionWrite<T> {
   readonly nextSlice: () => Promise<void>;
   /** Calls `run` once the caller may write the keys. */
   readonly whenWritable: <R>(run: () => R) => Promise<R>;
+  readonly priority?: RetryPriority | undefined;
 }
 
-/** "unsuitable" means that another attempt in a transaction would fail too. */
-export type TransactionWriteOutcome<T> = { readonly value: T } | "conflict" | "unsuitable";
+/**
+ * A conflict has the rows on which the write depended, if they are known. "unsuitable" means that
+ * another attempt in a transaction would fail too.
+ */
+export type TransactionWriteOutcome<T> =
+  | { readonly value: T }
+  | { readonly conflict: KeyRangeSet | undefined }
+  | "unsuitable";
 
 export async function writeInTransaction<T>(
   request: TransactionWrite<T>,
 ): Promise<TransactionWriteOutcome<T>> {
-  const { shard, caller, whenWritable } = request;
+  const { shard, caller, whenWritable, priority } = request;
   const keys = keysAtFixedTime(caller.keys());
   let transaction: InteractiveTransaction | undefined;
   try {
     // No client can leave this transaction idle, so its calls need not read the clock.
-    transaction = shard.begin({ bytesMax: TRANSACTION_BYTES_MAX, idleTimeoutMs: Infinity });
+    transaction = shard.begin({
+      bytesMax: TRANSACTION_BYTES_MAX,
+      idleTimeoutMs: Infinity,
+      turn: priority,
+    });
     const value = await runSteps(request, transaction, keys);
     transaction.checkAtCommit(() => {
       if (caller.keys().space.namespaceId !== keys.space.namespaceId)
@@ -44,7 +56,7 @@ export async function writeInTransaction<T>(
     await transaction.commit((operation) => whenWritable(() => caller.write(operation)));
     return { value };
   } catch (error) {
-    if (isCronosError(error, "CONFLICT")) return "conflict";
+    if (isCronosError(error, "CONFLICT")) return { conflict: transaction?.failed?.dependencies };
     if (isLimitOfTransactions(error)) return "unsuitable";
     throw error;
   } finally {
@@ -72,7 +84,7 @@ async function runSteps<T>(
     for (;;) {
       const step = runSlice(steps, clock);
       if (step.done === true) return step.value;
-      await nextSlice();
+      await transaction.pause(nextSlice);
       shard.longWrites.checkTime();
       caller.keys();
       if (transaction.endedBy !== undefined) throw transaction.endedBy;

@@ -1,0 +1,53 @@
+/**
+ * Protects a further attempt of a sliced write from the writers that have made it start again. Like
+ * the retry of a transaction, it gets priority on its rows and reserves them.
+ */
+import { keyAfterPrefix } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { Keyspace } from "../../models/keys/rows.ts";
+import { KeyRangeSet } from "../../shard/retry-priorities.ts";
+import type { RetryPriority } from "../../shard/retry-priorities.ts";
+import type { Shard } from "../../shard/shard.ts";
+
+/** Reserving a namespace delays all its scripts, so the first protected attempt does without. */
+const ATTEMPTS_BEFORE_RESERVING_NAMESPACES = 2;
+
+export interface FurtherAttempt {
+  /** The number of attempts that have failed. */
+  readonly attempts: number;
+  readonly rows: KeyRangeSet;
+  readonly spaces: readonly Keyspace[];
+}
+
+/** Resolves with undefined if there are too many priorities. The caller must end the priority. */
+export async function takeAttemptPriority(
+  shard: Shard,
+  { attempts, rows, spaces }: FurtherAttempt,
+): Promise<RetryPriority | undefined> {
+  // Transactions that only read the keys need not wait.
+  const priority = shard.retryPriorities.take({ reads: rows, writes: new KeyRangeSet() });
+  if (priority === undefined) return undefined;
+  await priority.begun;
+  const reserved = attempts >= ATTEMPTS_BEFORE_RESERVING_NAMESPACES ? spaces : [];
+  shard.reservations.add(
+    priority,
+    reserved.map((space) => space.namespaceId),
+  );
+  return priority;
+}
+
+/** Returns rows of which every change of these keys writes at least one. */
+export function* rowsOfKeys(spaces: readonly Keyspace[], names: Iterable<Key>): Steps<KeyRangeSet> {
+  const rows = new KeyRangeSet();
+  for (const space of spaces) {
+    yield* forEachInSteps(names, (name) => {
+      const fields = space.hashFields(name);
+      rows.put(space.header(name));
+      rows.deleteRange(fields, keyAfterPrefix(fields));
+      return fields.length;
+    });
+  }
+  return rows;
+}
