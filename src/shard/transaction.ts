@@ -163,7 +163,7 @@ export interface Transaction extends ConflictCheckedView {
    * to space being freed, such as the acknowledgement of an event.
    */
   useReserve(bytes?: number): void;
-  /** The encoded size of the writes so far. Only operations have this property. */
+  /** The encoded size of the writes so far. Operations and transactions of clients have it. */
   readonly writtenBytes?: number;
   /** Whether an operation has written the row, not counting staged writes and those before them. */
   hasWritten?(key: Key): boolean;

@@ -65,6 +65,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/library/protected-attempt.test.ts",
   "src/engine/library/sliced-calls.fuzz.test.ts",
   "src/engine/library/sliced-calls.test.ts",
+  "src/engine/limits/large-removals.test.ts",
   "src/engine/monitor/monitoring-session.fuzz.test.ts",
   "src/engine/monitor/monitoring-session.test.ts",
   "src/engine/monitor/event-rate-recorder.test.ts",

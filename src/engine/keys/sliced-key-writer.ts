@@ -244,9 +244,13 @@ export class SlicedKeyWriter {
         return undefined;
       }
       if (!isSliced || !lacksSpace(error)) throw error;
-      // The old value and the hidden one need space at the same time. In a single operation, only
-      // their difference counts.
+      // The old value and the hidden one need space at the same time. In a transaction or a single
+      // operation, only their difference counts.
       this.#endAttempt(running);
+      if (running.transaction === "possible") {
+        running.transaction = "needed";
+        return undefined;
+      }
       return { value: caller.write((tx) => finishSteps(write.steps(tx, keys))) };
     }
     if (step.done === true) return { value: step.value };

@@ -35,6 +35,11 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
     return this.#tx.now;
   }
 
+  /** The size of the current operation's writes. */
+  get writtenBytes(): number {
+    return this.#tx.writtenBytes ?? 0;
+  }
+
   get allowsHashIds(): boolean {
     const isAllowed = this.#capabilities.supports("hashIds");
     this.#hasAllowedHashIds ||= isAllowed;

@@ -1,7 +1,6 @@
 /** Consumers drain queues at a quota, in a full cache and on a full disk, within bounds. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
 import {
   advanceAndSettle,
   isDiskFullError,
@@ -9,46 +8,15 @@ import {
   putSizedRow,
   TestDisk,
 } from "../../../test/support/full-disk.ts";
-import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { CronosError } from "../../base/errors.ts";
-import { DiskReserve } from "../../shard/disk-reserve.ts";
+import { startFillableShards } from "../../../test/support/fillable-shards.ts";
 
 const namespace = { kind: "namespaces", name: "global" } as const;
 const text = (kb: number): string => "x".repeat(1_000 * kb);
 
-async function setUp(t: TestContext, count: number) {
-  const all = await SimulatedShards.start(t, { count, balancer: "off" });
-  const client = all.connect(count - 1);
-  /** In a command, @0 to @2 stand for key prefixes on the three shards. */
-  const expand = (line: string) =>
-    line.replaceAll(/@(\d)/g, (_, n) => `{${all.keyOn(Number(n) % count)}}`);
-  const call = async (line: string) => String(await all.until(client.call(expand(line))));
-  const multi = async (...lines: string[]) =>
-    String((await all.until(client.pipeline("MULTI", ...lines.map(expand), "EXEC"))).at(-1));
-  const { limits } = all.engine(0);
-  const quota = async (storageBytes: number) => {
-    await all.until(limits.set(namespace, { storageBytes }));
-    await all.time.advance(300);
-  };
-  const fill = {
-    quota: () => quota(1),
-    cache: async () => {
-      await call("CONFIG SET maxmemory 1 maxmemory-policy noeviction");
-      await all.time.advance(1_500);
-    },
-    disk: async () => {
-      const full = new CronosError("DISK_FULL", "Disk is full");
-      t.mock.getter(DiskReserve.prototype, "cause", () => full);
-      t.mock.getter(DiskReserve.prototype, "consumerRoomBytes", () => 1e6);
-    },
-  };
-  return { all, call, multi, limits, quota, fill };
-}
-
 for (const count of [1, 3]) {
   for (const limit of ["quota", "cache", "disk"] as const) {
     test(`consumers drain queues at a full ${limit}: ${count} shards`, async (t) => {
-      const { call, multi, fill } = await setUp(t, count);
+      const { call, multi, fill } = await startFillableShards(t, count);
       await call(`RPUSH @0jobs ${text(30)} b c d e`);
       await call(`SADD @1set ${text(30)} b`);
       await call(`HSET @1hash a ${text(30)}`);
@@ -84,7 +52,7 @@ for (const count of [1, 3]) {
   }
 
   test(`a worker's scripts store progress and results, within bounds: ${count} shards`, async (t) => {
-    const { all, call, quota, limits } = await setUp(t, count);
+    const { all, call, quota, limits } = await startFillableShards(t, count);
     const add = (key: string, kb: number) =>
       call(`EVAL return(redis.call('APPEND',KEYS[1],ARGV[1])) 1 ${key} ${text(kb)}`);
     const take = () =>
@@ -110,7 +78,7 @@ for (const count of [1, 3]) {
   });
 
   test(`what consumers add at a quota is bounded: ${count} shards`, async (t) => {
-    const { all, call, multi, quota, limits } = await setUp(t, count);
+    const { all, call, multi, quota, limits } = await startFillableShards(t, count);
     await call("RPUSH @0jobs a b");
     await quota(1);
     let added = 0;
@@ -131,7 +99,7 @@ for (const count of [1, 3]) {
 }
 
 test("a quota applies to the sum of a transaction's parts on all shards", async (t) => {
-  const { call, quota } = await setUp(t, 3);
+  const { call, quota } = await startFillableShards(t, 3);
   await quota(100_000);
   const mset = (name: string, kb: number) =>
     call(`MSET ${[0, 1, 2].map((n) => `@${n}${name} ${text(kb)}`).join(" ")}`);
@@ -142,7 +110,7 @@ test("a quota applies to the sum of a transaction's parts on all shards", async 
 });
 
 test("a rate limit does not reject XACK", async (t) => {
-  const { all, call, limits } = await setUp(t, 1);
+  const { all, call, limits } = await startFillableShards(t, 1);
   await all.until(limits.set(namespace, { requestsPerSecond: 1 }));
   await call("GET k");
   await call("GET k");

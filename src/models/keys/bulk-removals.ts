@@ -9,6 +9,7 @@ import type { Steps } from "../../base/steps.ts";
 import { readAll } from "./bulk-adds.ts";
 import { CollectionKeyHandle } from "./collection.ts";
 import { keyTypeCodes } from "./header.ts";
+import { copyRemainder } from "./hidden-collections.ts";
 import type { SteppedTransaction } from "./hidden-collections.ts";
 import type { KeyOperationContext } from "./keys.ts";
 import { FEW_MEMBERS_MAX } from "./members.ts";
@@ -32,7 +33,7 @@ export function* removeManyFromSet(
   const { removed, kept } = yield* planRemoval(tx, all, members);
   if (kept === undefined) return yield* removeFromSetInSteps(tx, keys, { key, members: removed });
   const rest = new MemberSet(tx, old.successor(tx));
-  yield* rest.fill(tx, kept);
+  yield* copyRemainder(tx, rest.fill(tx, kept));
   old.clear(tx);
   rest.collection.save(tx, "srem");
   return removed.length;
@@ -53,7 +54,7 @@ export function* removeManyFromSortedSet(
   if (kept === undefined)
     return yield* removeFromSortedSetInSteps(tx, keys, { key, members: removed });
   const rest = new SortedSet(tx, old.successor(tx));
-  yield* rest.fill(tx, kept);
+  yield* copyRemainder(tx, rest.fill(tx, kept));
   old.clear(tx);
   rest.save(tx, "zrem");
   return removed.length;

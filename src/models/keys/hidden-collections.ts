@@ -5,6 +5,8 @@
  */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { wrapEachStep } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { elementRowPrefix, hiddenMarkerPrefix } from "./rows.ts";
@@ -22,6 +24,19 @@ export interface SteppedTransaction extends Transaction {
   unnoticed?(run: () => void): void;
   /** Whether a hash may be stored under an id, which nodes of earlier releases cannot read. */
   readonly allowsHashIds?: boolean;
+}
+
+/**
+ * Runs the steps that copy the elements which a removal leaves. The copy counts as consuming, because
+ * a quota, a cache or a full disk would otherwise refuse it before the old rows are deleted.
+ */
+export function copyRemainder<T>(tx: Transaction, steps: Steps<T>): Steps<T> {
+  return wrapEachStep(steps, (step) => {
+    const before = tx.writtenBytes ?? 0;
+    const result = step();
+    tx.consume((tx.writtenBytes ?? 0) - before);
+    return result;
+  });
 }
 
 export function hiddenCollectionMarker(prefix: Key): Key {

@@ -6,6 +6,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { keyTypeCodes } from "../header.ts";
+import { copyRemainder } from "../hidden-collections.ts";
 import type { SteppedTransaction } from "../hidden-collections.ts";
 import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
 import type { KeyOperationContext } from "../keys.ts";
@@ -246,7 +247,7 @@ export function* removeElements(
   if (count < 0) spans.reverse();
   if (spans.length > GAPS_MAX && tx.hide !== undefined) {
     const rest = new List(tx, collection.successor(tx));
-    yield* fillList(tx, rest, valuesOutside(list, spans));
+    yield* copyRemainder(tx, fillList(tx, rest, valuesOutside(list, spans)));
     collection.clear(tx);
     rest.save(tx, "lrem");
     return removed;

@@ -11,6 +11,7 @@ import { keyTypeCodes } from "../header.ts";
 import type { KeyOperationContext } from "../keys.ts";
 import { collectInSteps, ResultSizeLimiter } from "../result-limit.ts";
 import { MemberSet } from "./member-set.ts";
+import { copyRemainder } from "../hidden-collections.ts";
 import type { SteppedTransaction } from "../hidden-collections.ts";
 import { DeletionBudget, FEW_MEMBERS_MAX } from "../members.ts";
 
@@ -106,7 +107,7 @@ function* popByCopying(
   const limit = new ResultSizeLimiter();
   const popped: Key[] = [];
   let unseen = set.size;
-  yield* forEachInSteps(set.members(), (member) => {
+  const dividing = forEachInSteps(set.members(), (member) => {
     if (member === undefined) return 0;
     if (random.below(unseen--) < count - popped.length) {
       limit.add(member.length);
@@ -114,6 +115,7 @@ function* popByCopying(
     } else rest.addNew(tx, member);
     return member.length;
   });
+  yield* copyRemainder(tx, dividing);
   set.collection.clear(tx);
   rest.collection.save(tx, "spop");
   return popped;

@@ -6,6 +6,7 @@
 import type { Key } from "../../../base/key.ts";
 import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
+import { copyRemainder } from "../hidden-collections.ts";
 import type { SteppedTransaction } from "../hidden-collections.ts";
 import { DeletionBudget } from "../members.ts";
 import { fullSortKeyRange, SortedSet, sortKeyOfMember } from "./sorted-set.ts";
@@ -36,7 +37,7 @@ export function* removeRanks(
     return set.save(tx, event);
   }
   const rest = new SortedSet(tx, set.collection.successor(tx));
-  yield* rest.fill(tx, remainingMembers(set, removal));
+  yield* copyRemainder(tx, rest.fill(tx, remainingMembers(set, removal)));
   set.collection.clear(tx);
   rest.save(tx, event);
 }
