@@ -78,7 +78,7 @@ export function changeTogether(
   const batch = preparer.batchOf(bucket);
   // Expressions can take minutes, and the client's other calls would wait for their preparation.
   const matches =
-    prepared.update?.hasExpressions || prepared.validator?.hasExpressions
+    prepared.update?.hasExpressions || prepared.validator?.needsPauses
       ? withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch))
       : found.map((document) => batch?.find(document) ?? { document });
   if (batch?.covers(matches) || batch?.isContended(matches) || !preparer.mayPause)

@@ -8,7 +8,7 @@ import {
   numberedDocuments,
 } from "../../../test/support/documents-database.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { manyShapes } from "../../../test/support/large-shapes.ts";
+import { coastlineRing, manyShapes } from "../../../test/support/large-shapes.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { recordWriterLoads } from "../../../test/support/writer-loads.ts";
 import { WriteDraft } from "../../shard/write-draft.ts";
@@ -74,6 +74,18 @@ test("an update with a slow schema is prepared, and stays atomic", async (t) => 
   assert.equal(await bucket.count({ n: 0 }), 1);
   await bucket.updateMany({}, { $inc: { n: 1 } });
   assert.deepEqual(loads.map(Math.floor), [0]);
+});
+
+test("an update of several documents pauses in a slow geo condition of the validator", async (t) => {
+  const { engine, documents, session, clock } = await fixture(t, "shapes");
+  const points = (coordinates: unknown) => ({ type: "MultiPoint", coordinates });
+  const $geometry = points(coastlineRing(14_000));
+  const validator = documentOf({ a: { $not: { $geoIntersects: { $geometry } } } });
+  documents.createBucket(session.context, "checked", { validator });
+  const bucket = engine.bucket("checked", new CallGate(clock));
+  await bucket.insertMany([{ spare: points(coastlineRing(1_700, 5)) }, { spare: [0, 0] }]);
+  const { modified } = await bucket.updateMany({}, { $rename: { spare: "a" } });
+  assert.equal(modified, 2);
 });
 
 test("a preparation is not repeated if others change all documents, and its keys serve where they can", async (t) => {

@@ -8,7 +8,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
-import { hasExpressionOrScript } from "../../mql/filter/filter-node.ts";
+import { hasExpressionOrScript, hasGeoCondition } from "../../mql/filter/filter-node.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import type { MismatchExplanation } from "../../mql/filter/reasons/explain-mismatch.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
@@ -39,8 +39,10 @@ export class DocumentValidator {
     this.#settings = settings;
   }
 
-  get hasExpressions(): boolean {
-    return hasExpressionOrScript(this.#filter.node);
+  /** Whether it has expressions or geo conditions, which fail at a work limit where they cannot pause. */
+  get needsPauses(): boolean {
+    const { node } = this.#filter;
+    return hasExpressionOrScript(node) || hasGeoCondition(node);
   }
 
   readonly matches = (document: Buffer): boolean => this.#filter.matches(document);

@@ -55,6 +55,11 @@ export function hasExpressionOrScript(node: FilterNode): boolean {
   return node.kind === "expression" || node.kind === "script";
 }
 
+export function hasGeoCondition(node: FilterNode): boolean {
+  if ("filters" in node) return node.filters.some(hasGeoCondition);
+  return "filter" in node ? hasGeoCondition(node.filter) : node.kind === "geo";
+}
+
 export function countConditions(node: FilterNode): number {
   if ("filters" in node) return node.filters.reduce((sum, each) => sum + countConditions(each), 0);
   if ("filter" in node) return countConditions(node.filter);
