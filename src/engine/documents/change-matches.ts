@@ -76,10 +76,14 @@ export function changeTogether(
   const { modification, bucket, prepared } = target;
   const { preparer } = modification;
   const batch = preparer.batchOf(bucket);
+  // A slow schema must not count as a slow expression, because it can be prepared.
+  const validator = prepared.validator?.needsPauses ? prepared.validator : undefined;
   // Expressions can take minutes, and the client's other calls would wait for their preparation.
   const matches =
-    prepared.update?.hasExpressions || prepared.validator?.needsPauses
-      ? withYieldingEnabled(deps.memory, () => quickMatches(prepared, found, batch))
+    prepared.update?.hasExpressions || validator
+      ? withYieldingEnabled(deps.memory, () =>
+          quickMatches({ ...prepared, validator }, found, batch),
+        )
       : found.map((document) => batch?.find(document) ?? { document });
   if (batch?.covers(matches) || batch?.isContended(matches) || !preparer.mayPause)
     return changeMatches(deps, tx, { ...target, matches, batch });

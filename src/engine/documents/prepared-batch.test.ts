@@ -76,6 +76,24 @@ test("an update with a slow schema is prepared, and stays atomic", async (t) => 
   assert.deepEqual(loads.map(Math.floor), [0]);
 });
 
+test("a quick pipeline with a slow schema is prepared, and stays atomic", async (t) => {
+  const { engine, documents, session, clock } = await fixture(t, "shapes");
+  const items = { allOf: Array.from({ length: 40 }, (_, at) => ({ minimum: -at })) };
+  const validator = documentOf({
+    $jsonSchema: { properties: { a: { items }, n: { maximum: COUNT } } },
+  });
+  documents.createBucket(session.context, "checked", { validator });
+  const bucket = engine.bucket("checked", new CallGate(clock));
+  await bucket.insertMany(Array.from({ length: COUNT }, (_, n) => ({ _id: n, n, a: numbers })));
+  const add = (amount: number) =>
+    bucket.updateMany({}, [{ $set: { n: { $add: ["$n", amount] } } }]);
+  const loads = recordWriterLoads(t);
+  await assert.rejects(add(2), hasMongoCode(121));
+  assert.equal(await bucket.count({ n: 0 }), 1);
+  await add(1);
+  assert.deepEqual(loads.map(Math.floor), [0]);
+});
+
 test("an update of several documents pauses in a slow geo condition of the validator", async (t) => {
   const { engine, documents, session, clock } = await fixture(t, "shapes");
   const points = (coordinates: unknown) => ({ type: "MultiPoint", coordinates });

@@ -50,13 +50,11 @@ export class PreparedBatch {
   ): Pausable<void> {
     let bytes = 0;
     for (const given of matches) {
+      const known = earlier?.find(given.document);
       // The store may keep its own Buffer object for long, and the prepared keys with it.
-      let match = earlier?.find(given.document) ?? {
-        ...given,
-        document: given.document.subarray(),
-      };
+      let match = known ?? { ...given, document: given.document.subarray() };
       if (bytes < RESULT_BYTES_MAX) {
-        if (update && !match.applied) match = yield* withResult(match, update, validator);
+        if (update && !known?.applied) match = yield* withResult(match, update, validator);
         const after = match.applied?.changed?.document;
         earlier?.lendKeys(match.document, after);
         if (!update || after) yield* this.#prepareEntries(match.document, after);
@@ -139,11 +137,11 @@ function* withResult(
   update: CompiledUpdate,
   validator: DocumentValidator | undefined,
 ): Pausable<MatchedDocument> {
-  const { document } = match;
+  const { document, applied } = match;
   try {
-    const changed = update.applyInSteps
-      ? yield* update.applyInSteps(document)
-      : update.apply(document);
+    const { changed } = applied ?? {
+      changed: update.applyInSteps ? yield* update.applyInSteps(document) : update.apply(document),
+    };
     if (validator && changed)
       yield* computeYieldingIfSlow((after) => validator.prepare(after, document), changed.document);
     return { document, applied: { changed } };
