@@ -77,7 +77,7 @@ export function changeTogether(
   const { preparer } = modification;
   const batch = preparer.batchOf(bucket);
   // A slow schema must not count as a slow expression, because it can be prepared.
-  const validator = prepared.validator?.needsPauses ? prepared.validator : undefined;
+  const validator = prepared.validator?.pausingPart;
   // Expressions can take minutes, and the client's other calls would wait for their preparation.
   const matches =
     prepared.update?.hasExpressions || validator

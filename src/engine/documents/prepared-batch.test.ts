@@ -94,6 +94,20 @@ test("a quick pipeline with a slow schema is prepared, and stays atomic", async 
   assert.deepEqual(loads.map(Math.floor), [0]);
 });
 
+test("an update with a slow schema beside a quick expression stays atomic", async (t) => {
+  const { engine, documents, session, clock } = await fixture(t, "shapes");
+  const items = { allOf: Array.from({ length: 40 }, (_, at) => ({ minimum: -at })) };
+  const validator = documentOf({
+    $and: [{ $jsonSchema: { properties: { a: { items } } } }, { $expr: { $lte: ["$n", COUNT] } }],
+  });
+  documents.createBucket(session.context, "checked", { validator });
+  const bucket = engine.bucket("checked", new CallGate(clock));
+  await bucket.insertMany(Array.from({ length: COUNT }, (_, n) => ({ _id: n, n, a: numbers })));
+  await assert.rejects(bucket.updateMany({}, { $inc: { n: 2 } }), hasMongoCode(121));
+  assert.equal(await bucket.count({ n: 0 }), 1);
+  assert.equal((await bucket.updateMany({}, { $inc: { n: 1 } })).modified, COUNT);
+});
+
 test("an update of several documents pauses in a slow geo condition of the validator", async (t) => {
   const { engine, documents, session, clock } = await fixture(t, "shapes");
   const points = (coordinates: unknown) => ({ type: "MultiPoint", coordinates });

@@ -4,6 +4,8 @@
  * operation.
  */
 import { isError } from "../../base/any-realm.ts";
+import { areEqual } from "../../bson/compare.ts";
+import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
@@ -25,6 +27,7 @@ export class DocumentValidator {
   readonly #filter: Filter;
   readonly #settings: Bucket["settings"];
   readonly #prepared = new WeakMap<Buffer, Outcome>();
+  #withoutSchema: DocumentValidator | undefined;
 
   static of({ settings }: Bucket): DocumentValidator | undefined {
     const { validator, validationLevel } = settings;
@@ -39,10 +42,17 @@ export class DocumentValidator {
     this.#settings = settings;
   }
 
-  /** Whether it has expressions or geo conditions, which fail at a work limit where they cannot pause. */
-  get needsPauses(): boolean {
+  /**
+   * If it has expressions or geo conditions, which fail at a work limit where they cannot pause, this
+   * is a validator with them and without the schema.
+   */
+  get pausingPart(): DocumentValidator | undefined {
     const { node } = this.#filter;
-    return hasExpressionOrScript(node) || hasGeoCondition(node);
+    if (!hasExpressionOrScript(node) && !hasGeoCondition(node)) return undefined;
+    if (this.#withoutSchema !== undefined) return this.#withoutSchema;
+    const rest = withoutSchema(this.#spec);
+    const hasSchema = !areEqual(rest, this.#spec);
+    return (this.#withoutSchema = hasSchema ? new DocumentValidator(rest, this.#settings) : this);
   }
 
   readonly matches = (document: Buffer): boolean => this.#filter.matches(document);
@@ -85,4 +95,16 @@ export class DocumentValidator {
       throw error;
     }
   }
+}
+
+function withoutSchema(spec: BsonDocument): BsonDocument {
+  const rest = new Map(spec);
+  const parts = spec.get("$and");
+  rest.delete("$jsonSchema");
+  if (Array.isArray(parts))
+    rest.set(
+      "$and",
+      parts.map((part: BsonValue) => (isDocument(part) ? withoutSchema(part) : part)),
+    );
+  return rest;
 }
