@@ -43,11 +43,11 @@ export class PagedStreamCursors implements StreamCursors {
   readonly #options: StreamCursorOptions;
   readonly #streams: RandomAccessList<PointStream>;
   readonly #memory: MemoryAccount;
-  readonly #pages: Page[] = [];
+  readonly #pages: (Page | undefined)[];
   /** The target number of values per page. */
   readonly #length: number;
   /** The index of each stream's current point within its page. */
-  readonly #starts: number[] = [];
+  readonly #starts: Uint32Array;
 
   constructor(
     heap: StreamMergeHeap,
@@ -59,6 +59,8 @@ export class PagedStreamCursors implements StreamCursors {
     },
   ) {
     this.#length = (from.pagedValues ?? PAGED_VALUES) / from.streams.length;
+    this.#pages = new Array<Page | undefined>(from.streams.length).fill(undefined);
+    this.#starts = new Uint32Array(from.streams.length);
     this.#heap = heap;
     this.#options = options;
     this.#streams = from.streams;
@@ -101,7 +103,7 @@ export class PagedStreamCursors implements StreamCursors {
   }
 
   #pageOf(streamIndex: number): Page {
-    return this.#pages[streamIndex] as Page;
+    return this.#pages[streamIndex] ?? noPage;
   }
 
   #moveTo(streamIndex: number, start: number): boolean {

@@ -18,7 +18,7 @@ const streams = [
 
 for (const isAscending of [true, false]) {
   test(`StreamMergeHeap gives points of all streams in order, ascending: ${isAscending}`, () => {
-    const heap = new StreamMergeHeap(isAscending, (a, b) => a < b);
+    const heap = new StreamMergeHeap(streams.length, isAscending, (a, b) => a < b);
     const points = streams.map((each) => (isAscending ? [...each] : each.toReversed()));
     const stand = (stream: number): boolean => {
       const [hour, offset] = points[stream]?.[0] ?? [];
@@ -38,3 +38,26 @@ for (const isAscending of [true, false]) {
     assert.deepEqual(read, isAscending ? sorted : sorted.toReversed());
   });
 }
+
+test("StreamMergeHeap enters a large window in steps, whatever the order of its streams", () => {
+  const count = 20_000;
+  const read = (streamAt: (at: number) => number, inSteps: boolean) => {
+    const heap = new StreamMergeHeap(count, true, () => false);
+    for (let at = 0; at < count; at++) {
+      const stream = streamAt(at);
+      heap.hours[stream] = stream % 2;
+      heap.offsets[stream] = stream % 7;
+      heap.add(stream);
+    }
+    return Array.from({ length: count }, () => {
+      if (inSteps && heap.isBeforeLargeWindow) assert.ok([...heap.enterWindow()].length > 4);
+      return heap.pop();
+    });
+  };
+  const expected = read((at) => at, false);
+  assert.equal(new Set(expected).size, count);
+  assert.deepEqual(
+    read((at) => (at * 7919) % count, true),
+    expected,
+  );
+});

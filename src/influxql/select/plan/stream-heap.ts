@@ -6,16 +6,29 @@
  * the order of InfluxDB 1.x. The heap therefore moves its elements exactly as 1.x does (Go's
  * container/heap, with one heap per shard that is filled in series order).
  */
+import { endsStep, runWithoutPausing } from "./pacer.ts";
+import type { PausableWork } from "./pacer.ts";
+
+/** A window with more streams is worth entering in steps. */
+const FEW_STREAMS = 4096;
+
 export class StreamMergeHeap {
   /** The time of each stream's current point, as a window start hour and an offset. */
-  readonly hours: number[] = [];
-  readonly offsets: number[] = [];
+  readonly hours: number[];
+  readonly offsets: number[];
   readonly #isLessAtOneTime: (a: number, b: number) => boolean;
   readonly #sign: 1 | -1;
   #heap: number[] = [];
   #waiting: number[] = [];
 
-  constructor(isAscending: boolean, isLessAtOneTime: (a: number, b: number) => boolean) {
+  constructor(
+    count: number,
+    isAscending: boolean,
+    isLessAtOneTime: (a: number, b: number) => boolean,
+  ) {
+    // Many streams are opened out of order, which would turn growing arrays into hash tables.
+    this.hours = new Array<number>(count).fill(0);
+    this.offsets = new Array<number>(count).fill(0);
     this.#sign = isAscending ? 1 : -1;
     this.#isLessAtOneTime = isLessAtOneTime;
   }
@@ -25,9 +38,14 @@ export class StreamMergeHeap {
     this.#waiting.push(stream);
   }
 
+  /** Whether the next pop() would take long, unless the caller runs enterWindow() first. */
+  get isBeforeLargeWindow(): boolean {
+    return this.#heap.length === 0 && this.#waiting.length > FEW_STREAMS;
+  }
+
   /** Removes and returns the stream with the next point, or undefined if none is left. */
   pop(): number | undefined {
-    if (this.#heap.length === 0) this.#enterWindow();
+    if (this.#heap.length === 0 && this.#waiting.length > 0) runWithoutPausing(this.enterWindow());
     const last = this.#heap.length - 1;
     if (last < 0) return undefined;
     this.#swap(0, last);
@@ -53,21 +71,41 @@ export class StreamMergeHeap {
   }
 
   /** Builds the heap from the streams in the next window, starting in stream order. */
-  #enterWindow(): void {
+  *enterWindow(): PausableWork<void> {
     const { hours } = this;
     let next: number | undefined;
-    for (const stream of this.#waiting) {
-      const hour = hours[stream] ?? 0;
+    const waiting = this.#waiting;
+    for (let at = 0; at < waiting.length; at++) {
+      const hour = hours[waiting[at] ?? 0] ?? 0;
       if (next === undefined || (hour - next) * this.#sign < 0) next = hour;
+      if (endsStep(at)) yield;
     }
-    const later: number[] = [];
-    for (const stream of this.#waiting) {
-      (hours[stream] === next ? this.#heap : later).push(stream);
+    this.#waiting = [];
+    for (let at = 0; at < waiting.length; at++) {
+      const stream = waiting[at] ?? 0;
+      (hours[stream] === next ? this.#heap : this.#waiting).push(stream);
+      if (endsStep(at)) yield;
     }
-    this.#waiting = later;
-    if (!isSorted(this.#heap)) this.#heap = Array.from(Uint32Array.from(this.#heap).sort());
+    if (!isSorted(this.#heap)) yield* this.#sortByStream();
     const count = this.#heap.length;
-    for (let at = (count >> 1) - 1; at >= 0; at--) this.#down(at, count);
+    for (let at = (count >> 1) - 1; at >= 0; at--) {
+      this.#down(at, count);
+      if (endsStep(at)) yield;
+    }
+  }
+
+  *#sortByStream(): PausableWork<void> {
+    const heap = this.#heap;
+    if (heap.length <= FEW_STREAMS) return void heap.sort((a, b) => a - b);
+    const isInHeap = new Uint8Array(this.hours.length);
+    for (let at = 0; at < heap.length; at++) {
+      isInHeap[heap[at] ?? 0] = 1;
+      if (endsStep(at)) yield;
+    }
+    for (let stream = 0, at = 0; at < heap.length; stream++) {
+      if (isInHeap[stream] === 1) heap[at++] = stream;
+      if (endsStep(stream)) yield;
+    }
   }
 
   #down(start: number, count: number): void {

@@ -111,7 +111,10 @@ export async function* mergePointStreams(
     const { heap, cursors } = await openStreams(streams, options, memory);
     let blockRows = Math.min(rowsWanted, BLOCK_ROWS);
     let block: PointRefBlock = { points: [], rows: [] };
-    for (let next = heap.pop(); next !== undefined; next = heap.pop()) {
+    for (;;) {
+      if (heap.isBeforeLargeWindow) await pacer.run(heap.enterWindow());
+      const next = heap.pop();
+      if (next === undefined) break;
       const hour = heap.hours[next] ?? 0;
       block.points.push(cursors.pointsOf(next));
       block.rows.push(cursors.rowOf(next));
@@ -143,7 +146,7 @@ async function openStreams(
   const isMany = streams.length > fewSeries;
   memory.hold(streams.length * (isMany ? CLOSED_BYTES : OPEN_BYTES));
   let rowTies: PointStream["rowTies"];
-  const heap = new StreamMergeHeap(isAscending, (a, b) => {
+  const heap = new StreamMergeHeap(streams.length, isAscending, (a, b) => {
     const ties = rowTies === "streams" ? undefined : (rowTies ?? tieSlots);
     return isLessAtOneTime(cursors, [a, b], { ties, isAscending });
   });
