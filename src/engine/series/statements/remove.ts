@@ -8,6 +8,7 @@ import { extractTimeRange } from "../../../influxql/select/compile/time-conditio
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { databaseNotFoundError, seriesError } from "../../../models/series/catalog/series-error.ts";
+import { removeTagsInSteps } from "../../../models/series/index/remove-series.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { subtractIds } from "../../../models/series/index/series-ids.ts";
 import { nextSlice } from "../../../ports/scheduler.ts";
@@ -22,6 +23,8 @@ import { mentionsField } from "./delete-points.ts";
 
 /** The number of series that one operation removes from the index. */
 const SERIES_PER_OPERATION = 4096;
+/** Each series can be in a tag block of its own, and rewriting this many takes about 20 ms. */
+const DRAFTED_SERIES_MIN = 128;
 
 type RemovingKind = "delete" | "drop series" | "drop measurement";
 export type SeriesRemovalStatement = StatementOf<RemovingKind>;
@@ -110,7 +113,12 @@ async function removeSeries(
   const { length } = seriesIds;
   for (let start = 0; start < length; start += SERIES_PER_OPERATION) {
     signal.throwIfAborted();
-    const isOver = await shard.execute((tx) => {
+    const ids = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
+    const drafted =
+      ids.length < DRAFTED_SERIES_MIN
+        ? undefined
+        : await shard.drafts.build((draft) => removeTagsInSteps(draft, measurement.id, ids));
+    const removal = shard.execute((tx) => {
       tx.useReserve();
       if (catalog.measurementById(measurement.id) !== measurement) return true;
       if (start === 0) {
@@ -121,10 +129,10 @@ async function removeSeries(
         }
         models.points.drop(tx, what);
       }
-      const part = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
-      index.removeSeries(tx, measurement.id, part);
+      index.removeDraftedSeries(tx, { measurementId: measurement.id, ids, drafted });
       return false;
     });
+    const isOver = await removal.finally(() => drafted?.draft.release());
     if (isOver) return;
   }
   // Drop the points again, because series in later batches may have received new points meanwhile.

@@ -3,9 +3,13 @@
  * tag segments.
  */
 import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { Drafted } from "../../../shard/write-draft.ts";
 import { putSeriesTombstones } from "./series-tombstones.ts";
 import type { SeriesHashIndex } from "./hash-index.ts";
+import type { HashedSeries } from "./hash-table.ts";
 import { IndexByteWriter } from "../columns/index-bytes.ts";
 import { tagBlockKey } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
@@ -19,32 +23,59 @@ import type { TaggedSeries } from "./tag-block.ts";
  * If the average gap between ids is below this, rows are scanned instead of looked up one by one.
  */
 const SPAN_EACH = 1024;
+/** A step takes the ids within this span, or this many, and so decodes a few dozen blocks at most. */
+const STEP_SPAN = 1024;
+const STEP_IDS_MIN = 4;
 
 export interface SeriesToRemove {
   readonly measurementId: number;
   readonly ids: SeriesIds;
   readonly hashes: SeriesHashIndex;
+  /** A draft of removeTagsInSteps() for the same series. It is ignored if it has become invalid. */
+  readonly drafted?: Drafted<HashedSeries[]> | undefined;
 }
+
+/** The rows of a transaction or of a draft. */
+type TagRows = Pick<Transaction, "range" | "put" | "delete">;
 
 /** Removes the given series, ignoring unknown ids, and returns the number removed. */
 export function removeSeriesRows(
   tx: Transaction,
-  { measurementId, ids, hashes }: SeriesToRemove,
+  { measurementId, ids, hashes, drafted }: SeriesToRemove,
 ): number {
-  const removedIds: number[] = [];
-  const hasher = new TagsHasher();
-  removeTags(tx, { measurementId, ids }, ({ id, tags }) => {
-    hashes.remove({ hash: hasher.hash(measurementId, tags), measurementId, seriesId: id });
-    removedIds.push(id);
-  });
-  if (removedIds.length > 0) putSeriesTombstones(tx, measurementId, Uint32Array.from(removedIds));
+  const isDrafted = drafted?.draft.applyTo(tx) === true;
+  const removed = isDrafted
+    ? drafted.result
+    : finishSteps(removeTagsInSteps(tx, measurementId, ids));
+  for (const series of removed) hashes.remove(series);
+  const removedIds = Uint32Array.from(removed, ({ seriesId }) => seriesId);
+  if (removedIds.length > 0) putSeriesTombstones(tx, measurementId, removedIds);
   return removedIds.length;
+}
+
+/** Rewrites the tag blocks without these series, and returns those that existed. */
+export function* removeTagsInSteps(
+  rows: TagRows,
+  measurementId: number,
+  ids: SeriesIds,
+): Steps<HashedSeries[]> {
+  const removed: HashedSeries[] = [];
+  const hasher = new TagsHasher();
+  for (let at = 0; at < ids.length;) {
+    const end = Math.max(at + STEP_IDS_MIN, lowerBoundOfId(ids, (ids[at] as number) + STEP_SPAN));
+    removeTags(rows, { measurementId, ids: ids.subarray(at, end) }, ({ id, tags }) => {
+      removed.push({ hash: hasher.hash(measurementId, tags), measurementId, seriesId: id });
+    });
+    at = end;
+    yield;
+  }
+  return removed;
 }
 
 /** Removes the tags of the given series, and calls `note` for each series that existed. */
 function removeTags(
-  tx: Transaction,
-  { measurementId, ids }: Omit<SeriesToRemove, "hashes">,
+  tx: TagRows,
+  { measurementId, ids }: Pick<SeriesToRemove, "measurementId" | "ids">,
   note: (series: TaggedSeries) => void,
 ): void {
   const writer = new IndexByteWriter();
@@ -66,11 +97,7 @@ interface StoredBlock {
 }
 
 /** Yields the tag blocks that contain the given series, with their contents before the removal. */
-function* blocksWith(
-  tx: Transaction,
-  measurementId: number,
-  ids: SeriesIds,
-): Iterable<StoredBlock> {
+function* blocksWith(tx: TagRows, measurementId: number, ids: SeriesIds): Iterable<StoredBlock> {
   const last = ids.at(-1) ?? 0;
   const isDense = last - (ids[0] ?? 0) < ids.length * SPAN_EACH;
   for (let at = 0; at < ids.length;) {

@@ -38,6 +38,7 @@ import { TagValueCursor } from "./tag-value-cursor.ts";
 import type { SeriesToCreate } from "./new-series.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
+import type { SeriesToRemove } from "./remove-series.ts";
 import { shiftSegmentInKey } from "./renumber-rows.ts";
 import { TagRenameMap } from "./tag-rename-map.ts";
 import { seriesError } from "../catalog/series-error.ts";
@@ -361,9 +362,15 @@ export class SeriesIndex implements DerivedState {
 
   /** Removes series of a measurement, ignoring unknown ids, and returns the number removed. */
   removeSeries(tx: Transaction, measurementId: number, ids: SeriesIds): number {
+    return this.removeDraftedSeries(tx, { measurementId, ids });
+  }
+
+  /** Works like removeSeries(), and leaves most of the work to a draft. */
+  removeDraftedSeries(tx: Transaction, series: Omit<SeriesToRemove, "hashes">): number {
+    const { measurementId } = series;
     this.#beginChange(tx);
     this.#invalidateCachedIds(tx, [measurementId]);
-    const removed = removeSeriesRows(tx, { measurementId, ids, hashes: this.#hashes });
+    const removed = removeSeriesRows(tx, { ...series, hashes: this.#hashes });
     const { count, gone } = this.#countsOf(measurementId);
     const after = { count: count - removed, gone: gone + removed };
     if (removed > 0) this.#setCounts(measurementId, after);

@@ -30,7 +30,7 @@ import type { TimeWindowWithStats } from "./window-stats.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 
 /** The number of series whose blocks one operation removes. */
-const SERIES_PER_OPERATION = 256;
+const SERIES_PER_OPERATION = 64;
 /**
  * A window's blocks are merged after this many in-memory heads were written into it, or after
  * `MERGE_SEALS_IDLE` when writes are idle.
