@@ -3,6 +3,7 @@
  * few numbers for each; the objects of a series only exist while it is read.
  */
 import { stableSortIndexes } from "../../functions/stable-sort.ts";
+import { endsStep } from "./pacer.ts";
 import type { PausableWork } from "./pacer.ts";
 
 export interface RandomAccessList<T> extends Iterable<T> {
@@ -70,6 +71,10 @@ export function* indexesInStorageOrder(list: RandomAccessList<unknown>): Pausabl
   for (let place = 0; place < places.length; place++) places[place] = place;
   const { storedAt } = list;
   if (storedAt === undefined) return places;
-  const stored = Float64Array.from(places, storedAt);
+  const stored = new Float64Array(places.length);
+  for (let place = 0; place < places.length; place++) {
+    stored[place] = storedAt(place);
+    if (endsStep(place)) yield;
+  }
   return yield* stableSortIndexes(places, (a, b) => (stored[a] ?? 0) - (stored[b] ?? 0));
 }
