@@ -15,6 +15,9 @@ test("impliesPartialFilter() holds only if every document that matches is in the
     [{ a: 1 }, { a: { $type: "number" } }, true],
     [{ a: 1 }, { a: { $type: "int" } }, false],
     [{ b: 1 }, { $or: [{ a: 1 }, { b: 1 }] }, true],
+    [{ $or: [{ $and: [{ a: { $exists: true } }] }, { a: 1 }] }, { a: { $exists: true } }, true],
+    [{ $or: [{ a: { $gt: 6, $lt: 9 } }, { a: 20 }] }, { a: { $gt: 5 } }, true],
+    [{ $or: [{ a: { $gt: 4, $lt: 9 } }, { a: 20 }] }, { a: { $gt: 5 } }, false],
   ] as const;
   for (const [query, partial, expected] of cases) {
     const shown = JSON.stringify([query, partial]);

@@ -48,6 +48,8 @@ function impliesAll(
 function impliesNode(given: FilterNode, wanted: FilterNode, text: CollationRules): boolean {
   const branches = branchesOf(given);
   if (branches !== undefined) return branches.every((each) => impliesNode(each, wanted, text));
+  if (given.kind === "and" && given.filters.some((each) => impliesNode(each, wanted, text)))
+    return true;
   const accepted = branchesOf(wanted);
   if (accepted !== undefined) return accepted.some((each) => impliesNode(given, each, text));
   if (wanted.kind === "exists") {
