@@ -117,6 +117,17 @@ test("a stall names the request or the background work that held the thread", as
   ]);
 });
 
+test("a slice whose request is unknown is reported too", async () => {
+  const { scheduler, spend } = setUp();
+  const stalls: Stall[] = [];
+  scheduler.onStall((stall) => stalls.push(stall));
+  await scheduler.nextSlice();
+  spend("slice", 200);
+  await nextTurn();
+  const operation = "a long request or background task";
+  assert.deepEqual(stalls, [{ operation, ms: 200, processorMs: 200 }]);
+});
+
 test("while memory is short, long requests run in the order of their start", async () => {
   const { scheduler, log, request } = setUp();
   const memory = { isShort: false };

@@ -62,6 +62,9 @@ export interface WorkDescription {
   readonly client?: string;
 }
 
+/** A slice of work that has waited for I/O, after which the scheduler cannot know its request. */
+const unknownWork: WorkDescription = { operation: "a long request or background task" };
+
 /** Work that has held the thread for more than STALL_MS. */
 export interface Stall extends WorkDescription {
   readonly ms: number;
@@ -267,8 +270,8 @@ export class Scheduler {
 
   #reportIfStalled(now: number): void {
     const ms = now - this.#currentSince;
-    const description = ms > STALL_MS ? this.#current?.work?.describe() : undefined;
-    if (description === undefined) return;
+    if (ms <= STALL_MS) return;
+    const description = this.#current?.work?.describe() ?? unknownWork;
     const workedMs = Math.max(0, Math.min(ms, this.#stopwatch.read(now) - this.#workedBefore));
     const stall = { ...description, ms: Math.round(ms), processorMs: Math.round(workedMs) };
     for (const listener of this.#stallListeners) listener(stall);

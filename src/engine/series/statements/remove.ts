@@ -11,7 +11,7 @@ import { databaseNotFoundError, seriesError } from "../../../models/series/catal
 import { removeTagsInSteps } from "../../../models/series/index/remove-series.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { subtractIds } from "../../../models/series/index/series-ids.ts";
-import { nextSlice } from "../../../ports/scheduler.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { findMatchingSeriesIdsPausable, mentionsTime } from "../state/match-series.ts";
@@ -50,6 +50,7 @@ export async function executeSeriesRemoval(
   context: SeriesRemovalContext,
 ): Promise<void> {
   const { models } = state;
+  const nextSlice = schedulerOf(models.clock).join();
   const database = models.catalog.database(state.database);
   if (database === undefined) throw databaseNotFoundError(state.database);
   if (statement.kind === "drop measurement") {
@@ -70,9 +71,9 @@ export async function executeSeriesRemoval(
   for (const measurement of measurements) refuseFields(condition, measurement);
   for (const measurement of measurements) {
     const ids = await seriesToRemove(condition, measurement, { ...context, models });
-    await removeSeries(ids, { measurement, database }, { ...context, models });
+    await removeSeries(ids, { measurement, database }, { ...context, models, nextSlice });
     // Without a match, nothing has waited for the disk.
-    if (ids.length === 0) await nextSlice(models.clock);
+    if (ids.length === 0) await nextSlice();
   }
 }
 
@@ -95,6 +96,11 @@ async function seriesToRemove(
   }
 }
 
+interface SlicedRemovalContext extends SeriesRemovalContext {
+  readonly models: SeriesModels;
+  readonly nextSlice: () => Promise<void>;
+}
+
 interface MeasurementInDatabase {
   readonly measurement: Measurement;
   readonly database: SeriesDatabase;
@@ -106,12 +112,13 @@ interface MeasurementInDatabase {
 async function removeSeries(
   seriesIds: SeriesIds,
   { measurement, database }: MeasurementInDatabase,
-  { models, shard, signal }: SeriesRemovalContext & { readonly models: SeriesModels },
+  { models, shard, signal, nextSlice }: SlicedRemovalContext,
 ): Promise<void> {
   const { catalog, index } = models;
   const what = { seriesIds, policyIds: database.policies.map(({ id }) => id) };
   const { length } = seriesIds;
   for (let start = 0; start < length; start += SERIES_PER_OPERATION) {
+    if (start > 0) await nextSlice();
     signal.throwIfAborted();
     const ids = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
     const drafted =
