@@ -1,12 +1,13 @@
 /** Applies SLIMIT and SOFFSET to the series of a SELECT. */
 import { compareKeys } from "../../../base/key.ts";
 import type { SelectStatement } from "../../ast.ts";
-import { stableSortIndexes } from "../../functions/stable-sort.ts";
+import { sequentialIndexes, stableSortIndexes } from "../../functions/stable-sort.ts";
 import { ScopedMemoryAccount } from "../../memory-account.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { ResultGroup } from "./groups.ts";
 import type { RandomAccessList } from "./list.ts";
 import { selectByIndexes } from "./list.ts";
+import { endsStep } from "./pacer.ts";
 import type { PausableWork } from "./pacer.ts";
 
 const GROUPS_PER_STEP = 256;
@@ -33,13 +34,14 @@ export function* limitSeries(
     keys.push(key);
     if (keys.length % GROUPS_PER_STEP === 0) yield;
   }
-  const order = yield* stableSortIndexes(
-    Uint32Array.from(keys, (_key, index) => index),
-    (a, b) => compareKeys(keys[a] ?? "", keys[b] ?? ""),
+  const order = yield* stableSortIndexes(sequentialIndexes(keys), (a, b) =>
+    compareKeys(keys[a] ?? "", keys[b] ?? ""),
   );
   const counts = new Map<string, number>();
   const kept: number[] = [];
-  for (const index of order) {
+  for (let at = 0; at < order.length; at++) {
+    if (endsStep(at)) yield;
+    const index = order[at] ?? 0;
     const name = names[index] ?? "";
     const count = counts.get(name) ?? 0;
     counts.set(name, count + 1);

@@ -3,9 +3,10 @@
  * posting lists. The result is exact for conditions on tags, and a superset if fields are involved.
  */
 import { compareKeys } from "../../../base/key.ts";
+import { intersectIds, subtractIds, unionIds } from "../../../models/series/index/series-ids.ts";
 import type { BinaryExpression, Expression } from "../../ast.ts";
 import type { MeasurementInfo, SelectDataSource } from "../../select-data-source.ts";
-import { runWithoutPausing } from "./pacer.ts";
+import { runWithoutPausing, STEP_VALUES } from "./pacer.ts";
 import type { PausableWork } from "./pacer.ts";
 import { isTagReference, tagValueMatches } from "./predicate.ts";
 
@@ -79,8 +80,9 @@ function* candidatesOfBinary(
     const one = yield* candidatesOf(left, options);
     yield;
     const two = yield* candidatesOf(right, options);
+    yield;
     if (operator === "OR") return one && two ? unite(one, two) : undefined;
-    return one && two ? intersect(one, two) : (one ?? two);
+    return one && two ? intersectIds(one, two) : (one ?? two);
   }
   const name = left.kind === "parens" ? left.inner : left;
   if (name.kind !== "reference" || !isTagReference(name, options.isField)) return undefined;
@@ -100,28 +102,19 @@ function* candidatesOfTag(
     return data.seriesWithTag(info, key, right.value);
   }
   // Series without the tag are found by removing those that have it with another value.
-  let ids: Uint32Array = new Uint32Array(0);
   const parts: Uint32Array[] = [];
   let seen = 0;
   for (const { value, series } of data.tagValues(info, key)) {
-    if (tagValueMatches(operator, value, right) !== takesEmpty) parts.push(series());
-    if (++seen % VALUES_PER_STEP === 0) yield;
+    const part = tagValueMatches(operator, value, right) === takesEmpty ? undefined : series();
+    if (part !== undefined) parts.push(part);
+    if (++seen % VALUES_PER_STEP === 0 || (part?.length ?? 0) > STEP_VALUES) yield;
   }
-  ids = uniteAll(parts);
-  return takesEmpty ? without(data.allSeries(info), ids) : ids;
-}
-
-function uniteAll(parts: readonly Uint32Array[]): Uint32Array {
-  if (parts.length === 1 && parts[0] !== undefined) return parts[0];
-  const total = parts.reduce((sum, part) => sum + part.length, 0);
-  const all = new Uint32Array(total);
-  let at = 0;
-  for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
-  }
-  // Sort without deduplicating: a series has only one value per tag, so it is in only one list.
-  return all.sort();
+  const ids = unionIds(parts);
+  if (!takesEmpty) return ids;
+  yield;
+  const all = data.allSeries(info);
+  yield;
+  return subtractIds(all, ids);
 }
 
 function unite(a: Uint32Array, b: Uint32Array): Uint32Array {
@@ -135,26 +128,6 @@ function unite(a: Uint32Array, b: Uint32Array): Uint32Array {
     if (y <= x) j++;
   }
   return result.subarray(0, count);
-}
-
-function intersect(a: Uint32Array, b: Uint32Array): Uint32Array {
-  const result: number[] = [];
-  for (let i = 0, j = 0; i < a.length && j < b.length;) {
-    const x = a[i] ?? 0;
-    const y = b[j] ?? 0;
-    if (x === y) result.push(x);
-    if (x <= y) i++;
-    if (y <= x) j++;
-  }
-  return Uint32Array.from(result);
-}
-
-function without(a: Uint32Array, b: Uint32Array): Uint32Array {
-  let j = 0;
-  return a.filter((id) => {
-    while ((b[j] ?? Infinity) < id) j++;
-    return b[j] !== id;
-  });
 }
 
 /** Compares the tags of two series of one measurement in series key order. */

@@ -4,7 +4,7 @@
  * of a series on demand.
  */
 import { compareKeys } from "../../../base/key.ts";
-import { stableSortIndexes } from "../../functions/stable-sort.ts";
+import { sequentialIndexes, stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { Tags } from "../../select-data-source.ts";
 import type { PausableWork } from "./pacer.ts";
@@ -53,12 +53,17 @@ class TextColumn {
   *rank(): PausableWork<void> {
     this.#known.clear();
     const { texts, numbers } = this;
-    const indexes = Uint32Array.from(texts, (_text, index) => index);
+    const indexes = sequentialIndexes(texts);
     const compare = (a: number, b: number): number => compareKeys(texts[a] ?? "", texts[b] ?? "");
     const order = yield* stableSortIndexes(indexes, compare);
     const ranks = new Uint32Array(texts.length + 1);
-    for (let rank = 0; rank < order.length; rank++) ranks[(order[rank] ?? 0) + 1] = rank + 1;
-    this.texts = Array.from(order, (index) => texts[index] ?? "");
+    this.texts = [];
+    for (let rank = 0; rank < order.length; rank++) {
+      const index = order[rank] ?? 0;
+      ranks[index + 1] = rank + 1;
+      this.texts.push(texts[index] ?? "");
+      if (rank % MEMBERS_PER_STEP === 0) yield;
+    }
     for (let member = 0; member < numbers.length; member++) {
       numbers[member] = ranks[numbers[member] ?? 0] ?? 0;
       if (member % MEMBERS_PER_STEP === 0) yield;
@@ -128,16 +133,15 @@ export class SeriesGroupingTable {
       ? (a: number, b: number): number => compareGroups(a, b) || this.#compareTags(a, b)
       : compareGroups;
     this.#memory.hold(this.#count * 4 * NUMBER_BYTES);
-    const members = new Uint32Array(this.#count);
-    for (let member = 0; member < members.length; member++) members[member] = member;
-    const indexes = yield* stableSortIndexes(members, compare);
+    const indexes = yield* stableSortIndexes(sequentialIndexes({ length: this.#count }), compare);
     const starts: number[] = [];
     for (let at = 0; at < indexes.length; at++) {
       const isNew = at === 0 || compareGroups(indexes[at - 1] ?? 0, indexes[at] ?? 0) !== 0;
       if (isNew) starts.push(at);
       if (at % MEMBERS_PER_STEP === 0) yield;
     }
-    return { places: indexes, starts: Uint32Array.from([...starts, indexes.length]) };
+    starts.push(indexes.length);
+    return { places: indexes, starts: new Uint32Array(starts) };
   }
 
   /**
