@@ -94,8 +94,11 @@ export class InteractiveTransaction implements Transaction {
   overtakesStartingRetries = false;
   /** Completes a write that has paused. It is called before any other use of the transaction. */
   completePausedWrite: (() => void) | undefined;
-  /** Called at each pause of a long call, so that other shards keep the transaction alive. */
-  onPause: (() => void) | undefined;
+  /**
+   * Called at each pause of a long call, and at each use while the transaction is exclusive, so that
+   * other shards keep it alive.
+   */
+  onProgress: (() => void) | undefined;
   readonly #stagedWritesMin: number;
   /** Who has begun the transaction, for the report of a long commit. */
   clientAddress: string | undefined;
@@ -164,7 +167,7 @@ export class InteractiveTransaction implements Transaction {
   /** Waits between two time slices of a long call, which counts toward none of the time limits. */
   pause(nextSlice: () => Promise<void>): Promise<void> {
     this.#idle.reset();
-    this.onPause?.();
+    this.onProgress?.();
     return this.#priority === undefined ? nextSlice() : this.#host.turns.nextSlice(this.#priority);
   }
 
@@ -645,6 +648,7 @@ export class InteractiveTransaction implements Transaction {
     this.completePausedWrite?.();
     if (this.#ended !== undefined) throw this.#ended;
     this.keepAlive();
+    if (this.#priority !== undefined && this.holdsWrites) this.onProgress?.();
   }
 
   #release(): void {

@@ -184,7 +184,7 @@ export class TransactionBranch {
       // The lock's timer ends an idle transaction.
       const transaction = shard.begin({ ...size, idleTimeoutMs: 2 * LONG_LOCK_MS_MAX });
       this.session.useTransaction(transaction);
-      this.#prolongInPauses(open, transaction);
+      this.#prolongWhileBusy(open, transaction);
       transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     }
     return open.purpose === "exec" && this.session.watchedChanged();
@@ -202,7 +202,7 @@ export class TransactionBranch {
       this.#failedRows = undefined;
       this.#beforeSnapshot(open);
       const transaction = this.session.beginWithoutPriority();
-      this.#prolongInPauses(open, transaction);
+      this.#prolongWhileBusy(open, transaction);
       transaction.checkAtCommit(() => this.admission.checkSlotMap(open.version, open));
     } catch (error) {
       this.rollback();
@@ -275,7 +275,7 @@ export class TransactionBranch {
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
     this.#stillOpen(open);
-    if (transaction !== undefined) this.#prolongInPauses(open, transaction);
+    if (transaction !== undefined) this.#prolongWhileBusy(open, transaction);
     transaction?.checkAtCommit(() => this.admission.checkSlotMap(open.version, open));
     if (shard.reservations.isHeldBy(transaction?.priority)) await this.#awaitKeyWriters(open);
     if (open.isExclusive !== true) return this.#awaitPredecessor(open);
@@ -284,9 +284,9 @@ export class TransactionBranch {
   }
 
   /** The other shards receive no message during a long call, and would consider the client idle. */
-  #prolongInPauses({ id }: OpenTransaction, transaction: InteractiveTransaction): void {
+  #prolongWhileBusy({ id }: OpenTransaction, transaction: InteractiveTransaction): void {
     let prolongedAtAgeMs = 0;
-    transaction.onPause = () => {
+    transaction.onProgress = () => {
       if (transaction.ageMs - prolongedAtAgeMs < PROLONG_MS) return;
       prolongedAtAgeMs = transaction.ageMs;
       this.#host.prolongEverywhere(id);
