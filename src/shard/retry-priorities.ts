@@ -264,6 +264,10 @@ export class RetryPriorityRegistry {
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
   }
 
+  endAll(): void {
+    for (const priority of this.#priorities.keys()) priority.end();
+  }
+
   hasBegunBesides(own: RetryPriority | undefined): boolean {
     for (const priority of this.#priorities.keys())
       if (priority !== own && priority.hasBegun) return true;

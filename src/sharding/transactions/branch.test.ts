@@ -27,6 +27,37 @@ test("blind writes do not conflict, and neither do reads of one shard", async (t
   assert.deepEqual(await other.pipeline(`MGET ${b} ${c}`, "DBSIZE"), [["1", "1"], "2"]);
 });
 
+test("BEGIN EXCLUSIVE does not wait for a retry, which its locks keep from committing", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const [a, b] = all.keys();
+  const [retrying, holder] = [all.connect(0), all.connect(1)];
+  const attempt = ["BEGIN", `GET ${a}`, `GET ${b}`, `SET ${a} 1`, `SET ${b} 1`];
+  await retrying.pipeline(...attempt);
+  await holder.pipeline(`SET ${a} 0`, `SET ${b} 0`);
+  assert.match(String(await retrying.call("COMMIT")), /NOT_COMMITTED/);
+  await retrying.pipeline(...attempt);
+  assert.equal(await all.isPending(holder.call("BEGIN EXCLUSIVE")), false);
+  assert.equal(await holder.call("COMMIT"), "OK");
+  assert.equal(await all.until(retrying.call("COMMIT")), "OK");
+});
+
+test("an exclusive transaction stays so while it works on one shard", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const [, b] = all.keys();
+  const begin = t.mock.method(all.engine(0).shardParts.shard, "begin");
+  const holder = all.connect(0);
+  await holder.pipeline("BEGIN EXCLUSIVE", `GET ${b}`);
+  const set = all.connect(1).call(`SET ${b} 1`);
+  // A long call on documents uses the transaction in this way, without a message from the client.
+  for (let step = 0; step < 10; step++) {
+    await all.time.advance(300);
+    begin.mock.calls[0]?.result?.get("row");
+  }
+  assert.ok(await all.isPending(set));
+  await all.time.advance(1_100);
+  assert.equal(await set, "OK");
+});
+
 test("BEGIN EXCLUSIVE holds the keys of all shards, until it is idle for too long", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [, , c] = all.keys();

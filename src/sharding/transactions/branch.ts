@@ -271,6 +271,8 @@ export class TransactionBranch {
   async #beginInteractive(open: OpenTransaction): Promise<void> {
     const { shard } = this.#host;
     this.#beforeSnapshot(open);
+    // Earlier retries cannot commit while this transaction has all locks, so it must not wait for them.
+    if (open.isExclusive === true) shard.retryPriorities.endAll();
     await this.session.beginBranch(open.isExclusive, open.conflicts);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
