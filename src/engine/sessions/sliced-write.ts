@@ -65,7 +65,10 @@ export function writeInOpenTransaction<T>(
       context.throwIfEnded();
       return savepoint.write(() => {
         steps ??= write(transaction);
-        return isLast ? { done: true, value: finishSteps(steps) } : runSlice(steps, sliceClock);
+        if (isLast) return { done: true, value: finishSteps(steps) };
+        const step = runSlice(steps, sliceClock);
+        if (step.done !== true) transaction.indexWrites();
+        return step;
       });
     } catch (error) {
       if (steps !== undefined) abandonSteps(steps);

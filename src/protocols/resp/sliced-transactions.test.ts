@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { pairs, SIZE } from "../../../test/support/large-keys.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
+import { InteractiveTransaction } from "../../shard/interactive.ts";
 
 /** Makes each time slice wait `ms` for its turn, as on a busy server, and counts the slices. */
 function delaySlices(t: TestContext, all: SimulatedShards, ms: number) {
@@ -67,6 +68,16 @@ for (const count of [1, 2]) {
     assert.equal(await sliceCount(6_000), usual);
   });
 }
+
+test("a long write indexes its rows as it goes, so that no read indexes them all", async (t) => {
+  const { call } = await start(t, 1);
+  await call("BEGIN");
+  await call("SET k v");
+  const indexed = t.mock.method(InteractiveTransaction.prototype, "indexWrites");
+  await call(commands.write[0]);
+  assert.ok(indexed.mock.callCount() > 2);
+  assert.equal(await call("ZRANK {a}to m7777"), "7777");
+});
 
 test("a large exclusive commit is staged, and writers wait for it", async (t) => {
   const { all, client, call } = await start(t, 1);
