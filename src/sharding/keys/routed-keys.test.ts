@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { CallGate } from "../../engine/common/call-gate.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
+import { ResultPages } from "../transactions/result-pages.ts";
 
 test("the library and RESP see the same keys, on every shard", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -18,6 +19,26 @@ test("the library and RESP see the same keys, on every shard", async (t) => {
   assert.deepEqual(found, [a, b].sort());
   assert.deepEqual([await keys.exists(a, b, b), await keys.delete(a, b, c, "none")], [3, 3]);
   await assert.rejects(all.engine(0).namespace("none").keys.get(c), { code: "NOT_FOUND" });
+});
+
+test("a long result arrives from another shard in pages, as it was when it was read", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const { keys } = all.engine(0).namespace("global");
+  const [, b] = all.keys();
+  const values = Array.from({ length: 3_072 }, (_, at) => String(at));
+  await keys.list.push(b, ...values);
+  const { page } = ResultPages.prototype;
+  const pages = t.mock.method(
+    ResultPages.prototype,
+    "page",
+    function (this: ResultPages, id: number, from: number) {
+      void keys.list.pop(b);
+      return page.call(this, id, from);
+    },
+  );
+  assert.deepEqual((await all.until(keys.list.range(b))).map(String), values);
+  assert.equal(pages.mock.callCount(), 3);
+  assert.equal(await all.until(keys.list.length(b)), values.length - 3);
 });
 
 test("a library transaction can use keys of all shards, and ordered maps", async (t) => {

@@ -55,6 +55,7 @@ import { findKeyLocks } from "./find-key-locks.ts";
 import type { FoundKeyLocks } from "./find-key-locks.ts";
 import { allDocumentRowsRange, DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
 import { whenLocksUnreserved } from "./reserved-locks.ts";
+import { ResultPages } from "./result-pages.ts";
 
 /**
  * How long a transaction keeps its key lock on this shard without a message from its coordinator.
@@ -102,6 +103,7 @@ export function transactionBranchOf(session: Session): TransactionBranch {
 export class TransactionBranch {
   readonly session: Session;
   readonly admission: CommandAdmission;
+  readonly resultPages = new ResultPages();
   /** The replies of the commands that run at commit, which commit() returns to the coordinator. */
   results: Buffer[] = [];
   /**

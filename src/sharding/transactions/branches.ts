@@ -3,12 +3,14 @@
  * all processes, and serves the calls that transaction coordinators make to them.
  */
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
+import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
 import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { TransactionBranch } from "./branch.ts";
 import type { TransactionBranchDependencies } from "./branch.ts";
@@ -36,6 +38,8 @@ export interface KeyOperationRequest extends CommandKeyUsage {
   readonly transaction?: string | undefined;
   readonly name: KeyOperationName;
   readonly args: readonly unknown[];
+  /** Whether the reply may be a PagedResult. Shards of release 0.2.0 neither set nor read it. */
+  readonly acceptsPages?: boolean;
 }
 
 export interface KeyWatchRequest extends Pick<KeyOperationRequest, "namespace" | "version"> {
@@ -64,6 +68,7 @@ export interface TransactionBranchCalls {
   whenUnreserved(names: readonly Key[], isAllKeys?: boolean): void;
   keepAlive(client: number, isLong?: boolean): void;
   operate(client: number, request: KeyOperationRequest): unknown;
+  resultPage(client: number, id: number, from: number): unknown[];
   /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
   watch(client: number, request: KeyWatchRequest): void;
   /**
@@ -129,6 +134,16 @@ export class TransactionBranchServer {
         return isLong === true ? branch?.prolong() : branch?.keepAlive();
       },
       operate: (from, client, request) => operate(host, this.of(from, client), request),
+      resultPage: async (...[from, client, id, start]) => {
+        await nextSlice(host.clock);
+        const page = this.find(from, client)?.resultPages.page(id, start);
+        if (page === undefined)
+          throw new CronosError(
+            "UNAVAILABLE",
+            "The result was lost while another shard was reading it",
+          );
+        return page;
+      },
       watch: (from, client, request) => watch(host, this.of(from, client), request),
       assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
       prepare: (from, client, ...how) => this.of(from, client).prepare(...how),
@@ -247,7 +262,7 @@ async function operate(
     return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
   });
   await session.settled();
-  return result;
+  return request.acceptsPages === true ? branch.resultPages.offer(result) : result;
 }
 
 /** For each shard and namespace, the wait of the ordered map's writes for a reservation. */

@@ -52,6 +52,7 @@ import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { TransactionPauser } from "../placement/transaction-pauser.ts";
 import { DryRunExecutor } from "./prepared-writes.ts";
+import { fetchPagedResult, isPagedResult } from "./result-pages.ts";
 
 const trials = new DryRunExecutor();
 
@@ -342,13 +343,14 @@ export class CrossShardCoordinator implements TransactionControl {
     this.use(shard, use.isWrite);
     const { assumed } = this.branch.session;
     const transaction = this.transactionId;
-    const request = { ...use, assumed, transaction, version, name, args };
-    return (await this.#service.call(
-      shard,
-      "operate",
-      this.client,
-      request,
-    )) as KeyOperationResult<Name>;
+    // A lost page must not hide that a write has happened.
+    const acceptsPages = !use.isWrite && shard !== this.#host.links.own;
+    const request = { ...use, assumed, transaction, version, name, args, acceptsPages };
+    const result = await this.#service.call(shard, "operate", this.client, request);
+    if (!isPagedResult(result)) return result as KeyOperationResult<Name>;
+    const fetchPage = (id: number, from: number) =>
+      this.#service.call(shard, "resultPage", this.client, id, from);
+    return (await fetchPagedResult(result, fetchPage)) as KeyOperationResult<Name>;
   }
 
   /**
