@@ -49,6 +49,15 @@ test("KeyRangeSet.overlaps() compares keys and ranges", () => {
   }
 });
 
+test("endAll() also ends an exclusive priority that has not begun", async () => {
+  const turns = new RetryPriorityRegistry(new SimulatedClock());
+  turns.take(change("a"));
+  const waiting = turns.take(allKeysReadWriteSet);
+  turns.endAll();
+  await waiting?.begun;
+  assert.equal(turns.exclusive, undefined);
+});
+
 test("retries on the same rows begin one after another", async () => {
   const turns = new RetryPriorityRegistry(new SimulatedClock());
   const taken = [change("a", "b"), change("c"), change("b", "c")].map((each) => turns.take(each));

@@ -313,6 +313,9 @@ export class RetryPriorityRegistry {
 
   /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */
   begin(priority: RetryPriority): void {
+    const state = this.#priorities.get(priority);
+    // It may have ended while it was waiting.
+    if (state === undefined) return;
     priority.hasBegun = true;
     if (priority.footprint === allKeysReadWriteSet) {
       this.exclusive = priority;
@@ -320,8 +323,7 @@ export class RetryPriorityRegistry {
       const alive = this.#clock.keepAlive();
       void priority.ended.then(() => alive.cancel());
     }
-    const state = this.#priorities.get(priority);
-    if (state !== undefined) state.begunAt = state.usedAt = this.#clock.monotonic();
+    state.begunAt = state.usedAt = this.#clock.monotonic();
     this.#watch(priority);
   }
 
