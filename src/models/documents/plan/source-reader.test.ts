@@ -23,3 +23,12 @@ test("the index on the sort field is tried first if sorting entries would read m
   assert.equal(returned, 5);
   assert.ok(documents <= 160, String(documents));
 });
+
+test("sorting a union reads a document once, however many branches have it", async (t) => {
+  const rows = numberedDocuments(100, (id) => ({ a: id, b: id, ...(id < 20 && { c: 1, d: 1 }) }));
+  const indexes = [{ a: 1, b: 1 }, { c: 1 }, { d: 1 }];
+  const { ids, cost } = await openPlannerFixture(t, indexes, rows);
+  const query = [{ $or: [{ a: { $gte: 98 } }, { c: 1 }, { d: 1 }] }, { b: -1 }, 4] as const;
+  assert.deepEqual(await ids(...query), [99, 98, 19, 18]);
+  assert.equal((await cost(...query)).documents, 20 + 4);
+});

@@ -91,14 +91,20 @@ export class CandidateSourceReader {
     return step;
   }
 
-  /** Sorts the buffered entries. Documents are read only for entries without a sort key. */
+  /**
+   * Sorts the buffered entries. Documents are read only for entries without a sort key, and once each,
+   * although the branches of a union can repeat them.
+   */
   *sortEntries({ view, bucketId, counts }: BucketReadContext): PausableIterable<never> {
     this.isSortable = false;
     const sort = sortFieldsOfSource(this.source) ?? [];
     const head = documentRowPrefix(bucketId);
     const entries: CandidateEntry[] = [];
+    const read = new Set<Key>();
     for (const entry of this.buffered) {
       const { idKey } = entry;
+      if (entry.sortKey === undefined && read.has(idKey)) continue;
+      if (entry.sortKey === undefined) read.add(idKey);
       const row = entry.sortKey === undefined ? view.get(head + idKey) : undefined;
       if (row !== undefined) counts.documents++;
       const sortKey =
