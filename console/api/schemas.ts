@@ -259,8 +259,9 @@ export interface Server { version: string; node: string; startedAt: number; upti
     budget: { bytes: number; usedBytes: number; isUnderPressure: boolean;
     uses: Readonly<Record<string, number>> } }[] | undefined }; eventLoopDelay: { meanMs: number;
     maxMs: number }; stalls?: readonly ({ operation: string; client?: string | undefined;
-    ms: number; processorMs: number; isSystemDelay: boolean; at: number })[] | undefined; logSync: {
-    p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
+    ms: number; processorMs: number; isSystemDelay: boolean; alternatives?: readonly ({
+    operation: string; client?: string | undefined })[] | undefined; at: number })[] | undefined;
+    logSync: { p50Ms: number; p99Ms: number }; lastBackupAt?: number | undefined;
     backupFailure?: string | undefined; continuousBackup?: { url: string; unsentMs: number;
     generationAt?: number | undefined; errors: number; failure?: string | undefined } | undefined;
     damagedReads?: number | undefined; connections: Readonly<Record<string, number>>;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError, toCronosError } from "../base/errors.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedNetwork } from "../ports/simulated-network.ts";
@@ -14,7 +15,7 @@ async function linked(serve: ShardLinkDependencies["serve"]) {
   const parts = { clock, serve, describe: toCronosError, failed: assert.ifError, closed: () => {} };
   const time = { now: 7, notBefore: (ms: number) => void heard.push(ms) };
   await host.listen("a", (channel) => new ShardLink(channel, { ...parts, time }));
-  return { host, heard, link: new ShardLink(await host.connect("a"), { ...parts, time }) };
+  return { clock, host, heard, link: new ShardLink(await host.connect("a"), { ...parts, time }) };
 }
 
 test("ShardLink sends all messages of a tick in one frame, in order, with its time", async () => {
@@ -26,6 +27,22 @@ test("ShardLink sends all messages of a tick in one frame, in order, with its ti
   assert.deepEqual(answers, [values, []]);
   assert.deepEqual(served, ["first", "second", "third"]);
   assert.deepEqual(heard, [7, 7]);
+});
+
+test("a call that holds the other thread is reported with the address of its client", async (t) => {
+  let held = 0;
+  const { link, clock } = await linked((name) => (held += name === "slow" ? 200 : 0));
+  const monotonic = clock.monotonic.bind(clock);
+  t.mock.method(clock, "monotonic", () => monotonic() + held);
+  const scheduler = schedulerOf(clock);
+  const stalls: string[] = [];
+  scheduler.stalls.onStall(({ operation, client }) => stalls.push(`${operation} of ${client}`));
+  const calls = ["fast", "slow", "last"].map((name, port) => {
+    scheduler.enter({ client: `host:${port}`, describe: () => ({ operation: "request" }) });
+    return link.call(name, []);
+  });
+  await Promise.all(calls);
+  assert.deepEqual(stalls, ["slow of host:1"]);
 });
 
 test("an error keeps its code, its message and plain details", async () => {

@@ -18,6 +18,8 @@ import type { ErrorCode } from "../base/errors.ts";
 import { unknownOutcomeError } from "../base/outcome.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Channel } from "../ports/network.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
+import type { Scheduler } from "../ports/scheduler.ts";
 
 export const LINK_PROTOCOL_VERSION = 4;
 
@@ -30,9 +32,10 @@ const CALL = 1;
 const RESULT = 2;
 const FAILURE = 3;
 
+type Call = [typeof CALL, name: string, args: readonly unknown[], id: number, client?: string];
 type Message =
   | readonly [typeof NOTICE, name: string, args: readonly unknown[]]
-  | readonly [typeof CALL, name: string, args: readonly unknown[], id: number]
+  | Call
   | readonly [typeof RESULT, id: number, result: unknown]
   | readonly [typeof FAILURE, id: number, ErrorCode, text: string, CronosError["details"]];
 
@@ -69,6 +72,7 @@ interface Caller {
 export class ShardLink {
   readonly #channel: Channel;
   readonly #deps: ShardLinkDependencies;
+  readonly #scheduler: Scheduler;
   readonly #callers = new Map<number, Caller>();
   #lastId = 0;
   #outgoing: Message[] = [];
@@ -81,6 +85,7 @@ export class ShardLink {
   constructor(channel: Channel, host: ShardLinkDependencies) {
     this.#channel = channel;
     this.#deps = host;
+    this.#scheduler = schedulerOf(host.clock);
     channel.read({ data: (bytes) => this.#receive(bytes), closed: () => this.close() });
   }
 
@@ -92,7 +97,10 @@ export class ShardLink {
     if (this.#isClosed) return Promise.reject(lostResponseError());
     return new Promise((resolve, reject) => {
       this.#callers.set(++this.#lastId, { resolve, reject });
-      this.#send([CALL, name, args, this.#lastId]);
+      // The client's address names the call if it holds the other thread. Earlier releases ignore it.
+      const client = this.#scheduler.clientAddress;
+      if (client === undefined) this.#send([CALL, name, args, this.#lastId]);
+      else this.#send([CALL, name, args, this.#lastId, client]);
     });
   }
 
@@ -153,7 +161,7 @@ export class ShardLink {
     for (const message of messages) {
       if (this.#isClosed) return;
       if (message[0] === NOTICE) this.#handleNotice(message[1], message[2]);
-      else if (message[0] === CALL) void this.#handleCall(message[1], message[2], message[3]);
+      else if (message[0] === CALL) void this.#handleCall(message);
       else {
         const caller = this.#callers.get(message[1]);
         this.#callers.delete(message[1]);
@@ -171,7 +179,8 @@ export class ShardLink {
     }
   }
 
-  async #handleCall(name: string, args: readonly unknown[], id: number): Promise<void> {
+  async #handleCall([, name, args, id, client]: Call): Promise<void> {
+    this.#scheduler.nameIfUnnamed(name, client);
     try {
       this.#send([RESULT, id, await this.#deps.serve(name, args)]);
     } catch (error) {

@@ -24,6 +24,8 @@ export interface Clock {
    * as processor time.
    */
   processorMs?(): number;
+  /** Returns how long the event loop has waited for something to do, in milliseconds. */
+  idleMs?(): number;
   /**
    * Runs `fire` once, as soon as now() >= at and never earlier. If the wall clock jumps forward
    * past `at`, the timer fires within 250 ms of real time; if it jumps back, the timer waits.

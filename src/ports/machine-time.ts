@@ -53,6 +53,11 @@ export function monotonicTime(): number {
   return performanceNow.call(performance);
 }
 
+/** Returns how long the event loop has been idle in total, in milliseconds. */
+export function idleTime(): number {
+  return performance.nodeTiming.idleTime;
+}
+
 /** Runs `run` in the next tick of the event loop, like setImmediate(). */
 export const runOnNextLoopTick: (run: Run) => void = areTimersReal
   ? setImmediate

@@ -18,6 +18,7 @@ import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
 import type { Clock, Timer } from "./clock.ts";
 import {
+  idleTime,
   runAfterMicrotasks,
   monotonicTime,
   runOnNextLoopTick,
@@ -46,6 +47,7 @@ const sleepMsLimit = 0x7fffffff;
 export const machineClock: SchedulerClock = {
   monotonic: monotonicTime,
   processorMs,
+  idleMs: idleTime,
   soon: (run) => runOnNextLoopTick(detachFromTrace(run)),
   afterPromises: (run) => runAfterMicrotasks(detachFromTrace(run)),
 };
@@ -68,6 +70,10 @@ export class RealClock implements Clock {
 
   processorMs(): number {
     return processorMs();
+  }
+
+  idleMs(): number {
+    return idleTime();
   }
 
   monotonic(): number {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runAfterMicrotasks } from "./machine-time.ts";
-import { Scheduler, STALL_MS, TIME_SLICE_MS } from "./scheduler.ts";
-import type { Stall, Work } from "./scheduler.ts";
+import { Scheduler, TIME_SLICE_MS } from "./scheduler.ts";
+import { STALL_MS } from "./stall-detector.ts";
+import type { Stall, Work } from "./stall-detector.ts";
 
 /** Returns a scheduler whose time passes only in spend(), which also logs who ran. */
 function setUp() {
@@ -102,7 +103,7 @@ test("neither upkeep nor a heavy query starves while new queries keep arriving",
 test("a stall names the request or the background work that held the thread", async () => {
   const { scheduler, spend } = setUp();
   const stalls: Stall[] = [];
-  scheduler.onStall((stall) => stalls.push(stall));
+  scheduler.stalls.onStall((stall) => stalls.push(stall));
   scheduler.enter(workOf("KEYS"));
   spend("first slice", STALL_MS + 1);
   scheduler.enter(workOf("GET"));
@@ -120,7 +121,7 @@ test("a stall names the request or the background work that held the thread", as
 test("a slice whose request is unknown is reported too", async () => {
   const { scheduler, spend } = setUp();
   const stalls: Stall[] = [];
-  scheduler.onStall((stall) => stalls.push(stall));
+  scheduler.stalls.onStall((stall) => stalls.push(stall));
   await scheduler.nextSlice();
   spend("slice", 200);
   await nextTurn();
@@ -204,7 +205,7 @@ test("requests get short turns while an urgent write is overdue, but not for lon
 test("work that continues after I/O can be named, and a request keeps its name", async () => {
   const { scheduler, spend } = setUp();
   const names: string[] = [];
-  scheduler.onStall(({ operation, client }) => names.push(`${operation} ${client}`));
+  scheduler.stalls.onStall(({ operation, client }) => names.push(`${operation} ${client}`));
   for (const before of [
     () => {},
     () => scheduler.nextSlice(),

@@ -15,7 +15,8 @@ import { Fifo } from "../base/fifo.ts";
 import { OldestFirstQueue } from "../base/oldest-first-queue.ts";
 import { RotatingQueue } from "../base/rotating-queue.ts";
 import type { Clock, Timer } from "./clock.ts";
-import { ProcessorStopwatch } from "./processor-stopwatch.ts";
+import { StallDetector } from "./stall-detector.ts";
+import type { StallClock, Work } from "./stall-detector.ts";
 
 /** How long any long work may run before it awaits nextSlice() or nextUpkeepSlice(). */
 export const TIME_SLICE_MS = 4;
@@ -25,8 +26,6 @@ const REQUESTS_MS = 10;
  * range, requests get short turns. An older write waits for the disk or the network, not for turns.
  */
 const OVERDUE_WRITE = { fromMs: 20, toMs: 150, requestsMs: 1 };
-/** Work that holds the thread for longer than this is reported. */
-export const STALL_MS = 100;
 /** The first slices of a request go first, so that light queries overtake heavy ones. */
 const YOUNG_SLICES = 20;
 /**
@@ -49,30 +48,7 @@ interface MemoryState {
   readonly isHigh?: boolean;
 }
 
-/** What is running, for fairness and for reports. */
-export interface Work {
-  /** The connection or other party whose slices share one place in the rotation. */
-  readonly client: object | string;
-  describe(): WorkDescription;
-}
-
-export interface WorkDescription {
-  readonly operation: string;
-  /** The client's address and user. Background work has none. */
-  readonly client?: string;
-}
-
-/** A slice of work that has waited for I/O, after which the scheduler cannot know its request. */
-const unknownWork: WorkDescription = { operation: "a long request or background task" };
-
-/** Work that has held the thread for more than STALL_MS. */
-export interface Stall extends WorkDescription {
-  readonly ms: number;
-  /** The part of `ms` in which the process ran. In the rest it waited for a processor or a disk. */
-  readonly processorMs: number;
-}
-
-export type SchedulerClock = Pick<Clock, "monotonic" | "processorMs" | "soon" | "afterPromises">;
+export type SchedulerClock = StallClock & Pick<Clock, "soon" | "afterPromises">;
 
 interface Task {
   readonly work: Work | undefined;
@@ -92,6 +68,7 @@ interface UrgentWrite {
 }
 
 export class Scheduler {
+  readonly stalls: StallDetector;
   readonly #clock: SchedulerClock;
   readonly #requests = new Fifo<Waiter>();
   readonly #young = new RotatingQueue<Waiter>();
@@ -106,12 +83,7 @@ export class Scheduler {
   #share = 0;
   /** The slices that were requested during this turn's slices. They wait for the next turn. */
   #deferred: (readonly [RotatingQueue<Waiter>, Waiter])[] | undefined;
-  readonly #stallListeners = new Set<(stall: Stall) => void>();
   #current: Task | undefined;
-  #currentSince = 0;
-  readonly #stopwatch: ProcessorStopwatch;
-  /** The stopwatch's time at #currentSince. */
-  #workedBefore = 0;
   /** When the first request of this turn began. */
   #requestsSince: number | undefined;
   #areRequestsHeld = false;
@@ -129,7 +101,7 @@ export class Scheduler {
 
   constructor(clock: SchedulerClock) {
     this.#clock = clock;
-    this.#stopwatch = new ProcessorStopwatch(clock);
+    this.stalls = new StallDetector(clock);
   }
 
   /** Returns a promise if a request must wait for a later turn, and otherwise begins it. */
@@ -185,7 +157,7 @@ export class Scheduler {
 
   /** Whether the running code has no name, for example because it continues after I/O. */
   get isUnnamed(): boolean {
-    return this.#current === undefined;
+    return this.#current?.work === undefined || this.#current.work.isFallback === true;
   }
 
   /** The address of the client whose request is running, if it is known. */
@@ -195,10 +167,10 @@ export class Scheduler {
   }
 
   /** Names the running code for reports, unless it has a name. */
-  nameIfUnnamed(operation: string, client: string | undefined): void {
-    if (this.#current?.work !== undefined || this.#stallListeners.size === 0) return;
+  nameIfUnnamed(operation: string, client?: string): void {
+    if (!this.stalls.isWatched || !this.isUnnamed) return;
     const describe = () => (client === undefined ? { operation } : { operation, client });
-    const work = { client: client ?? {}, describe };
+    const work = { client: client ?? {}, isFallback: true, describe };
     this.#begin({ slices: YOUNG_SLICES, ...this.#current, work }, this.#clock.monotonic());
   }
 
@@ -232,14 +204,8 @@ export class Scheduler {
 
   /** Resolves when background work may use its next slice. */
   nextUpkeepSlice(operation: string): Promise<void> {
-    const work: Work = { client: {}, describe: () => ({ operation }) };
+    const work: Work = { client: {}, isUpkeep: true, describe: () => ({ operation }) };
     return this.#wait(this.#upkeep, { work, slices: YOUNG_SLICES });
-  }
-
-  /** Calls `listener` after each stall, until the returned function is called. */
-  onStall(listener: (stall: Stall) => void): () => void {
-    this.#stallListeners.add(listener);
-    return () => void this.#stallListeners.delete(listener);
   }
 
   #nextSliceOf(task: Task): Promise<void> {
@@ -257,25 +223,14 @@ export class Scheduler {
   /** The task counts as running until its promises have settled, or another one begins. */
   #begin(task: Task, now: number): void {
     if (this.#current === undefined) this.#clock.afterPromises(this.#endCurrent);
-    else this.#reportIfStalled(now);
     this.#current = task;
-    this.#currentSince = now;
-    if (this.#stallListeners.size > 0) this.#workedBefore = this.#stopwatch.read(now);
+    this.stalls.switchTo(task, now);
   }
 
   readonly #endCurrent = (): void => {
-    if (this.#stallListeners.size > 0) this.#reportIfStalled(this.#clock.monotonic());
     this.#current = undefined;
+    this.stalls.switchTo(undefined);
   };
-
-  #reportIfStalled(now: number): void {
-    const ms = now - this.#currentSince;
-    if (ms <= STALL_MS) return;
-    const description = this.#current?.work?.describe() ?? unknownWork;
-    const workedMs = Math.max(0, Math.min(ms, this.#stopwatch.read(now) - this.#workedBefore));
-    const stall = { ...description, ms: Math.round(ms), processorMs: Math.round(workedMs) };
-    for (const listener of this.#stallListeners) listener(stall);
-  }
 
   #planTurn(): void {
     if (this.#isTurnPlanned) return;

@@ -5,7 +5,7 @@
  */
 import { ProcessorStopwatch } from "./processor-stopwatch.ts";
 import { machineClock } from "./real-clock.ts";
-import { STALL_MS } from "./scheduler.ts";
+import { STALL_MS } from "./stall-detector.ts";
 
 type Listener = (operation: string, ms: number) => void;
 

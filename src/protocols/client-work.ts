@@ -1,6 +1,6 @@
 /** Describes a client's current request to the scheduler. */
 import { keyToBytes } from "../base/key.ts";
-import type { Work, WorkDescription } from "../ports/scheduler.ts";
+import type { Work, WorkDescription } from "../ports/stall-detector.ts";
 import type { Client } from "./clients.ts";
 
 export class ClientWork implements Work {
@@ -13,6 +13,10 @@ export class ClientWork implements Work {
   /** The calls and requests of one gRPC or HTTP connection are separate clients with one address. */
   get client(): string {
     return this.#client.remoteAddress;
+  }
+
+  get isWaiting(): boolean {
+    return this.#client.isWaiting;
   }
 
   describe(): WorkDescription {

@@ -58,6 +58,8 @@ export interface Client {
    * transaction blocks all writes.
    */
   isBlocked(isHeld: boolean): boolean;
+  /** Whether its request is waiting for data, as a subscription does, and so holds up nobody. */
+  readonly isWaiting: boolean;
   /** Cancels the blocked command. It is set only while a command is blocked. */
   readonly cancelWait?: ((why: UnblockReason) => void) | undefined;
   /** Aborts a long document query or update with an error. It is set only while one is running. */

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { machineClock, RealClock } from "../ports/real-clock.ts";
-import { schedulerOf, STALL_MS } from "../ports/scheduler.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
+import { STALL_MS } from "../ports/stall-detector.ts";
 import { RecentStalls, watchStalls } from "./recent-stalls.ts";
 import type { RecordedStall } from "./recent-stalls.ts";
 

@@ -1,10 +1,12 @@
 /** Logs the work that holds the thread for too long, and keeps it for the server's status. */
 import type { Clock } from "../ports/clock.ts";
-import { schedulerOf, STALL_MS } from "../ports/scheduler.ts";
-import type { Stall } from "../ports/scheduler.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
+import { STALL_MS } from "../ports/stall-detector.ts";
+import type { Stall } from "../ports/stall-detector.ts";
 
 const KEPT_MS = 10 * 60_000;
 const KEPT_MAX = 10;
+const GAP_CHECK_MS = STALL_MS / 2;
 
 export interface RecordedStall extends Stall {
   readonly at: number;
@@ -16,12 +18,19 @@ interface StallLog {
   info(fields: object, message: string): void;
 }
 
+interface StallWatchDependencies {
+  readonly clock: Clock;
+  readonly log: StallLog;
+  /** Whether the process runs an application, whose code must not be blamed on requests. */
+  readonly isEmbedded?: boolean;
+}
+
 /** Logs each stall of this process and passes it on, until the returned function is called. */
 export function watchStalls(
-  { clock, log }: { readonly clock: Clock; readonly log: StallLog },
+  { clock, log, isEmbedded = false }: StallWatchDependencies,
   onStall: (stall: RecordedStall) => void,
 ): () => void {
-  return schedulerOf(clock).onStall((stall) => {
+  const ignoreStalls = schedulerOf(clock).stalls.onStall((stall) => {
     const isSystemDelay = stall.processorMs <= STALL_MS && stall.processorMs < stall.ms / 2;
     const cause = isSystemDelay
       ? "The process waited for a processor or a disk during an operation"
@@ -29,6 +38,27 @@ export function watchStalls(
     log.info(stall, `${cause}, so due events had to wait`);
     onStall({ ...stall, at: clock.now(), isSystemDelay });
   });
+  const ignoreGaps = isEmbedded || clock.idleMs === undefined ? undefined : watchGaps(clock);
+  return () => {
+    ignoreStalls();
+    ignoreGaps?.();
+  };
+}
+
+function watchGaps(clock: Clock): () => void {
+  const { stalls } = schedulerOf(clock);
+  let ignore: (() => void) | undefined;
+  // The rest of the server's start is not reported.
+  let timer = clock.after(0, check);
+  function check(): void {
+    ignore ??= stalls.watchGaps();
+    stalls.check();
+    timer = clock.after(GAP_CHECK_MS, check);
+  }
+  return () => {
+    timer.cancel();
+    ignore?.();
+  };
 }
 
 export class RecentStalls {

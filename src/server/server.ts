@@ -259,7 +259,7 @@ export class Server {
   readonly #protection: PasswordProtection;
   readonly #delay: EventLoopDelayMonitor;
   readonly #stalls: RecentStalls;
-  readonly #ignoreStalls: () => void;
+  #ignoreStalls: (() => void) | undefined;
   readonly #logSyncs: RecentDurationHistogram;
   #config: ServerConfig;
   #shards: MultiShardServices | undefined;
@@ -273,7 +273,6 @@ export class Server {
     this.#protection = opened.protection;
     this.#delay = new EventLoopDelayMonitor(deps.clock);
     this.#stalls = new RecentStalls(deps.clock);
-    this.#ignoreStalls = watchStalls(deps, this.#stalls.add);
     this.#logSyncs = new RecentDurationHistogram(deps.clock);
     this.#metrics.onLogSync((durationMs) => this.#logSyncs.add(durationMs));
     this.#backups = deps.node?.backups ?? new ServerBackupService(config.dataDir, deps);
@@ -317,6 +316,7 @@ export class Server {
     }
     for (const message of started) deps.log.info({}, message);
     resumeLeases?.();
+    server.#ignoreStalls = watchStalls(deps, server.#stalls.add);
     server.#becomeReady();
     return server;
   }
@@ -508,7 +508,7 @@ export class Server {
     this.#state = "stopping";
     this.#ignoreReloads?.();
     this.#delay.stop();
-    this.#ignoreStalls();
+    this.#ignoreStalls?.();
     const isOwn = this.#deps.node?.backups === undefined;
     const closed = this.#closeListeners();
     await Promise.all([this.#shards?.drain(closed) ?? closed, isOwn && this.#backups.stop()]);

@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { open } from "../../src/index.ts";
 import { machineClock } from "../../src/ports/real-clock.ts";
+import { nextUpkeepSlice } from "../../src/ports/scheduler.ts";
 import { areStepsTimed } from "../../src/ports/step-timer.ts";
 import { OperationTransaction } from "../../src/shard/operation.ts";
 
@@ -51,6 +52,14 @@ test("long calls and commits are reported by name", async (t) => {
     (await logged()).map((line) => line.split(" held")[0]),
     ["keys.set()", "bucket().updateOne()", "events.publish()", "The commit of a transaction"],
   );
+});
+
+test("a long slice of background work is reported", async (t) => {
+  const { work, logged } = await start(t);
+  await nextUpkeepSlice(machineClock, "retention").then(work);
+  assert.deepEqual(await logged(), [
+    "Background work (retention) held the thread for 200 ms, so due events had to wait",
+  ]);
 });
 
 test("neither the application's code nor a busy machine is reported", async (t) => {

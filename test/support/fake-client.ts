@@ -10,6 +10,7 @@ export function fakeClient(clients: ClientRegistry, changes: Partial<Client>): C
     ageMs: 2_500,
     userName: "bob",
     isSubscribed: false,
+    isWaiting: false,
     transaction: undefined,
     consumes: [],
     facts: { cmd: "GET:/query" },

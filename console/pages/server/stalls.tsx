@@ -9,14 +9,31 @@ export function Stalls() {
   const { stalls = [] } = useApiPoll("getServer", {}, 10_000).value ?? {};
   return (
     <>
-      {stalls.slice(0, SHOWN_MAX).map(({ operation, client, ms, at, isSystemDelay }) => (
+      {stalls.slice(0, SHOWN_MAX).map((stall) => (
         <p class="stall">
-          Due events waited {formatDuration(ms)} for{" "}
-          {isSystemDelay && "a busy machine or a slow disk, during "}
-          <code>{operation}</code>
-          {client !== undefined && ` of ${client}`}, <RelativeTime at={at} />.
+          Due events waited {formatDuration(stall.ms)}
+          {stall.isSystemDelay && " for a busy machine or a slow disk"}
+          {stall.alternatives !== undefined && ", probably"}
+          {stall.isSystemDelay ? " during " : " for "}
+          <Cause {...stall} />
+          {stall.alternatives?.map((other) => (
+            <>
+              {" or "}
+              <Cause {...other} />
+            </>
+          ))}
+          , <RelativeTime at={stall.at} />.
         </p>
       ))}
+    </>
+  );
+}
+
+function Cause({ operation, client }: { operation: string; client?: string | undefined }) {
+  return (
+    <>
+      <code>{operation}</code>
+      {client !== undefined && ` of ${client}`}
     </>
   );
 }

@@ -63,11 +63,26 @@ export function waitForSlice(request: FastifyRequest): Promise<void> | undefined
   return listed.get(request)?.takeSlice();
 }
 
+/** Adds what the request does, such as the kind of a statement, to its name in reports. */
+export function nameRequest(request: FastifyRequest, detail: string): void {
+  const open = listed.get(request);
+  if (open !== undefined) open.operation = `${open.facts["cmd"]} (${detail})`;
+}
+
+/** Records that the request is a long poll. */
+export function markAsWaiting(request: FastifyRequest): void {
+  const open = listed.get(request);
+  if (open !== undefined) open.isLongPoll = true;
+}
+
 class OpenRequest implements Client {
   readonly id: number;
   readonly protocol = "http";
   readonly isSubscribed = false;
   readonly transaction = undefined;
+  operation: string | undefined;
+  isLongPoll = false;
+  readonly #work = new ClientWork(this);
   readonly #request: FastifyRequest;
   readonly #response: ServerResponse;
   readonly #options: OpenRequestsOptions;
@@ -81,6 +96,7 @@ class OpenRequest implements Client {
     this.#options = options;
     this.#startedAt = options.clock.monotonic();
     this.id = options.clients.nextId();
+    schedulerOf(options.clock).stalls.openRequest(this.#work);
   }
 
   get remoteAddress(): string {
@@ -116,6 +132,10 @@ class OpenRequest implements Client {
     return { cmd: `${this.#request.method}:${this.#path}`, namespace };
   }
 
+  get isWaiting(): boolean {
+    return this.isLongPoll || /\/(?:subscribe|watch|output)$/.test(this.#path);
+  }
+
   isBlocked(isHeld: boolean): boolean {
     return isHeld && this.#writes;
   }
@@ -127,8 +147,7 @@ class OpenRequest implements Client {
 
   takeTurn(isUrgent: boolean): Promise<void> | undefined {
     const scheduler = schedulerOf(this.#options.clock);
-    const work = new ClientWork(this);
-    return isUrgent ? void scheduler.enter(work) : scheduler.admit(work);
+    return isUrgent ? void scheduler.enter(this.#work) : scheduler.admit(this.#work);
   }
 
   async takeSlice(): Promise<void> {
@@ -165,6 +184,7 @@ class OpenRequest implements Client {
   /** Called when the response is complete or the connection has closed. */
   closed(): void {
     this.#ending?.cancel();
+    schedulerOf(this.#options.clock).stalls.closeRequest(this.#work);
   }
 
   /**

@@ -79,6 +79,15 @@ export const ServerStatus = objectSchema(
           isSystemDelay: booleanSchema({
             description: "Whether the process mostly waited for a processor or a disk",
           }),
+          alternatives: optionalSchema(
+            arraySchema(
+              objectSchema({ operation: stringSchema(), client: optionalSchema(stringSchema()) }),
+              {
+                description:
+                  "Present if `operation` is only the most likely cause: the other work in progress",
+              },
+            ),
+          ),
           at: integerSchema({ description: "Unix ms" }),
         }),
         {

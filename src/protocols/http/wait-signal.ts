@@ -1,9 +1,11 @@
 /** Ends the wait of a long poll when its client disconnects or the server closes. */
 import type { FastifyReply } from "fastify";
 import { CronosError } from "../../base/errors.ts";
+import { markAsWaiting } from "./open-request.ts";
 
 /** `onClosing` holds the functions that the server calls when it begins to close. */
 export function longPollSignal(reply: FastifyReply, onClosing: Set<() => void>): AbortSignal {
+  markAsWaiting(reply.request);
   const controller = new AbortController();
   const { socket } = reply.request;
   const abort = (): void => {

@@ -138,6 +138,10 @@ export class MongoClient implements Client {
     };
   }
 
+  get isWaiting(): boolean {
+    return this.cancelWait !== undefined;
+  }
+
   isBlocked(isHeld: boolean): boolean {
     const waitsForData = this.cancelWait !== undefined && !isMonitoring(this.lastCommand);
     return this.connection.isWaiting && (isHeld || waitsForData);

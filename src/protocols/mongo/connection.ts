@@ -396,7 +396,11 @@ export class MongoConnection implements ClientConnection {
   /** Suspends command processing until `promise` settles. */
   #wait(promise: Promise<void>): void {
     this.#isBusy = true;
+    const { stalls } = schedulerOf(this.#server.clock);
+    const work = new ClientWork(this.client);
+    stalls.openRequest(work);
     const goOn = (): void => {
+      stalls.closeRequest(work);
       this.#isBusy = false;
       if (!this.#isDisconnected) this.#work();
     };

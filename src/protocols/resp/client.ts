@@ -165,6 +165,10 @@ export class ConnectedClient implements RespClient {
     };
   }
 
+  get isWaiting(): boolean {
+    return this.lastCommand?.flags.includes("blocking") === true;
+  }
+
   isBlocked(isHeld: boolean): boolean {
     return this.connection.isBlocked(isHeld);
   }

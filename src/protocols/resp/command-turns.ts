@@ -54,6 +54,16 @@ export class CommandTurns {
     if (!this.#wasQueued) this.#scheduler.enter(this.#work);
   }
 
+  /** Ends the request, whose command continues after I/O until endWait(). */
+  beginWait(): void {
+    this.end();
+    this.#scheduler.stalls.openRequest(this.#work);
+  }
+
+  endWait(): void {
+    this.#scheduler.stalls.closeRequest(this.#work);
+  }
+
   /** Ends the request, because the connection waits or has no more commands. */
   end(): void {
     this.#isAdmitted = false;

@@ -491,8 +491,9 @@ export class RespServerConnection implements ClientConnection {
   /** Suspends execution until `promise` settles, then runs `next` and the pending commands. */
   #wait(promise: Promise<void>, next?: () => void | Promise<void>): void {
     this.#waiting = true;
-    this.#turns.end();
+    this.#turns.beginWait();
     const resume = (): void => {
+      this.#turns.endWait();
       this.#waiting = false;
       this.#timer.resume(this.#blocked);
       this.#blocked = this.#delaysPushes = false;

@@ -67,6 +67,7 @@ export class DueEventScheduler {
     if (partition.topic.isHeld === true) return;
     const now = this.#clock.now();
     if (partition.nextDue <= now) {
+      schedulerOf(this.#clock).nameIfUnnamed("firing of events");
       try {
         this.#shard.run((tx) => this.#fireDue(tx, partition, now));
         schedulerOf(this.#clock).expedite(this.#shard.tipDurable(), this.#clock);

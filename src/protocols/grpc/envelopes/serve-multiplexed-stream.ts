@@ -28,7 +28,8 @@ import type {
   ParentMultiplexedStream,
   SentStatus,
 } from "./served-call.ts";
-import type { Scheduler, Work } from "../../../ports/scheduler.ts";
+import type { Scheduler } from "../../../ports/scheduler.ts";
+import type { Work } from "../../../ports/stall-detector.ts";
 
 /** The number of calls in progress at which the server stops reading envelopes. */
 export const MULTIPLEXED_CALLS_MAX = 100_000;

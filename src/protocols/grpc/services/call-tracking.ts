@@ -101,9 +101,9 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   readonly #isAboutData: boolean;
   readonly #options: CallTrackingOptions;
   readonly #startedAt: number;
+  readonly #work = new ClientWork(this);
   #calledWith: Metadata | undefined;
   #handler: Listener | undefined;
-  #work: ClientWork | undefined;
   #limits: CallLimiter | undefined;
   /** The first decoded request, which holds the call's parameters. */
   #request: object | undefined;
@@ -126,6 +126,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     this.#startedAt = options.clock.monotonic();
     this.id = options.clients.nextId();
     options.clients.add(this);
+    schedulerOf(options.clock).stalls.openRequest(this.#work);
   }
 
   override start(handler: Listener): void {
@@ -162,7 +163,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   }
 
   turn(): Promise<void> | undefined {
-    return schedulerOf(this.#options.clock).admit((this.#work ??= new ClientWork(this)));
+    return schedulerOf(this.#options.clock).admit(this.#work);
   }
 
   get remoteAddress(): string {
@@ -199,6 +200,11 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   get operation(): string | undefined {
     const named: unknown = this.#last && Reflect.get(this.#last, "operation");
     return typeof named === "string" && named !== "" ? named.slice(0, 64) : undefined;
+  }
+
+  get isWaiting(): boolean {
+    if (/^(?:Transact|Ack|PublishStream)$/.test(this.#method)) return !this.#awaitsResponse;
+    return /^(?:Subscribe|Watch|StreamSeries|Exchange)/.test(this.#method);
   }
 
   isBlocked(isHeld: boolean): boolean {
@@ -324,7 +330,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
   /** Calls `pass` immediately, or after CLIENT PAUSE ends if the pause applies to this request. */
   #afterPause(pass: () => void): void {
     const { pause } = this.#options.clients;
-    schedulerOf(this.#options.clock).enter((this.#work ??= new ClientWork(this)));
+    schedulerOf(this.#options.clock).enter(this.#work);
     if (this.#isAboutServer || !pause.isOn) return pass();
     const over = pause.holds(isWriteRequest(this.#method, this.#last));
     if (over === undefined) pass();
@@ -350,6 +356,7 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     this.#isOver = true;
     this.#limits?.end();
     this.#options.clients.remove(this);
+    schedulerOf(this.#options.clock).stalls.closeRequest(this.#work);
     const { onCall } = this.#options;
     onCall?.({ method: this.#method, code: status[code], details, durationMs: this.ageMs });
   }

@@ -70,6 +70,8 @@ export interface InfluxRequest {
    * Waits while writes are paused. A route marked with `reads` must await this before it writes.
    */
   beforeWriting(): Promise<void> | undefined;
+  /** Says what the request does, for the report if it holds the thread. */
+  describeAs(detail: string): void;
 }
 
 export interface InfluxResponse {

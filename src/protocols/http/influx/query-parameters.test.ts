@@ -8,6 +8,7 @@ function request(type: string, body: string): InfluxRequest {
   return {
     method: "POST",
     beforeWriting: () => undefined,
+    describeAs: () => {},
     url: "",
     params: {},
     query: new Map([

@@ -50,6 +50,8 @@ const query: InfluxRoute = {
     }
     const scope = { database: parameters.get("db") ?? "", client: request.client };
     backend.access.authorizeQuery(request.caller, statements, scope);
+    // The text may contain passwords and other users' data.
+    request.describeAs([...new Set(statements.map(({ kind }) => kind))].join(", "));
     if (hasWritingStatement(statements)) await request.beforeWriting();
     const parsedQuery = { request, parameters, statements, text };
     return parameters.has("stream") ? stream(parsedQuery, backend) : runQuery(parsedQuery, backend);

@@ -14,7 +14,7 @@ import { toHttpError, retryAfterSecondsOf, requestForLog } from "../http-errors.
 import { isFromConsole } from "../console/request-origin.ts";
 import { browserContextOf } from "../console/browser-checks.ts";
 import { endingInTurn } from "../ending-in-turn.ts";
-import { waitForTurn, waitIfPaused } from "../open-request.ts";
+import { waitForTurn, nameRequest, waitIfPaused } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { negotiateMediaType } from "./accepted-type.ts";
 import { authenticateCaller } from "./caller.ts";
@@ -173,6 +173,7 @@ function requestOf(request: FastifyRequest, signal: CancelSignal): Omit<InfluxRe
     client: `${request.ip}:${request.socket.remotePort ?? 0}`,
     signal,
     beforeWriting: () => waitIfPaused(request, true),
+    describeAs: (detail) => nameRequest(request, detail),
   };
 }
 

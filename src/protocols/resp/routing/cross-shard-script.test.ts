@@ -103,7 +103,7 @@ test("a script that holds the thread after it has waited for other shards is nam
   const all = await SimulatedShards.start(t, { count: 3, delayMsMax: 2 });
   const { clock } = all.engine(0).shardParts;
   const stalls: string[] = [];
-  t.after(schedulerOf(clock).onStall(({ operation }) => stalls.push(operation)));
+  t.after(schedulerOf(clock).stalls.onStall(({ operation }) => stalls.push(operation)));
   const monotonic = clock.monotonic.bind(clock);
   const checked = t.mock.method(ScriptCommandRunner.prototype, "checked");
   // The script's last command, which follows its fetches, takes 200 ms.
