@@ -137,6 +137,11 @@ export class SessionCallContext {
     return this.#state.operation !== undefined;
   }
 
+  /** Whether a long read may continue in later time slices. */
+  get mayPauseReads(): boolean {
+    return (!this.isAtomic || this.#state.readsReplica) && !this.hasSnapshot;
+  }
+
   /** Whether each write is committed by itself. */
   get isAutocommit(): boolean {
     return this.transaction === undefined && this.#state.operation === undefined;
@@ -159,12 +164,13 @@ export class SessionCallContext {
 
   /** Returns a snapshot of what view() returns in autocommit. The caller releases it. */
   snapshotOfView(): Snapshot {
-    return this.#state.visibility.snapshot();
+    const { readsReplica, shard, visibility } = this.#state;
+    return readsReplica ? shard.snapshot(true) : visibility.snapshot();
   }
 
   /** Throws if the shard has closed or may have another leader, so that a long read must end. */
   throwIfNotReadable(): void {
-    void this.#state.shard.current;
+    if (!this.#state.readsReplica) void this.#state.shard.current;
   }
 
   /**
@@ -250,6 +256,12 @@ export class SessionCallContext {
     } finally {
       state.operation = outer;
     }
+  }
+
+  /** Works like within() for a stale read. `tx` reads the durable state, and is never applied. */
+  withinReplica<T>(tx: Transaction, read: () => T): T {
+    this.#state.readsReplica = true;
+    return this.within(tx, read);
   }
 
   /** Returns a promise to await before the next write() if the shard is applying backpressure. */

@@ -18,6 +18,8 @@ export class SessionState {
   readonly interruptions = new InterruptibleOperationTracker();
   /** The atomic operation that is running. It is synchronous, so no other call can see it. */
   operation: Transaction | undefined;
+  /** Whether the session only serves stale reads. They need no lease, and may leave `operation`. */
+  readsReplica = false;
   /** The time at which the running script began. */
   scriptTime: WallTimeMs | undefined;
   /**

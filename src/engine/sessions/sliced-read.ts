@@ -25,7 +25,7 @@ export type KeyRead<T> = (view: ReadView, keys: KeyOperationContext) => Steps<T>
 /** Returns a promise only if the read needs more than one slice. */
 export function readKeysInSlices<T>(session: Session, read: KeyRead<T>): T | Promise<T> {
   const { context } = session;
-  if (!mayPause(context)) return finishSteps(read(context.view(), session.keys()));
+  if (!context.mayPauseReads) return finishSteps(read(context.view(), session.keys()));
   const { space, now, watcher } = session.keys();
   return readInSlices(context, watcher.sliceClock, (view) => read(view, { space, now, watcher }));
 }
@@ -36,7 +36,7 @@ export function readInSlices<T>(
   clock: Clock,
   read: (view: ReadView) => Steps<T>,
 ): T | Promise<T> {
-  if (!mayPause(context)) return finishSteps(read(context.view()));
+  if (!context.mayPauseReads) return finishSteps(read(context.view()));
   const { transaction } = context;
   const view = transaction
     ? new ResumableTransactionView(transaction)
@@ -46,10 +46,6 @@ export function readInSlices<T>(
   if (step.done === true) return step.value;
   const continueRead = transaction === undefined ? continueOnSnapshot : continueInTransaction;
   return continueRead(context, { view, steps }, clock);
-}
-
-function mayPause({ isAtomic, hasSnapshot }: SessionCallContext): boolean {
-  return !isAtomic && !hasSnapshot;
 }
 
 interface PausedRead<T> {

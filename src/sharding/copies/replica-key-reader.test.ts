@@ -3,6 +3,8 @@ import { test } from "node:test";
 import { ReplicaNode } from "../../../test/support/replica-node.ts";
 import { createMaps, mapNamespaces } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { Scheduler } from "../../ports/scheduler.ts";
+import { ResultPages } from "../transactions/result-pages.ts";
 
 test("local replicas serve reads of keys and ordered maps, and refuse writes", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -27,4 +29,31 @@ test("local replicas serve reads of keys and ordered maps, and refuse writes", a
   await node.catchUp();
   assert.ok(await node.show());
   assert.deepEqual(await read(), ["new", "new", "new"]);
+});
+
+test("a long stale read pauses, sees one state, needs no lease and arrives in pages", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, followed = "", led = ""] = all.keys();
+  const values = Array.from({ length: 20_480 }, (_, at) => String(at));
+  for (const key of [followed, led]) await all.until(all.engine(0).keys.list.push(key, ...values));
+  const node = await ReplicaNode.start(t, all, 2);
+  await all.until(all.engine(0).keys.delete(followed));
+  t.mock.getter(all.engine(2).shardParts.shard, "isCurrent", () => false);
+  const pages = t.mock.method(ResultPages.prototype, "page");
+  const { join } = Scheduler.prototype;
+  let pauses = 0;
+  t.mock.method(Scheduler.prototype, "join", function (this: Scheduler) {
+    const nextSlice = join.call(this);
+    return () => {
+      pauses++;
+      node.catchUpNow(1);
+      return nextSlice();
+    };
+  });
+  for (const key of [followed, led]) {
+    pauses = 0;
+    assert.deepEqual((await all.until(node.engine.keys.list.range(key))).map(String), values);
+    assert.ok(pauses > 0);
+  }
+  assert.equal(pages.mock.callCount(), 40);
 });

@@ -3,15 +3,14 @@
  * all processes, and serves the calls that transaction coordinators make to them.
  */
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
-import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
 import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { nextSlice } from "../../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { servePage } from "./result-pages.ts";
 import { TransactionBranch } from "./branch.ts";
 import type { TransactionBranchDependencies } from "./branch.ts";
 import type { CommandKeyUsage } from "./command-admission.ts";
@@ -134,16 +133,8 @@ export class TransactionBranchServer {
         return isLong === true ? branch?.prolong() : branch?.keepAlive();
       },
       operate: (from, client, request) => operate(host, this.of(from, client), request),
-      resultPage: async (...[from, client, id, start]) => {
-        await nextSlice(host.clock);
-        const page = this.find(from, client)?.resultPages.page(id, start);
-        if (page === undefined)
-          throw new CronosError(
-            "UNAVAILABLE",
-            "The result was lost while another shard was reading it",
-          );
-        return page;
-      },
+      resultPage: (...[from, client, id, start]) =>
+        servePage(this.find(from, client)?.resultPages, { id, start }, host.clock),
       watch: (from, client, request) => watch(host, this.of(from, client), request),
       assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
       prepare: (from, client, ...how) => this.of(from, client).prepare(...how),

@@ -2,6 +2,10 @@
  * Passes a long result to another shard in pages. A link serializes each message in one step, which
  * would hold the threads of both shards.
  */
+import { CronosError } from "../../base/errors.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
+
 const PAGE_ITEMS = 1_024;
 
 /** Replaces a long array in a reply. */
@@ -28,6 +32,18 @@ export class ResultPages {
     if (from + PAGE_ITEMS >= (result?.length ?? 0)) this.#results.delete(id);
     return result?.slice(from, from + PAGE_ITEMS);
   }
+}
+
+/** Returns a page in a time slice of its own. */
+export async function servePage(
+  pages: ResultPages | undefined,
+  { id, start }: { readonly id: number; readonly start: number },
+  clock: Clock,
+): Promise<unknown[]> {
+  await nextSlice(clock);
+  const page = pages?.page(id, start);
+  if (page !== undefined) return page;
+  throw new CronosError("UNAVAILABLE", "The result was lost while another shard was reading it");
 }
 
 export function isPagedResult(result: unknown): result is PagedResult {

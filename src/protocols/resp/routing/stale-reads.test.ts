@@ -50,3 +50,21 @@ test("a replica with a different slot map leaves the read to the leader", async 
   assert.deepEqual(await client.pipeline("READONLY", ...gets), ["OK", "new", "new", "new"]);
   assert.match(String(await follower.call(`GET ${keys[1]}`)), /It was passed on/);
 });
+
+test("a long stale read lets the short reads of other clients pass", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 3 });
+  const [, key = ""] = all.keys();
+  const values = Array.from({ length: 100_000 }, (_, at) => String(at));
+  await all.until(all.engine(0).keys.list.push(key, ...values));
+  const node = await ReplicaNode.start(t, all, 1);
+  const connect = () => node.connect(1, { routing: all.processes[1]?.routing });
+  const [long, short] = [await connect(), await connect()];
+  await long.call("READONLY");
+  await short.pipeline("READONLY", "HELLO 3");
+  const answers: unknown[] = [];
+  await Promise.all([
+    long.call(`LRANGE ${key} 0 -1`).then((answer) => answers.push(answer)),
+    short.call(`LLEN ${key}`).then((answer) => answers.push(answer)),
+  ]);
+  assert.deepEqual(answers, [String(values.length), values]);
+});

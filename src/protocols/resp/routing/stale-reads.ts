@@ -64,16 +64,19 @@ export class ReplicaReadHandler implements StaleReadHandler {
     this.#refresh = refresh;
     const server = new RespServerState({ ...options, limits: undefined, routing: undefined });
     const about = { id: 0, remoteAddress: "", localAddress: "", connectedAt: clock.now() };
-    const parts = {
-      session: engine.openSession(),
-      connection: noConnection,
-      encoder: server.encoder,
-    };
-    const reader = new ConnectedClient(server, { ...about, ...parts });
-    const answer = (name: Buffer, args: readonly Buffer[]): Buffer => {
+    const parts = { ...about, connection: noConnection, encoder: server.encoder };
+    const openReader = () =>
+      new ConnectedClient(server, { ...parts, session: engine.openSession() });
+    let reader = openReader();
+    const answer = (name: Buffer, args: readonly Buffer[]): Buffer | Promise<Buffer> => {
       try {
         const { handler } = must(table.find(name));
-        return captureReply(reader, (reply) => handler(reader, args, reply)) as Buffer;
+        const bytes = captureReply(reader, (reply) => handler(reader, args, reply));
+        if (!(bytes instanceof Promise)) return bytes;
+        // A paused read keeps its reader, which has the state of its client.
+        const { session } = reader;
+        reader = openReader();
+        return bytes.catch(encodeErrorReply).finally(() => session.close());
       } catch (error) {
         return encodeErrorReply(error);
       }
