@@ -41,6 +41,7 @@ export async function writeInTransaction<T>(
   const { shard, caller, whenWritable, priority } = request;
   const keys = keysAtFixedTime(caller.keys());
   let transaction: InteractiveTransaction | undefined;
+  let isCommitting = false;
   try {
     // No client can leave this transaction idle, so its calls need not read the clock.
     transaction = shard.begin({
@@ -53,10 +54,13 @@ export async function writeInTransaction<T>(
       if (caller.keys().space.namespaceId !== keys.space.namespaceId)
         throw new CronosError("CONFLICT", "The namespace was replaced");
     });
+    isCommitting = true;
     await transaction.commit((operation) => whenWritable(() => caller.write(operation)));
     return { value };
   } catch (error) {
     if (isCronosError(error, "CONFLICT")) return { conflict: transaction?.failed?.dependencies };
+    // The command has refused by itself. The limit of a transaction would have ended it.
+    if (!isCommitting && isCronosError(error, "TOO_LARGE")) throw error;
     if (isLimitOfTransactions(error)) return "unsuitable";
     throw error;
   } finally {

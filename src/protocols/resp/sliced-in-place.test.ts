@@ -89,6 +89,15 @@ test("a sliced SWAPDB loses no write, and wakes blocked clients", async (t) => {
   assert.deepEqual(await replies, ["0", "OK", "3", String(SIZE - 1), "1"]);
 });
 
+test("a SWAPDB that is too large is refused without a last attempt in one operation", async (t) => {
+  const { database, client } = await startUnsharded(t);
+  await client.call(["RPUSH", "list", ...Array.from({ length: 160 }, () => "x".repeat(100_000))]);
+  const operations = t.mock.method(database.engine.shardParts.shard, "run");
+  assert.match(String(await client.call("SWAPDB 0 1")), /Cannot swap databases/);
+  const refusals = operations.mock.calls.filter(({ error }) => /Cannot swap/.test(String(error)));
+  assert.equal(refusals.length, 0);
+});
+
 for (const [name, interrupt] of Object.entries(interruptions)) {
   test(`a large XREADGROUP that meets ${name} is all or nothing, as its reply says`, async (t) => {
     const world = await startInPlaceWorld(t, 2);
