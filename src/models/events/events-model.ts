@@ -36,8 +36,9 @@ import { recoverDeliveriesAfterCrash } from "./deliveries/crash-recovery.ts";
 import type { FiredSpan } from "./topics/due-span.ts";
 import { CrashMarkerFile } from "./deliveries/crash-marker-file.ts";
 import { DueEventScheduler } from "./publish/firing.ts";
-import type { Delivery, Group } from "./groups/group.ts";
+import type { Group } from "./groups/group.ts";
 import { GroupRegistry } from "./groups/groups.ts";
+import { UnansweredDeliveries } from "./deliveries/unanswered-deliveries.ts";
 import { LeaseStore } from "./deliveries/leases.ts";
 import { LongReadRunner } from "./topics/long-reads.ts";
 import type { EventMetricsListener } from "./topics/listener.ts";
@@ -57,7 +58,6 @@ import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
 import { cancelledReason, noResponseErrorMessages } from "./groups/unanswered.ts";
 import { deliveryIdSecretKey } from "./topics/rows.ts";
-import type { DeliveryOutcome } from "./deliveries/delivery-outcome-writer.ts";
 import { DeliveryOutcomeWriter } from "./deliveries/delivery-outcome-writer.ts";
 import { storeRateLimitRefunds } from "./deliveries/start-records.ts";
 import { restoreMissingDedupIds } from "./retention/missing-dedup-ids.ts";
@@ -173,6 +173,7 @@ export class EventsModel implements DerivedState {
   readonly #publisher: Publisher;
   readonly #firing: DueEventScheduler;
   readonly #outcomeWriter: DeliveryOutcomeWriter;
+  readonly #unanswered: UnansweredDeliveries;
   readonly #successors: WaitingReplacementTracker;
   readonly #unflushedBytesMax: number | undefined;
 
@@ -239,6 +240,7 @@ export class EventsModel implements DerivedState {
     });
     const results = (this.results = this.#openResults(options));
     this.#outcomeWriter = new DeliveryOutcomeWriter({ ...options, ...parts, history, results });
+    this.#unanswered = new UnansweredDeliveries(clock, this.#outcomeWriter);
     this.leases = new LeaseStore(parts);
     this.inWork = new CrashMarkerFile(options);
     this.responses = new DeliveryResponseHandler({
@@ -385,6 +387,7 @@ export class EventsModel implements DerivedState {
       catalog,
       groups,
       dispatcher,
+      unanswered: this.#unanswered,
       settler: this.#outcomeWriter,
       responses: this.responses,
       results: this.results,
@@ -403,7 +406,7 @@ export class EventsModel implements DerivedState {
         const error = isExpected
           ? noResponseErrorMessages.tooLate(delivery.ackTimeoutMs)
           : noResponseErrorMessages.notBack;
-        this.#settleQuietly(delivery, { ok: false, error });
+        this.#unanswered.fail(delivery, { ok: false, error });
       },
       done: (delivery) => {
         this.#outcomeWriter.settle(delivery, { ok: true }).then(
@@ -416,14 +419,6 @@ export class EventsModel implements DerivedState {
         this.#successors.deliveryEnded(delivery);
       },
     };
-  }
-
-  /**
-   * Stores a delivery's outcome and ignores errors. If the write fails, the delivery times out
-   * again.
-   */
-  #settleQuietly(delivery: Delivery, outcome: DeliveryOutcome): void {
-    this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
   }
 
   /**
@@ -460,6 +455,7 @@ export class EventsModel implements DerivedState {
   }
 
   close(): void {
+    this.#unanswered.close();
     this.#outcomeWriter.flush();
     this.leases.storeAll();
     this.consumers.close();

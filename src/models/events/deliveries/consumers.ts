@@ -27,6 +27,7 @@ import { randomName } from "../groups/random-name.ts";
 import type { DeliveryResponseHandler } from "./delivery-responses.ts";
 import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { reclaimDeliveriesOnReconnect } from "./returning-member.ts";
+import type { UnansweredDeliveries } from "./unanswered-deliveries.ts";
 import type { DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicMovedError } from "../topics/topic.ts";
@@ -91,6 +92,7 @@ export interface ConsumerManagerOptions {
   readonly groups: GroupRegistry;
   readonly dispatcher: DeliveryDispatcher;
   readonly settler: DeliveryOutcomeWriter;
+  readonly unanswered: UnansweredDeliveries;
   readonly responses: DeliveryResponseHandler;
   readonly results: EventResultStore;
   /** The maximum number of unacknowledged events that any subscription may have. */
@@ -430,9 +432,7 @@ export class ConsumerManager {
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;
       const outcome = isAtFault ? ({ ok: false, error } as const) : notAtFault;
-      // Ignore a failure to store the outcome: the delivery's timeout is then restarted, and ends
-      // it later.
-      this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
+      this.#options.unanswered.fail(delivery, outcome);
     }
   }
 

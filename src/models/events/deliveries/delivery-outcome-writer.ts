@@ -236,6 +236,11 @@ export class DeliveryOutcomeWriter {
     this.#storePending(false);
   }
 
+  /** Stores the outcomes of this tick, so that they count toward the running time slice. */
+  storeNow(): void {
+    this.#storePending(true);
+  }
+
   #storePending(mayWait: boolean): void {
     this.#scheduled = false;
     const pending = this.#pending;

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import { EventsShard } from "../../../../test/support/events-shard.ts";
+import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
+import { OperationTransaction } from "../../../shard/operation.ts";
+import { readDeadLetters } from "../groups/dead-letters.ts";
+import { FAILED_EVENTS_PER_SLICE } from "./unanswered-deliveries.ts";
+
+const COUNT = 1_000;
+
+for (const cause of ["a crash", "a timeout"]) {
+  test(`after ${cause}, many deliveries fail in small operations, each exactly once`, async (t) => {
+    const events = await EventsShard.open({ partitions: 1, maxAttempts: 1, ackTimeoutMs: 1000 });
+    t.after(() => events.close());
+    const { model, clock, shard } = events;
+    const ids = Array.from({ length: COUNT }, (_, n) => `e${n}`);
+    await events.publish(ids.map((id) => ({ topic: "t", id, at: clock.now(), payload: "p" })));
+    const { inbox, member } = await subscribeInbox(model, { credits: COUNT, handlers: COUNT });
+    await clock.advance(1);
+    assert.equal(inbox.deliveries.length, COUNT);
+    const settling = () => inbox.deliveries.filter((it) => it.isOpen && it.isSettling).length;
+    let largest = 0;
+    let late: Promise<unknown> | undefined;
+    const { checkEnd } = OperationTransaction.prototype;
+    t.mock.method(
+      OperationTransaction.prototype,
+      "checkEnd",
+      function (this: OperationTransaction) {
+        largest = Math.max(largest, settling());
+        late ??= Promise.resolve().then(() =>
+          model.responses.settle(inbox.idOf(COUNT - 1), { ok: true }),
+        );
+        checkEnd.call(this);
+      },
+    );
+
+    if (cause === "a crash") void model.consumers.leave(member, { kind: "gone", error: "Lost" });
+    await clock.advance(cause === "a crash" ? 1 : 1000);
+    await waitForIdle();
+    await late;
+
+    // The first slice may come in the same turn as the failures.
+    assert.ok(largest <= 2 * FAILED_EVENTS_PER_SLICE + 1, `${largest} outcomes in one operation`);
+    assert.equal([...model.dispatcher.open].length, 0);
+    const filter = { topic: member.group.topic, groupId: member.group.id, ids: undefined };
+    const { letters } = readDeadLetters(shard.tip, filter, { after: undefined, limit: COUNT });
+    assert.equal(letters.length, COUNT - 1);
+  });
+}
