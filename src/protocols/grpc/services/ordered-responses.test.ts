@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { Duplex } from "node:stream";
 import { test } from "node:test";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
+import { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
+import { respondInOrder } from "./ordered-responses.ts";
 
 test("respondInOrder responds in request order, whatever the order of completion", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
@@ -70,4 +73,22 @@ test("respondInOrder drops the responses of a cancelled call", async (t) => {
   await once(next, "data");
   next.cancel();
   next.on("error", () => undefined);
+});
+
+test("respondInOrder spreads a burst of requests over turns of the event loop", async () => {
+  const call = new Duplex({ objectMode: true, read: () => {}, write: (_, __, done) => done() });
+  for (let count = 0; count < 3000; count++) call.push(Buffer.from("request"));
+  call.push(null);
+  let served = 0;
+  respondInOrder(call as never, {
+    live: new LongLivedCallRegistry(),
+    requestsMax: 4096,
+    bytesMax: 1 << 20,
+    serve: async (request) => (served++, request),
+    messages: (answers) => answers,
+  });
+  const counts = [0];
+  await until(() => counts.push(served) && call.writableFinished, { everyTurn: true });
+  assert.equal(served, 3000);
+  assert.equal(Math.max(...counts.map((count, turn) => count - (counts[turn - 1] ?? 0))), 512);
 });

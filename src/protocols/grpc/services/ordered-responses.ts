@@ -3,6 +3,7 @@
  * may complete in any order, and the work in flight is limited.
  *
  *   open ──(too much in flight)──▶ paused ──(half of it completed)──▶ open
+ *   open ──(many requests in one turn)──▶ paused ──(next turn)──▶ open
  *   any ──(client closes its side, or shutdown)──▶ ending ──(all responses sent)──▶ ended
  *   any ──(client cancels)──▶ cancelled: responses are dropped
  *
@@ -14,6 +15,9 @@ import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { bindToCurrentTrace } from "../../../ports/tracing.ts";
 import { failCall } from "./long-lived-call-registry.ts";
 import type { CallFailure, LongLivedCallRegistry } from "./long-lived-call-registry.ts";
+
+/** Requests are stored together, so a burst of thousands would delay due events. */
+const REQUESTS_PER_TURN_MAX = 512;
 
 export interface OrderedResponseOptions {
   readonly live: LongLivedCallRegistry;
@@ -61,6 +65,8 @@ class OrderedResponseWriter {
    */
   #requests = 0;
   #bytes = 0;
+  #isFull = false;
+  #requestsInTurn = 0;
   #ending = false;
   #failure: CallFailure | undefined;
   #willWrite = false;
@@ -78,7 +84,9 @@ class OrderedResponseWriter {
     this.#requests++;
     this.#bytes += slot.bytes;
     const { requestsMax, bytesMax } = this.#options;
-    if (this.#requests >= requestsMax || this.#bytes >= bytesMax) this.#call.pause();
+    this.#isFull ||= this.#requests >= requestsMax || this.#bytes >= bytesMax;
+    if (this.#requestsInTurn++ === 0) runOnNextLoopTick(this.#beginTurn);
+    if (!this.#mayRead) this.#call.pause();
     void this.#options.serve(request).then((answer) => this.#answered(slot, answer));
   }
 
@@ -87,6 +95,19 @@ class OrderedResponseWriter {
     this.#ending = true;
     this.#failure = failure;
     if (this.#requests === 0) this.#finish();
+  }
+
+  get #mayRead(): boolean {
+    return !this.#isFull && this.#requestsInTurn < REQUESTS_PER_TURN_MAX;
+  }
+
+  readonly #beginTurn = (): void => {
+    this.#requestsInTurn = 0;
+    this.#resume();
+  };
+
+  #resume(): void {
+    if (this.#mayRead && this.#call.isPaused()) this.#call.resume();
   }
 
   #finish(): void {
@@ -122,8 +143,8 @@ class OrderedResponseWriter {
   #sent(answers: number): void {
     this.#requests -= answers;
     const { requestsMax, bytesMax } = this.#options;
-    const hasCapacity = this.#requests <= requestsMax / 2 && this.#bytes <= bytesMax / 2;
-    if (hasCapacity && this.#call.isPaused()) this.#call.resume();
+    if (this.#requests <= requestsMax / 2 && this.#bytes <= bytesMax / 2) this.#isFull = false;
+    this.#resume();
     if (this.#ending && this.#requests === 0) this.#finish();
   }
 }
