@@ -74,3 +74,12 @@ test("pagination stays consistent when a query abandons the index on its sort fi
   );
   await engine.close();
 });
+
+test("a source that can sort its entries is read ahead faster than others", async () => {
+  const { engine, documents, session } = await fixture();
+  const filter = documentOf({ $or: [{ group: 1, half: 0 }, { _id: { $gte: 100, $lte: 800 } }] });
+  const request = { bucket: "b", filter, sort: documentOf({ _id: -1 }), limit: 1, isRun: true };
+  const { documentsExamined = COUNT } = await documents.explain(session.context, request);
+  assert.ok(documentsExamined < 130, `read ${documentsExamined}`);
+  await engine.close();
+});

@@ -26,6 +26,7 @@ import {
   mayRepeatDocuments,
   READ_AHEAD_ENTRIES_PER_MISS,
   isSourceWorthReadingFurther,
+  ROWS_PER_SAVED_DOCUMENT,
   SELECTIVE_READ_AHEAD_ROWS_MAX,
 } from "./source.ts";
 import type { CandidateSource } from "./source.ts";
@@ -74,11 +75,8 @@ export class CompetingSourcesScan {
   /** The number of entries that may still be read before the query falls back to sorting. */
   #orderedReadBudget = Number.POSITIVE_INFINITY;
   #steps = 0;
-  /**
-   * The number of entries per source that may be read ahead so far. It grows with each document
-   * that does not match.
-   */
-  #credited = 0;
+  /** The number of documents that did not match. Each of them pays for reading ahead. */
+  #misses = 0;
 
   constructor(plan: CompetingSourcesPlan, host: CompetingSourcesContext) {
     this.#plan = plan;
@@ -151,7 +149,7 @@ export class CompetingSourcesScan {
         if (!isSettled || mayRepeatDocuments(sourceReader.source))
           this.#seen.set(entry.idKey, isMatch);
         credit = isMatch ? 0 : READ_AHEAD_ENTRIES_PER_MISS;
-        this.#credited += credit;
+        if (!isMatch) this.#misses++;
       }
       if (isMatch) sourceReader.matched++;
       else sourceReader.missed++;
@@ -159,8 +157,10 @@ export class CompetingSourcesScan {
   }
 
   readonly #lagsBehind = (sourceReader: CandidateSourceReader): boolean => {
+    // Once a sortable source has ended, hardly any more documents are read, so it gets more entries.
+    const perMiss = sourceReader.isSortable ? ROWS_PER_SAVED_DOCUMENT : READ_AHEAD_ENTRIES_PER_MISS;
     return (
-      sourceReader.found < this.#credited &&
+      sourceReader.found < perMiss * this.#misses &&
       sourceReader.rows < SELECTIVE_READ_AHEAD_ROWS_MAX &&
       this.#isInRace(sourceReader)
     );

@@ -17,7 +17,7 @@ export const BUFFERED_ENTRIES_MAX = 100_000;
 /** The maximum number of rows read ahead in a source whose checks reject most rows. */
 export const SELECTIVE_READ_AHEAD_ROWS_MAX = 4_096;
 /** The number of index rows that are worth reading to avoid fetching one document. */
-const ROWS_PER_SAVED_DOCUMENT = 16;
+export const ROWS_PER_SAVED_DOCUMENT = 16;
 
 interface Progress {
   readonly rows: number;
