@@ -105,3 +105,62 @@ test("createIndexes() drops all its indexes on a failure or a timeout", async (t
   log.release();
   assert.deepEqual(documents.listIndexes(session.context, "b"), []);
 });
+
+const square = (x: number) => {
+  const ring = [
+    [x, 0],
+    [x + 1, 0],
+    [x + 1, 1],
+    [x, 1],
+    [x, 0],
+  ];
+  return { type: "Polygon", coordinates: [ring] };
+};
+const numbersFrom = (first: number, length = 100) => Array.from({ length }, (_, at) => first + at);
+
+test("a slow index of a small bucket is built in slices, and is ready when the call returns", async () => {
+  const cases = [
+    { kind: 1, rows: numberedDocuments(150, (id) => ({ a: numbersFrom(100 * id) })) },
+    { kind: 1, rows: [{ a: numbersFrom(0, 15_000) }] },
+    { kind: "2dsphere", rows: numberedDocuments(20, (id) => ({ a: square(id) })) },
+  ];
+  for (const { kind, rows } of cases) {
+    for (const method of ["createIndexes", "beginIndexes"] as const) {
+      const { engine, documents, session, insert } = await documentsDatabase();
+      const { context } = session;
+      await insert(...rows);
+      const created = documents[method](context, "b", [{ key: documentOf({ a: kind }) }]);
+      assert.equal(documents.listIndexes(context, "b")[0]?.state, "building");
+      await created;
+      assert.equal(documents.listIndexes(context, "b")[0]?.state, "ready");
+      const { indexes } = await documents.check(context, "b");
+      assert.deepEqual(
+        indexes.map(({ missing, extra }) => missing + extra),
+        [0],
+      );
+      await engine.close();
+    }
+  }
+});
+
+test("a slow build on a small bucket fails like a quick one, and stays whole in a transaction", async () => {
+  const { engine, documents, session, insert, remove } = await documentsDatabase();
+  const { context } = session;
+  const states = () => documents.listIndexes(context, "b").map(({ state }) => state);
+  await insert(...numberedDocuments(150, (id) => ({ a: numbersFrom(100 * id) })), {
+    _id: 400,
+    a: 7,
+  });
+  const unique = [{ key: documentOf({ b: 1 }) }, { ...index, isUnique: true }];
+  await assert.rejects(
+    async () => documents.createIndexes(context, "b", unique),
+    /dup key: \{ a: 7 \}/,
+  );
+  assert.deepEqual(states(), []);
+  await documents.beginIndexes(context, "b", unique);
+  assert.deepEqual(states(), ["ready", "failed"]);
+  await remove({ _id: 400 });
+  context.atomically(() => void documents.createIndexes(context, "b", unique));
+  assert.deepEqual(states(), ["ready", "ready"]);
+  await engine.close();
+});

@@ -1,5 +1,4 @@
 /** Creates, lists and drops indexes. */
-import { asBuffer } from "../../base/as-buffer.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { areEqual } from "../../bson/compare.ts";
@@ -8,14 +7,9 @@ import type { BsonDocument } from "../../bson/types.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { mongoCodeOf, mongoErrorCodes, mqlError } from "../../mql/mql-error.ts";
 import {
-  INLINE_INDEX_BUILD_BYTES_MAX,
-  INLINE_INDEX_BUILD_DOCUMENTS_MAX,
-} from "../../models/documents/bucket-writer.ts";
-import {
   withIndexBuildOutcome,
   decodeBucket,
   encodeBucket,
-  indexStoresEntryRows,
   withIndex,
 } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
@@ -27,7 +21,6 @@ import {
   INDEXES_PER_BUCKET_MAX,
   isIdKeyPattern,
 } from "../../models/documents/define-index.ts";
-import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { lastIdKeyReadByBackfill } from "../../models/documents/index-backfill.ts";
 import { readIndexBuildPosition } from "../../models/documents/rebuilt-index.ts";
 import {
@@ -36,21 +29,26 @@ import {
   ROW_PREFIX_BYTES,
   rowRangeOfPrefix,
 } from "../../models/documents/rows.ts";
-import {
-  searchIndexNameOf,
-  vectorIndexDefinitionOf,
-} from "../../models/documents/vector/vector-index.ts";
+import { searchIndexNameOf } from "../../models/documents/vector/vector-index.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { BackfillIndexesRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
 import { withConflictChecks } from "./bucket-manager.ts";
 import type { IndexBuilder } from "./index-builder.ts";
+import {
+  addAllEntries,
+  buildInline,
+  buildInlineOrFail,
+  hasFewDocuments,
+  InlineBuildBudget,
+  InlineBuildTooLong,
+  readsDocuments,
+} from "./inline-index-build.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { explicitIndexesOf } from "../../models/documents/collated-id-index.ts";
@@ -74,7 +72,7 @@ export function createIndexes(
   context: SessionCallContext,
   { bucket, indexes, maxTimeMs }: CreateIndexesRequest,
 ): MaybePromise<CreateIndexesResult> {
-  const { ids, added, ...created } = addIndexes(deps, context, { bucket, indexes });
+  const { ids, added, created } = addIndexes(deps, context, { bucket, indexes });
   if (ids.length === 0) return created;
   const run = context.transaction === undefined ? build : buildInTransaction;
   return run(deps, context, { bucket, ids, added, maxTimeMs }).then(() => created);
@@ -89,14 +87,20 @@ export function startIndexBuilds(
   context: SessionCallContext,
   { bucket, indexes }: CreateIndexesRequest,
 ): MaybePromise<void> {
-  const { ids, added } = addIndexes(deps, context, { bucket, indexes, keepsFailed: true });
+  const { ids, added, isDeferred } = addIndexes(deps, context, {
+    bucket,
+    indexes,
+    keepsFailed: true,
+  });
   if (ids.length > 0 && context.transaction !== undefined) {
     return buildInTransaction(deps, context, { bucket, ids, added, keepsFailed: true });
   }
   const builds = ids.map((id) => deps.builder.build(id));
   if (builds.length === 0) return undefined;
-  if (isOnlyOnShard(deps.buckets.get(context.view(), context, bucket), 0)) return undefined;
-  return awaitWithTimeout(deps.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
+  if (!isDeferred && isOnlyOnShard(deps.buckets.get(context.view(), context, bucket), 0))
+    return undefined;
+  const waitMs = isDeferred ? DEFERRED_BUILD_MS : SMALL_BUILD_MS;
+  return awaitWithTimeout(deps.clock, waitMs, Promise.allSettled(builds)).then(() => {});
 }
 
 /**
@@ -104,6 +108,8 @@ export function startIndexBuilds(
  * when it returns.
  */
 const SMALL_BUILD_MS = 500;
+/** The same for a slow build on a small bucket. It takes this long only if the disk stalls. */
+const DEFERRED_BUILD_MS = 30_000;
 
 interface Builds extends Pick<CreateIndexesRequest, "bucket" | "maxTimeMs" | "keepsFailed"> {
   /** The ids of the indexes to wait for. `added` lists the indexes that this request defined. */
@@ -193,11 +199,6 @@ export function backfillIndexesOnShard(
   });
 }
 
-function hasFewDocuments(view: ReadView, { id }: Bucket): boolean {
-  const { documents, bytes } = readBucketTotals(view, id);
-  return documents <= INLINE_INDEX_BUILD_DOCUMENTS_MAX && bytes <= INLINE_INDEX_BUILD_BYTES_MAX;
-}
-
 export interface CreateIndexesRequest {
   readonly bucket: string;
   readonly indexes: readonly IndexRequest[];
@@ -205,31 +206,53 @@ export interface CreateIndexesRequest {
   readonly maxTimeMs?: number | undefined;
 }
 
+interface AddedIndexes extends Pick<Builds, "ids" | "added"> {
+  readonly created: CreateIndexesResult;
+  /** Whether the bucket is small, but building its indexes in one operation took too long. */
+  readonly isDeferred: boolean;
+}
+
 /**
- * Defines the indexes, and builds them immediately if the bucket is small. The result's `ids` are
- * the indexes that remain to be built.
+ * Defines the indexes, and builds them immediately if that is quick. The result's `ids` are the
+ * indexes that remain to be built.
  */
 function addIndexes(
   deps: IndexDependencies,
   context: SessionCallContext,
-  { bucket: name, indexes, keepsFailed = false }: CreateIndexesRequest,
-): CreateIndexesResult & Pick<Builds, "ids" | "added"> {
+  request: CreateIndexesRequest,
+): AddedIndexes {
+  try {
+    return defineIndexes(deps, context, { ...request, isDeferred: false });
+  } catch (error) {
+    if (!(error instanceof InlineBuildTooLong)) throw error;
+    return defineIndexes(deps, context, { ...request, isDeferred: true });
+  }
+}
+
+function defineIndexes(
+  deps: IndexDependencies,
+  context: SessionCallContext,
+  request: CreateIndexesRequest & Pick<AddedIndexes, "isDeferred">,
+): AddedIndexes {
+  const { bucket: name, indexes, keepsFailed = false, isDeferred } = request;
   const { buckets } = deps;
   const namespace = buckets.namespaceToWrite(context);
   return writeChecked(context, (tx) => {
     const before = buckets.findIn(tx, namespace, name);
     const bucket = before ?? buckets.create(tx, namespace, { name });
     const isHere = isOnlyOnShard(bucket, buckets.shard);
-    const isSmall = isHere && hasFewDocuments(tx, bucket);
+    const isSmall = isHere && !isDeferred && hasFewDocuments(tx, bucket);
     const isInside = !context.isAutocommit;
+    // The background build cannot be part of a transaction.
+    const budget = isInside || context.isAtomic ? undefined : new InlineBuildBudget();
     const ids: number[] = [];
     const added: number[] = [];
     let now = withoutReplaced(tx, bucket, indexes);
-    for (const request of indexes) {
-      const there = now.indexes.find(({ name: known }) => known === nameOf(request));
+    for (const wanted of indexes) {
+      const there = now.indexes.find(({ name: known }) => known === nameOf(wanted));
       // A failed index is dropped so that it is built again.
       if (there?.state === "failed") now = withoutIndex(now, there.id);
-      const index = define(now, request, () => buckets.catalog.allocateId(tx));
+      const index = define(now, wanted, () => buckets.catalog.allocateId(tx));
       if (index === undefined) {
         // Do not wait for a text or geo index that is being rebuilt, because its queries still work
         // during the rebuild.
@@ -241,15 +264,16 @@ function addIndexes(
         throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(now, index));
       if (searchIndexNameOf(index) === undefined) added.push(index.id);
-      const target = { namespace, name, index };
+      const target = { namespace, name, index, budget };
       if (!isSmall && readsDocuments(index)) ids.push(index.id);
-      else if (keepsFailed) buildOrFail(deps, tx, target);
-      else buildSynchronously(deps, tx, target);
+      else if (keepsFailed) buildInlineOrFail(deps, tx, target);
+      else buildInline(deps, tx, target);
       now = buckets.findIn(tx, namespace, name) as Bucket;
     }
     const count = (each: Bucket): number => partsOf(each, undefined).length + 1;
     const isNewBucket = before === undefined;
-    return { before: count(bucket), after: count(now), isNewBucket, ids, added };
+    const created = { before: count(bucket), after: count(now), isNewBucket };
+    return { created, ids, added, isDeferred };
   });
 }
 
@@ -274,10 +298,6 @@ function nameOf({ name, key }: IndexRequest): string {
   return name ?? defaultIndexName(key);
 }
 
-function readsDocuments(index: Index): boolean {
-  return indexStoresEntryRows(index) || vectorIndexDefinitionOf(index) !== undefined;
-}
-
 function define(bucket: Bucket, request: IndexRequest, newId: () => number): Index | undefined {
   const index = newIndexFromDefinition(bucket, request);
   if (index === undefined) return undefined;
@@ -293,46 +313,6 @@ function tooLargeForTransaction(name: string): Error {
     "OperationNotSupportedInTransaction",
     `Cannot create new indexes on existing collection ${name} in a multi-document transaction.`,
   );
-}
-
-interface NewIndex {
-  readonly namespace: SessionNamespace;
-  readonly name: string;
-  readonly index: Index;
-}
-
-function buildOrFail(deps: IndexDependencies, tx: Transaction, target: NewIndex): void {
-  try {
-    tx.savepoint(() => buildSynchronously(deps, tx, target));
-  } catch (error) {
-    if (!isPerDocumentError(error)) throw error;
-    const { buckets } = deps;
-    const bucket = buckets.findIn(tx, target.namespace, target.name) as Bucket;
-    const failed = { ...target.index, state: "failed", error: error.message } as const;
-    buckets.catalog.save(tx, withIndex(bucket, failed));
-  }
-}
-
-function buildSynchronously(deps: IndexDependencies, tx: Transaction, target: NewIndex): void {
-  const { namespace, name, index } = target;
-  const bucket = deps.buckets.findIn(tx, namespace, name) as Bucket;
-  if (readsDocuments(index)) addAllEntries(deps, tx, target);
-  finishIndexBuild(deps, tx, { namespace, bucket, index });
-}
-
-function addAllEntries(
-  { buckets }: DocumentWriteDependencies,
-  tx: Transaction,
-  target: NewIndex,
-): void {
-  const { namespace, name, index } = target;
-  const bucket = buckets.findIn(tx, namespace, name) as Bucket;
-  buckets.write(tx, { namespace, bucket }, (writer) => {
-    const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
-    const documents = Array.from(tx.range(start, end), ([, value]) => asBuffer(value));
-    for (const document of documents) writer.addEntries(document, index.id);
-    writer.checkEntries(index.id);
-  });
 }
 
 export function listIndexes(
