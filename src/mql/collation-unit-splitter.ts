@@ -96,9 +96,9 @@ export class CollationUnitSplitter {
     const parts = contractions.filter((each) => this.compare(each, text) !== 0);
     if (coarser === undefined) return this.#letters(text, parts, []);
     const outline = coarser.spell(text);
-    const candidates = Array.from({ length: outline.length + 1 }, (_, start) => {
+    const candidatesAt = (start: number, firstEnd = start): CollationUnitCandidate[] => {
       const found: CollationUnitCandidate[] = [];
-      for (let end = start; end <= outline.length; end++) {
+      for (let end = firstEnd; end <= outline.length; end++) {
         const span = outline.slice(start, end).join(IGNORABLE_SEPARATOR);
         const fitting = parts.filter((each) => coarser.compare(each, span) === 0);
         for (const unit of [...this.#variantsOf(span, coarser), ...fitting]) {
@@ -107,7 +107,10 @@ export class CollationUnitSplitter {
         }
       }
       return found;
-    });
+    };
+    // Accents alone cannot spell a letter. This spares most ideographs a search among hundreds.
+    if (outline.length === 1 && candidatesAt(0, 1).length === 0) return undefined;
+    const candidates = Array.from({ length: outline.length + 1 }, (_, at) => candidatesAt(at));
     return findCollationUnits(text, candidates, this.compare);
   }
 
