@@ -26,15 +26,23 @@ const serverStages: ReadonlySet<string> = new Set([
 
 type Stage = readonly [name: string, argument: BsonValue];
 
-/** Returns all fields at any depth as potential stages, because stages can contain pipelines. */
-function stagesIn(value: BsonValue): readonly Stage[] {
-  if (isArray(value)) return value.flatMap(stagesIn);
-  if (!isDocument(value)) return [];
-  return Array.from(value).flatMap((stage) => [stage, ...stagesIn(stage[1])]);
+/** Finds the named stages at any depth, because stages can contain pipelines. */
+function stagesIn(pipeline: BsonValue, names: Pick<ReadonlySet<string>, "has">): readonly Stage[] {
+  const stages: Stage[] = [];
+  const visit = (value: BsonValue): void => {
+    if (isArray(value)) value.forEach(visit);
+    if (!isDocument(value)) return;
+    for (const [name, argument] of value) {
+      if (names.has(name)) stages.push([name, argument]);
+      visit(argument);
+    }
+  };
+  visit(pipeline);
+  return stages;
 }
 
 export function bucketsInPipeline(pipeline: BsonValue): readonly PipelineBucketReference[] {
-  return stagesIn(pipeline).flatMap(([stage, argument]) => {
+  return stagesIn(pipeline, bucketFieldByStage).flatMap(([stage, argument]) => {
     const field = bucketFieldByStage.get(stage);
     if (field === undefined) return [];
     // The argument is a name, or one of {coll, db}, {into: name} and {into: {coll, db}}.
@@ -50,7 +58,7 @@ export function bucketsInPipeline(pipeline: BsonValue): readonly PipelineBucketR
 
 /** Returns true if the pipeline lists the server's clients or sessions. */
 export function pipelineListsClients(pipeline: BsonValue): boolean {
-  return stagesIn(pipeline).some(([name]) => serverStages.has(name));
+  return stagesIn(pipeline, serverStages).length > 0;
 }
 
 /**

@@ -6,7 +6,6 @@ import type { FilterNode } from "../filter/filter-node.ts";
 import { isNearCondition } from "../filter/geo/near-distance.ts";
 import { parseFilter } from "../filter/parse-filter.ts";
 import type { QueryContext } from "../query-context.ts";
-import { unionOfFields, noFields } from "./stage.ts";
 
 /**
  * Returns the top-level fields that a filter reads, or undefined if it may read any field. $expr
@@ -16,25 +15,20 @@ export function fieldsReadByFilter(
   node: FilterNode,
   context?: QueryContext,
 ): ReadonlySet<string> | undefined {
-  switch (node.kind) {
-    case "and":
-    case "or":
-    case "nor":
-      return unionOfFields(node.filters.map((each) => fieldsReadByFilter(each, context)));
-    case "not":
-      return fieldsReadByFilter(node.filter, context);
-    case "always":
-    case "never":
-      return noFields;
-    case "expression":
-      return context && compileExpression(node.expression, context).fields;
-    case "script":
-    case "schema":
-    case "text":
-      return undefined;
-    default:
-      return new Set([topLevelFieldName(node.path)]);
-  }
+  const fields = new Set<string>();
+  /** Returns false if the fields are unknown. */
+  const add = (each: FilterNode): boolean => {
+    if ("path" in each) fields.add(topLevelFieldName(each.path));
+    else if ("filters" in each) return each.filters.every(add);
+    else if (each.kind === "not") return add(each.filter);
+    else if (each.kind === "expression") {
+      const own = context && compileExpression(each.expression, context).fields;
+      for (const field of own ?? []) fields.add(field);
+      return own !== undefined;
+    }
+    return each.kind !== "script" && each.kind !== "schema" && each.kind !== "text";
+  };
+  return add(node) ? fields : undefined;
 }
 
 /** Returns the first component of a dotted path. */
