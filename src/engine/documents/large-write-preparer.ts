@@ -109,6 +109,7 @@ export class LargeWritePreparer {
 
   /** Whether prepare() is for this write. A pipeline pauses through pausable-evaluator.ts. */
   accepts({ update, hasLargeValues }: CompiledUpdateOrDelete, document: Buffer): boolean {
+    if (update?.hasSlowPosition === true) return true;
     if (document.length < LARGE_DOCUMENT_BYTES && hasLargeValues !== true) return false;
     return update?.hasExpressions !== true;
   }

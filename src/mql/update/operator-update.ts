@@ -2,6 +2,9 @@
 import { finishSteps } from "../../base/steps.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
+import { countConditions } from "../filter/filter-node.ts";
+import type { Filter } from "../filter/filter.ts";
+import { computeInSlices, isCurrentCallInterruptible } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 import { applyUpdateTree } from "./apply-tree.ts";
 import { describeChanges } from "./describe-changes.ts";
@@ -14,20 +17,22 @@ import type { ChangedDocument, CompiledUpdate } from "./update.ts";
 import { documentFromFilter } from "./upsert-fields.ts";
 
 const FEW_OPERANDS_MAX = 4_096;
+/** With more conditions in the filter, finding the element for "$" can be slow in a small document. */
+const FEW_CONDITIONS_MAX = 64;
 
 /** Compiles an update such as { $set: { a: 1 }, $inc: { "b.c": 2 } }. */
 export function compileOperatorUpdate(
   update: BsonDocument,
   context: UpdateContext,
 ): CompiledUpdate {
-  return updateOf(finishSteps(parseOperators(update, context)), context);
+  return updateOf(finishSteps(parseOperators(update, context)), update, context);
 }
 
 export function* compileOperatorUpdateInSteps(
   update: BsonDocument,
   context: UpdateContext,
 ): Pausable<CompiledUpdate> {
-  return updateOf(yield* parseOperators(update, context), context);
+  return updateOf(yield* parseOperators(update, context), update, context);
 }
 
 /** Whether an update has operators with so many paths and values that compiling it takes long. */
@@ -45,11 +50,29 @@ export function hasManyOperands(update: BsonDocument): boolean {
   return count > FEW_OPERANDS_MAX;
 }
 
-function updateOf(tree: ObjectUpdateNode, context: UpdateContext): CompiledUpdate {
-  const { filter } = context;
+function hasPositionalPath(update: BsonDocument): boolean {
+  return [...update.values()].some((fields) => {
+    return isDocument(fields) && [...fields.keys()].some((path) => path.split(".").includes("$"));
+  });
+}
+
+function updateOf(
+  tree: ObjectUpdateNode,
+  update: BsonDocument,
+  { filter }: UpdateContext,
+): CompiledUpdate {
+  const hasSlowPosition =
+    countConditions(filter.node) > FEW_CONDITIONS_MAX && hasPositionalPath(update);
+  const steps = (document: Buffer) =>
+    applyInSteps(tree, document, () => filter.positionIn(document));
   return {
-    apply: (document) => finishSteps(applyInSteps(tree, document, context)),
-    applyInSteps: (document) => applyInSteps(tree, document, context),
+    hasSlowPosition,
+    apply: (document) => finishSteps(steps(document)),
+    applyInSteps: (document) => {
+      // A call that can be interrupted already pauses in the filter.
+      if (!hasSlowPosition || isCurrentCallInterruptible()) return steps(document);
+      return applyAfterSearch(tree, document, filter);
+    },
     insert: (newId) => {
       const patched = PatchedDocument.of(documentFromFilter(filter.node));
       finishSteps(applyUpdateTree(tree, patched, { isInsert: true, position: () => undefined }));
@@ -58,16 +81,22 @@ function updateOf(tree: ObjectUpdateNode, context: UpdateContext): CompiledUpdat
   };
 }
 
+function* applyAfterSearch(
+  tree: ObjectUpdateNode,
+  document: Buffer,
+  filter: Filter,
+): Pausable<ChangedDocument | undefined> {
+  const position = yield* computeInSlices((own) => filter.positionIn(own), document);
+  return yield* applyInSteps(tree, document, () => position);
+}
+
 function* applyInSteps(
   tree: ObjectUpdateNode,
   document: Buffer,
-  { filter }: UpdateContext,
+  position: () => number | undefined,
 ): Pausable<ChangedDocument | undefined> {
   const patched = PatchedDocument.of(document);
-  yield* applyUpdateTree(tree, patched, {
-    isInsert: false,
-    position: () => filter.positionIn(document),
-  });
+  yield* applyUpdateTree(tree, patched, { isInsert: false, position });
   if (!patched.isChanged) return undefined;
   return { document: patched.encode(), description: yield* describeChanges(patched) };
 }

@@ -33,6 +33,8 @@ export interface CompiledUpdate {
    * Whether the update is a pipeline, in which case apply() may need to yield to the event loop.
    */
   readonly hasExpressions?: boolean;
+  /** Whether finding the element for "$" can take long. Only applyInSteps() pauses in it. */
+  readonly hasSlowPosition?: boolean;
   /** Returns the updated document, or undefined if nothing changes. */
   readonly apply: (document: Buffer) => ChangedDocument | undefined;
   /** Works like apply(), but can pause. Only an update with operators has it. */
