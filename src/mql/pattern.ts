@@ -58,8 +58,26 @@ const CACHED_MAX = 32;
 const CACHED_SIZE_MAX = 1000;
 const patternCache = new Map<string, CompiledRegex>();
 
+const preparedPatterns = new WeakMap<BsonRegex, CompiledRegex>();
+
+/** Compiles a pattern in advance, for all calls of compilePattern() with the same object. */
+export function preparePattern(regex: BsonRegex): void {
+  preparedPatterns.set(regex, compilePattern(regex));
+}
+
+export function isPatternPrepared(regex: BsonRegex): boolean {
+  return preparedPatterns.has(regex);
+}
+
 /** Throws an mqlError for a pattern that is not valid or not supported. */
-export function compilePattern({ pattern, options }: BsonRegex): CompiledRegex {
+export function compilePattern(regex: BsonRegex): CompiledRegex {
+  const prepared = preparedPatterns.get(regex);
+  if (prepared !== undefined) {
+    // Its DFA is still to be built.
+    countCpuWork(COMPILE_WORK);
+    return prepared;
+  }
+  const { pattern, options } = regex;
   if (pattern.length > PATTERN_LENGTH_MAX) {
     throw invalidPatternError(`pattern is longer than ${PATTERN_LENGTH_MAX} characters`);
   }

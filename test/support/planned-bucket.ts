@@ -20,7 +20,7 @@ export async function openPlannerFixture(
   rows: readonly Plain[],
 ) {
   const database = await documentsDatabase();
-  const { engine, documents, session, insert, cursor } = database;
+  const { engine, documents, session, insert } = database;
   t.after(() => engine.close());
   await documents.createIndexes(
     session.context,
@@ -36,7 +36,7 @@ export async function openPlannerFixture(
     ...database,
     bucket: [...new BucketCatalog().list(session.view())][0] ?? assert.fail(),
     async ids(...query: Parameters<typeof requestOf>): Promise<readonly unknown[]> {
-      const found = await drainCursor(cursor(requestOf(...query)));
+      const found = await drainCursor(await documents.find(session.context, requestOf(...query)));
       return found.map((each) => (each as Plain)["_id"]);
     },
     /** Counts the documents that a query returns, and the documents and keys that it examines. */

@@ -19,6 +19,7 @@ import { IndexOptionUpdater } from "./index-changes.ts";
 import { backfillIndexesOnShard } from "./index-definitions.ts";
 import type { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
 import { insertDocuments } from "./insert-documents.ts";
+import { withFilterPreparation } from "./large-filters.ts";
 import {
   checkBucketConsistency,
   countDocuments,
@@ -40,8 +41,12 @@ export function createLocalDocumentOperations(
   rebuilds: IndexRebuildScheduler,
 ): RoutableDocumentOperations {
   const indexChanges = new IndexOptionUpdater(deps);
-  const update = withSlowExpressionRetry(deps, updateDocuments);
-  const modify = withSlowExpressionRetry(deps, findAndModify);
+  const update = withFilterPreparation(
+    deps,
+    "write",
+    withSlowExpressionRetry(deps, updateDocuments),
+  );
+  const modify = withFilterPreparation(deps, "write", withSlowExpressionRetry(deps, findAndModify));
   return {
     stats: (context, { bucket }) => statsOf(deps, context, bucket),
     check: (context, { bucket, maxTimeMs }) => {
@@ -51,18 +56,22 @@ export function createLocalDocumentOperations(
       const write = { bucket: request.bucket, isWhole: request.isAtomic === true };
       return rebuilds.guard(context, write, () => insertDocuments(deps, context, request));
     },
-    find: withSlowExpressionRetry(deps, findDocuments),
+    find: withFilterPreparation(deps, "read", withSlowExpressionRetry(deps, findDocuments)),
     scan: (context, request) => scanDocuments(deps, context, request),
-    aggregate: withSlowExpressionRetry(deps, runAggregation),
-    count: (context, request) => countDocuments(deps, context, request),
-    distinct: (context, request) => distinctValues(deps, context, request),
+    aggregate: withFilterPreparation(deps, "read", withSlowExpressionRetry(deps, runAggregation)),
+    count: withFilterPreparation(deps, "read", (context, request) =>
+      countDocuments(deps, context, request),
+    ),
+    distinct: withFilterPreparation(deps, "read", (context, request) =>
+      distinctValues(deps, context, request),
+    ),
     distinctResults: withSlowExpressionRetry(deps, distinctValuesOfPipeline),
     update: (context, request) => {
       const { bucket, maxTimeMs, isMulti } = request;
       const write = { bucket, maxTimeMs, isWhole: !isMulti };
       return rebuilds.guard(context, write, () => update(context, request));
     },
-    delete: withSlowExpressionRetry(deps, deleteDocuments),
+    delete: withFilterPreparation(deps, "write", withSlowExpressionRetry(deps, deleteDocuments)),
     findAndModify: (context, request) => {
       const { bucket, maxTimeMs } = request;
       const single = { ...request, isMulti: false };

@@ -22,6 +22,7 @@ import type { FilterNode } from "./filter-node.ts";
 import { compileGeoTest } from "./geo/geo-test.ts";
 import { isNearCondition, compileNearTest } from "./geo/near-distance.ts";
 import { compileMembershipTest } from "./in-test.ts";
+import { CHUNK_LENGTH, compileLongAlternative } from "./long-alternative.ts";
 import { isTruthy, operatorError } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
 import { compilePathTest } from "./path-test.ts";
@@ -100,9 +101,9 @@ class FilterCompiler {
       case "and":
         return joined(node.filters.map((each) => this.#part(each)));
       case "or":
-        return alternative(node.filters.map((each) => this.#part(each)));
+        return this.#alternative(node.filters);
       case "nor":
-        return negated(alternative(node.filters.map((each) => this.#part(each))));
+        return negated(this.#alternative(node.filters));
       case "not":
         return negated(this.#part(node.filter));
       case "always":
@@ -140,6 +141,14 @@ class FilterCompiler {
     }
   }
 
+  #alternative(branches: readonly FilterNode[]): Part {
+    if (branches.length <= CHUNK_LENGTH)
+      return alternative(branches.map((each) => this.#part(each)));
+    const compile = (chunk: readonly FilterNode[]): DocumentTest =>
+      documentTest(this.#alternative(chunk));
+    return { field: undefined, test: compileLongAlternative(branches, compile) };
+  }
+
   #atPath(node: LeafNode, rest: readonly string[]): ValueTest {
     const test = this.#leaf(node);
     return compilePathTest(rest, {
@@ -157,9 +166,11 @@ class FilterCompiler {
         return compileComparisonTest({ ...node, compareText: collation?.compareText });
       case "in": {
         const values = compileMembershipTest(node.values, collation);
-        return node.regexes.length === 0
-          ? values
-          : anyOf([values, ...node.regexes.map((regex) => compileRegexTest(regex))]);
+        if (node.regexes.length === 0) return values;
+        const patterns = node.regexes.map((regex) => ({ kind: "regex", path: "", regex }) as const);
+        const compile = (chunk: readonly FilterNode[]): ValueTest =>
+          this.#value({ kind: "or", filters: chunk });
+        return anyOf([values, compileLongAlternative(patterns, compile)]);
       }
       case "regex":
         return compileRegexTest(node.regex);

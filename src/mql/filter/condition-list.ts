@@ -6,7 +6,7 @@ import { countCpuWork } from "../../base/work-meter.ts";
 import { interruptibleLoop, isInResumableCall, makeOperatorResumable } from "../pauses.ts";
 
 /** A ValueTest, or a DocumentTest, which ignores the third argument. */
-type Condition = (bytes: Buffer, second: number, third: number) => boolean;
+export type Condition = (bytes: Buffer, second: number, third: number) => boolean;
 
 /** This many conditions run without a pause. */
 const GROUP_LENGTH = 16;

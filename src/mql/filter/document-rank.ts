@@ -3,6 +3,7 @@
  * $text.
  */
 import type { QueryContext } from "../query-context.ts";
+import { nodesIn } from "./filter-node.ts";
 import type { FilterNode } from "./filter-node.ts";
 import { checkQueryGeometries } from "./geo/check-geometry.ts";
 import { checkVertexAndRingLimits } from "./geo/check-shape-sizes.ts";
@@ -63,16 +64,4 @@ export function compileTextScore(node: FilterNode, { searchIndexes }: QueryConte
 /** Flattens nested $and nodes into the list of conditions that must all hold. */
 export function conjunctsOf(node: FilterNode): readonly FilterNode[] {
   return node.kind === "and" ? node.filters.flatMap(conjunctsOf) : [node];
-}
-
-/** Returns a node and all of its descendants. */
-function nodesIn(node: FilterNode): readonly FilterNode[] {
-  const nodes: FilterNode[] = [];
-  const visit = (each: FilterNode): void => {
-    nodes.push(each);
-    if ("filters" in each) each.filters.forEach(visit);
-    else if ("filter" in each) visit(each.filter);
-  };
-  visit(node);
-  return nodes;
 }

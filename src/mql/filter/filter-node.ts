@@ -65,3 +65,15 @@ export function countConditions(node: FilterNode): number {
   if ("filter" in node) return countConditions(node.filter);
   return node.kind === "in" ? 1 + node.regexes.length : 1;
 }
+
+/** Returns a node and all of its descendants. */
+export function nodesIn(node: FilterNode): readonly FilterNode[] {
+  const nodes: FilterNode[] = [];
+  const visit = (each: FilterNode): void => {
+    nodes.push(each);
+    if ("filters" in each) each.filters.forEach(visit);
+    else if ("filter" in each) visit(each.filter);
+  };
+  visit(node);
+  return nodes;
+}

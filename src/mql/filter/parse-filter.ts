@@ -6,6 +6,8 @@ import { toDouble } from "../../bson/arithmetic.ts";
 import { BsonRegex, Code, isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
+import { shouldYieldAfter } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
 import type { FilterNode } from "./filter-node.ts";
 import {
   createComparisonNode,
@@ -21,11 +23,31 @@ export interface FilterNesting {
   readonly isElement?: boolean;
 }
 
+/** The cost of parsing a condition, in `cpuWorkMeter` units. */
+const CONDITION_WORK = 20;
+
+/** The results of parseFilterInSteps(). A request parses its filter several times. */
+const parsedFilters = new WeakMap<BsonDocument, FilterNode>();
+
+/** Parses a top-level filter branch by branch, and keeps the results for parseFilter(). */
+export function* parseFilterInSteps(filter: BsonDocument): Pausable<FilterNode> {
+  for (const [name, value] of filter) {
+    if (!Object.hasOwn(lists, name) || !isArray(value)) continue;
+    for (const branch of value) if (isDocument(branch)) yield* parseFilterInSteps(branch);
+  }
+  const node = parseFilter(filter);
+  parsedFilters.set(filter, node);
+  if (shouldYieldAfter(CONDITION_WORK * filter.size)) yield;
+  return node;
+}
+
 /** Throws an mqlError for a filter that is not valid. */
 export function parseFilter(
   filter: BsonDocument,
   nesting: FilterNesting = { isTop: true },
 ): FilterNode {
+  const parsed = nesting.isTop ? parsedFilters.get(filter) : undefined;
+  if (parsed !== undefined) return parsed;
   const nodes: FilterNode[] = [];
   for (const [name, value] of filter) {
     const node = name.startsWith("$")

@@ -11,6 +11,7 @@ import { countCpuWork } from "../../../base/work-meter.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import type { Collation } from "../../../mql/collation.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
+import type { Pausable } from "../../../mql/steps.ts";
 import type { CompiledIndexRules } from "../bucket-rules.ts";
 import type { IndexField } from "../bucket.ts";
 import { INDEX_KEY_KEPT_PREFIX_BYTES, ID_KEY_KEPT_PREFIX_BYTES } from "../rows.ts";
@@ -18,7 +19,7 @@ import type { RowRange } from "../rows.ts";
 import type { FieldPathCondition, FilterConditions } from "./conditions.ts";
 import { scanDirectionForSort, locateSortFields } from "./entry-order.ts";
 import type { ScanDirection, SortFieldPosition } from "./entry-order.ts";
-import { indexBoundsOf, compileIndexKeyPredicate } from "./field-bounds.ts";
+import { indexBoundsOf, compileIndexKeyPredicate, prepareIndexBounds } from "./field-bounds.ts";
 import type { FieldBounds, IndexBounds, CollationRules } from "./field-bounds.ts";
 import { impliesPartialFilter } from "./implies.ts";
 import {
@@ -35,7 +36,7 @@ import {
  */
 const RANGES_MAX = 1_000;
 /** The planning cost of an access path in `cpuWorkMeter` units, excluding its ranges. */
-const PATH_WORK = 150;
+export const PATH_WORK = 150;
 
 /** A condition on one field of each entry. */
 export interface IndexEntryFieldCheck {
@@ -110,6 +111,18 @@ export function indexAccessPaths(
   return indexBoundsOf(fields, conditions.all, text)
     .filter((bounds) => isHinted || !isSparse || demandsValue(fields, bounds, conditions))
     .map((bounds) => pathWithin([...bounds, id], rules, wanted));
+}
+
+/** Converts the long lists of a filter to key ranges in steps, so that planning it is quick. */
+export function* prepareAccessPaths(
+  indexes: readonly CompiledIndexRules[],
+  { conditions, collation }: Pick<QueryRequirements, "conditions" | "collation">,
+): Pausable<void> {
+  yield* prepareIndexBounds([idField], conditions.all, textRulesOf(undefined, collation));
+  for (const rules of indexes) {
+    const text = textRulesOf(rules.collation, collation);
+    yield* prepareIndexBounds(rules.index.fields, conditions.all, text);
+  }
 }
 
 /** Returns whether the index is usable and its partial filter excludes no matching document. */

@@ -10,14 +10,21 @@ import { decodeOrderedKey } from "../../../bson/split-key.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compileFilterNode } from "../../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
+import { countConditions } from "../../../mql/filter/filter-node.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
+import type { Pausable } from "../../../mql/steps.ts";
 import type { IndexField } from "../bucket.ts";
 import type { FieldPathCondition } from "./conditions.ts";
-import { intersectKeyRanges, keyRangesOf } from "./key-ranges.ts";
+import { intersectKeyRanges, keyRangesOf, prepareKeyRanges } from "./key-ranges.ts";
 import type { IndexFieldTraits, KeyRanges } from "./key-ranges.ts";
 
 /** The maximum number of alternative bounds that are tried for a multikey index. */
 const VARIANTS_MAX = 4;
+/**
+ * The maximum number of conditions that are tested on a key, which cannot pause. More are left to
+ * the filter, and cost more than reading the document anyway.
+ */
+const KEY_CONDITIONS_MAX = 64;
 
 export interface FieldBounds {
   readonly keys: KeyRanges;
@@ -50,18 +57,39 @@ export function indexBoundsOf(
   return variants;
 }
 
+/** Does the slow part of indexBoundsOf() in steps. */
+export function* prepareIndexBounds(
+  fields: readonly IndexField[],
+  conditions: readonly FieldPathCondition[],
+  text: CollationRules,
+): Pausable<void> {
+  for (const field of fields) {
+    for (const { path, node } of conditions) {
+      if (path === field.path)
+        yield* prepareKeyRanges(node, traitsOf(field, text), field.isDescending);
+    }
+  }
+}
+
+function traitsOf(
+  { path, isMultikey }: IndexField,
+  { collation, skipsText }: CollationRules,
+): IndexFieldTraits {
+  return { collation, skipsText, isScalar: !isMultikey, isTopLevel: !path.includes(".") };
+}
+
 /** Returns the possible bounds on a field, with equalities first. */
 function optionsOf(
-  { path, isMultikey, arrayDepth }: IndexField,
+  field: IndexField,
   conditions: readonly FieldPathCondition[],
-  { collation, skipsText }: CollationRules,
+  text: CollationRules,
 ): readonly FieldBounds[] {
+  const { path, isMultikey, arrayDepth } = field;
   const options: FieldBounds[] = [];
   if (isMultikey && /(?:^|\.)\d+(?:\.|$)/.test(path)) return options;
   for (const condition of conditions) {
     if (condition.path !== path) continue;
-    const field = { collation, skipsText, isScalar: !isMultikey, isTopLevel: !path.includes(".") };
-    const keys = rangesFor(condition, field);
+    const keys = rangesFor(condition, traitsOf(field, text));
     if (keys === undefined) continue;
     const isSame = (other: FieldBounds): boolean => isSameValue(other, condition, arrayDepth);
     const at = isMultikey ? options.findIndex(isSame) : 0;
@@ -136,6 +164,7 @@ export function compileIndexKeyPredicate(
     .filter(needsValue)
     .filter(ignoresType);
   if (filters.length === 0) return undefined;
+  if (countConditions({ kind: "and", filters }) > KEY_CONDITIONS_MAX) return () => true;
   let filter: Filter | undefined;
   return (key) => {
     const value = decodeOrderedKey(key);

@@ -6,7 +6,7 @@ import type { QueryContext } from "../../../mql/query-context.ts";
 import { compiledRulesOfBucket } from "../bucket-rules.ts";
 import type { CompiledIndexRules } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
-import { indexAccessPaths, idOrderAccessPath } from "./access-path.ts";
+import { indexAccessPaths, idOrderAccessPath, PATH_WORK } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
 import { collectFilterConditions } from "./conditions.ts";
 import type { Disjunction, FieldPathCondition, FilterConditions } from "./conditions.ts";
@@ -84,6 +84,8 @@ export class CandidateSourceFinder {
    */
   #unionsOf(choice: Disjunction, wanted: QueryRequirements): readonly CandidateSource[] {
     const { branches, element } = choice;
+    // Each branch needs an access path, so a long list is certain to run out of work.
+    if (branches.length * PATH_WORK > WORK_MAX) return [];
     const outer = wanted.conditions;
     const found: (readonly CandidateSource[])[] = [];
     for (const branch of branches) {

@@ -5,6 +5,7 @@
 import type { Key } from "../../../base/key.ts";
 import { compareKeys, keyAfterPrefix, encodeKeyBytes, encodeKeyU8 } from "../../../base/key.ts";
 import { getOrCreate } from "../../../base/maps.ts";
+import { finishSteps, mapInSteps, sortInSteps } from "../../../base/steps.ts";
 import { countCpuWork } from "../../../base/work-meter.ts";
 import {
   typeSortRankOf,
@@ -22,6 +23,7 @@ import {
 import type { Collation } from "../../../mql/collation.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { isSlowToCompare } from "../../../mql/pipeline/group-key.ts";
+import type { Pausable } from "../../../mql/steps.ts";
 import { INDEX_KEY_BYTES_MAX } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { orderedKeyPrefix } from "./key-prefix.ts";
@@ -50,11 +52,12 @@ export interface IndexFieldTraits {
 const traitNames = ["collation", "skipsText", "isScalar", "isTopLevel"] as const;
 
 /**
- * The maximum number of values of an $in or $or to sort. More would block too long, as the planner
- * cannot yield to the event loop.
+ * The maximum number of values of an $in or $or to sort. More would block too long where the list
+ * cannot be prepared in steps, as in MULTI.
  */
 const POINTS_MAX = 50_000;
-const REMEMBERED_POINTS_MIN = 1_000;
+/** The ranges of a list of this length are cached. A step handles this many values. */
+const LONG_LIST_LENGTH = 1_000;
 /** The maximum total key length of collated strings, arrays and documents, which encode slowly. */
 const SLOW_KEYS_LENGTH_MAX = 1_048_576;
 /** The cost of creating and sorting one range, in `cpuWorkMeter` units. */
@@ -81,14 +84,11 @@ export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): Key
   switch (node.kind) {
     case "compare":
       return node.operator === "eq"
-        ? pointsOf([node.value], field)
+        ? pointOf(node.value, field)
         : rangeOf(node.operator, node.value, field);
     case "in":
-      if (node.values.length + node.regexes.length > POINTS_MAX) return undefined;
-      return unionOf([
-        rememberedPointsOf(node.values, field),
-        ...node.regexes.map((regex) => regexRanges(regex, field)),
-      ]);
+    case "or":
+      return finishSteps(rememberedListRanges(node, field));
     case "regex":
       return regexRanges(node.regex, field);
     case "type":
@@ -97,9 +97,6 @@ export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): Key
       return classRanges([typeSortRanks.number], field);
     case "not":
       return negatedRanges(node.filter, field);
-    case "or":
-      if (node.filters.length > POINTS_MAX) return undefined;
-      return unionOf(node.filters.map((each) => keyRangesOf(each, field)));
     case "and":
       return commonRanges(
         node.filters.map((each) => keyRangesOf(each, field)),
@@ -110,26 +107,79 @@ export function keyRangesOf(node: FilterNode, field: IndexFieldTraits = {}): Key
   }
 }
 
-/** A long write plans its filter several times in a row, and planning cannot pause. */
-const knownPoints = new WeakMap<
-  readonly BsonValue[],
-  [IndexFieldTraits, KeyRanges | undefined][]
->();
-
-function rememberedPointsOf(
-  values: readonly BsonValue[],
+/**
+ * Computes the ranges of the long lists in a node in steps. keyRangesOf() and toDescendingRanges()
+ * then find them in their caches.
+ */
+export function* prepareKeyRanges(
+  node: FilterNode,
   field: IndexFieldTraits,
-): KeyRanges | undefined {
-  if (values.length < REMEMBERED_POINTS_MIN) return pointsOf(values, field);
-  const known = getOrCreate(knownPoints, values, () => []);
+  isDescending: boolean,
+): Pausable<void> {
+  if (node.kind === "not") yield* prepareKeyRanges(node.filter, field, false);
+  if (node.kind === "and")
+    for (const each of node.filters) yield* prepareKeyRanges(each, field, isDescending);
+  if (node.kind !== "in" && node.kind !== "or") return;
+  const keys = yield* rememberedListRanges(node, field);
+  if (keys === undefined || !isDescending || descendingRanges.has(keys)) return;
+  const parts: (readonly RowRange[])[] = [];
+  for (let at = 0; at < keys.ranges.length; at += LONG_LIST_LENGTH) {
+    parts.push(
+      toDescendingRanges({ ...keys, ranges: keys.ranges.slice(at, at + LONG_LIST_LENGTH) }),
+    );
+    yield;
+  }
+  descendingRanges.set(keys, parts.toReversed().flat());
+}
+
+/** A $in, or an $or on one path. */
+type ListNode = Extract<FilterNode, { kind: "in" } | { filters: unknown }>;
+
+/** A request plans its filter several times. The key is the list of values or branches. */
+const knownLists = new WeakMap<object, [IndexFieldTraits, KeyRanges | undefined][]>();
+const descendingRanges = new WeakMap<KeyRanges, readonly RowRange[]>();
+
+function rememberedListRanges(
+  node: ListNode,
+  field: IndexFieldTraits,
+): Pausable<KeyRanges | undefined> {
+  const length =
+    node.kind === "in" ? node.values.length + node.regexes.length : node.filters.length;
+  return length < LONG_LIST_LENGTH ? listRanges(node, field) : longListRanges(node, field, length);
+}
+
+function* longListRanges(
+  node: ListNode,
+  field: IndexFieldTraits,
+  length: number,
+): Pausable<KeyRanges | undefined> {
+  if (length > POINTS_MAX) return undefined;
+  const known = getOrCreate(knownLists, node.kind === "in" ? node.values : node.filters, () => []);
   const same = known.find(([other]) => traitNames.every((name) => other[name] === field[name]));
   if (same !== undefined) return same[1];
-  const ranges = pointsOf(values, field);
+  const ranges = yield* listRanges(node, field);
   known.push([field, ranges]);
   return ranges;
 }
 
-function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRanges | undefined {
+function* listRanges(node: ListNode, field: IndexFieldTraits): Pausable<KeyRanges | undefined> {
+  if (node.kind !== "in") {
+    return yield* unionOf(yield* mapInSteps(node.filters, (each) => keyRangesOf(each, field)));
+  }
+  const points = yield* pointsOf(node.values, field);
+  if (node.regexes.length === 0) return points;
+  const patterns = yield* mapInSteps(node.regexes, (regex) => regexRanges(regex, field));
+  return yield* unionOf([points, ...patterns]);
+}
+
+function pointOf(value: BsonValue, field: IndexFieldTraits): KeyRanges | undefined {
+  return finishSteps(pointsOf([value], field));
+}
+
+function* pointsOf(
+  values: readonly BsonValue[],
+  field: IndexFieldTraits,
+): Pausable<KeyRanges | undefined> {
   const { collation, skipsText = false, isScalar = false } = field;
   countCpuWork(WORK_UNITS_PER_RANGE * values.length);
   const keys = new Set<Key>();
@@ -141,7 +191,9 @@ function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRan
     arePoints = false;
     return orderedKeyPrefix(value, INDEX_KEY_BYTES_MAX);
   };
+  let count = 0;
   for (const value of values) {
+    if (++count % LONG_LIST_LENGTH === 0) yield;
     if (slowLength > SLOW_KEYS_LENGTH_MAX) return undefined;
     if (!isCollationIndependent(value) && (skipsText || collation !== undefined)) {
       if (collation === undefined || typeof value !== "string") return undefined;
@@ -167,19 +219,26 @@ function pointsOf(values: readonly BsonValue[], field: IndexFieldTraits): KeyRan
     // as null but does not match.
     if (value === null && !isScalar && field.isTopLevel !== true) isExact = false;
   }
-  const ranges = [...keys].sort(compareKeys).map(point);
+  const ranges =
+    keys.size < LONG_LIST_LENGTH
+      ? [...keys].sort(compareKeys).map(point)
+      : yield* sortedPoints(keys);
   if (arePoints) return { ranges, arePoints, isExact };
   return { ranges: mergeRanges(ranges), arePoints, isExact: false };
 }
 
-function unionOf(parts: readonly (KeyRanges | undefined)[]): KeyRanges | undefined {
+function* sortedPoints(keys: ReadonlySet<Key>): Pausable<readonly RowRange[]> {
+  return yield* mapInSteps(yield* sortInSteps([...keys], compareKeys), point);
+}
+
+function* unionOf(parts: readonly (KeyRanges | undefined)[]): Pausable<KeyRanges | undefined> {
   if (parts.length === 1) return parts[0];
   if (!parts.every((part) => part !== undefined)) return undefined;
   const all = parts.flatMap(({ ranges }) => ranges);
   const arePoints = parts.every((part) => part.arePoints);
   const ranges = arePoints
-    ? [...new Set(all.map(({ start }) => start))].sort(compareKeys).map(point)
-    : mergeRanges(all);
+    ? yield* sortedPoints(new Set(all.map(({ start }) => start)))
+    : mergeRanges(yield* sortInSteps(all, compareStarts));
   return { ranges, arePoints, isExact: parts.every(({ isExact }) => isExact) };
 }
 
@@ -218,10 +277,14 @@ function negatedRanges(node: FilterNode, field: IndexFieldTraits): KeyRanges | u
   return { ranges, arePoints: false, isExact: field.isScalar === true };
 }
 
+function compareStarts(a: RowRange, b: RowRange): number {
+  return compareKeys(a.start, b.start);
+}
+
 /** Sorts ranges and merges those that overlap or touch. */
 export function mergeRanges(ranges: readonly RowRange[]): readonly RowRange[] {
   const result: RowRange[] = [];
-  for (const range of ranges.toSorted((a, b) => compareKeys(a.start, b.start))) {
+  for (const range of ranges.toSorted(compareStarts)) {
     const last = result.at(-1);
     if (last === undefined || last.end < range.start) result.push(range);
     else if (last.end < range.end) result[result.length - 1] = { ...last, end: range.end };
@@ -244,9 +307,9 @@ function rangeOf(
   // sort in collation order.
   if (!isOrdered || (isCollated(field) && !isCollationIndependent(value))) return undefined;
   const isInclusive = operator === "gte" || operator === "lte";
-  if (value === null) return isInclusive ? pointsOf([null], field) : never;
+  if (value === null) return isInclusive ? pointOf(null, field) : never;
   const key = encodeOrderedKey(value);
-  if (key === nanKey) return isInclusive ? pointsOf([value], field) : never;
+  if (key === nanKey) return isInclusive ? pointOf(value, field) : never;
   const isNumber = typeClass === typeSortRanks.number;
   const first = isNumber ? prefixEnd(nanKey) : encodeKeyU8(typeClass);
   const last = encodeKeyU8(typeClass + 1);
@@ -348,7 +411,10 @@ export function invertRangeKeyEncoding(ranges: readonly RowRange[]): readonly Ro
  * Works like invertRangeKeyEncoding(), but each point starts at its exact key, so more fields can
  * be appended.
  */
-export function toDescendingRanges({ ranges, arePoints }: KeyRanges): readonly RowRange[] {
+export function toDescendingRanges(keys: KeyRanges): readonly RowRange[] {
+  const { ranges, arePoints } = keys;
+  const prepared = descendingRanges.get(keys);
+  if (prepared !== undefined) return prepared;
   if (!arePoints) return invertRangeKeyEncoding(ranges);
   return ranges.map(({ start }) => point(toDescendingKey(start))).toReversed();
 }

@@ -13,7 +13,7 @@ import type { Pausable } from "../../steps.ts";
 import { geoFieldOf, geoChildrenOf, formatGeoValuePreview } from "./geo-value.ts";
 import type { GeoValue } from "./geo-value.ts";
 import { countWorkAndCheckYield, runWithoutYielding } from "./geo-work.ts";
-import { parseQueryGeometry, parseGeometryInSteps } from "./geometry.ts";
+import { parseQueryGeometryInSteps, parseGeometryInSteps } from "./geometry.ts";
 import type { Geometry } from "./geometry.ts";
 import { geoError } from "./coordinates.ts";
 import type { Polygon } from "./polygon.ts";
@@ -76,14 +76,27 @@ const validOperands = new WeakSet<BsonDocument>();
 
 /** Validates the GeoJSON in a query. Each shape is a geo operator with its argument. */
 export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
+  if (shapes.length > 0) runWithoutYielding(checkQueryGeometriesInSteps(shapes));
+}
+
+export function* checkQueryGeometriesInSteps(shapes: readonly BsonDocument[]): Pausable<void> {
   const budget = new PolygonValidationBudget();
-  for (const shape of shapes) {
+  const unchecked = new Set(geometryOperandsOf(shapes).filter((each) => !validOperands.has(each)));
+  for (const value of unchecked) {
+    yield* checkParsed(value, yield* parseQueryGeometryInSteps(value), budget);
+    if (countWorkAndCheckYield()) yield;
+  }
+  // The shapes share the budget, so after an error they must all be validated again.
+  for (const value of unchecked) validOperands.add(value);
+}
+
+/** Returns the arguments of $geometry. */
+export function geometryOperandsOf(shapes: readonly BsonDocument[]): readonly BsonDocument[] {
+  return shapes.flatMap((shape) => {
     const [argument] = shape.values();
     const value = isDocument(argument) ? argument.get("$geometry") : undefined;
-    if (!isDocument(value) || validOperands.has(value)) continue;
-    runWithoutYielding(checkParsed(value, parseQueryGeometry(value), budget));
-    validOperands.add(value);
-  }
+    return isDocument(value) ? [value] : [];
+  });
 }
 
 /** Throws an mqlError for GeoJSON that is not valid. */

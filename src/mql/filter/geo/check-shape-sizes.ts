@@ -1,6 +1,6 @@
 /**
- * Limits the shapes of a query before they are parsed and validated, which cannot yield to the
- * event loop.
+ * Limits the shapes of a query before they are parsed and validated, which cannot always yield to
+ * the event loop.
  */
 import { isDocumentOrArray } from "../../../bson/compare.ts";
 import { isNumeric } from "../../../bson/types.ts";

@@ -69,6 +69,12 @@ export function parseQueryGeometry(value: BsonDocument): Geometry {
   return getOrCreate(operands, value, () => parseGeometry(value));
 }
 
+export function* parseQueryGeometryInSteps(value: BsonDocument): Pausable<Geometry> {
+  const geometry = operands.get(value) ?? (yield* parseGeometryInSteps(value));
+  operands.set(value, geometry);
+  return geometry;
+}
+
 /**
  * In this coordinate reference system, a polygon's interior is to the left of its shell, even if
  * that is more than a hemisphere.

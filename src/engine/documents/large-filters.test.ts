@@ -1,0 +1,170 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
+import { bson, documentOf, drainCursor } from "../../../test/support/documents-fixture.ts";
+import { TickingClock } from "../../../test/support/ticking-clock.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
+import { BsonRegex } from "../../bson/types.ts";
+import type { BsonArray } from "../../bson/types.ts";
+import { CallGate } from "../common/call-gate.ts";
+import { expectSync } from "./maybe-promise.ts";
+
+const list = <T>(length: number, at: (n: number) => T) => Array.from({ length }, (_, n) => at(n));
+
+/** Records the most work between two readings of the clock, which is where a request can pause. */
+class MeteredClock extends TickingClock {
+  longestStep = 0;
+  #last = 0;
+
+  reset(): void {
+    this.longestStep = 0;
+    this.#last = cpuWorkMeter.done;
+  }
+
+  override monotonic(): number {
+    this.longestStep = Math.max(this.longestStep, cpuWorkMeter.done - this.#last);
+    this.#last = cpuWorkMeter.done;
+    return super.monotonic();
+  }
+}
+
+async function fixture() {
+  const clock = new MeteredClock();
+  const database = await documentsDatabase(clock);
+  const indexes = [{ a: 1 }, { s: -1 }].map((key) => ({ key: documentOf(key) }));
+  await database.documents.createIndexes(database.session.context, "b", indexes);
+  await database.insert(
+    ...numberedDocuments(10, (id) => ({ a: id, b: id, s: `s${id}`, at: [3 * id, 0] })),
+  );
+  await database.session.settled();
+  return { ...database, clock };
+}
+
+function circle(vertices: number) {
+  const angles = list(vertices, (n) => (2 * Math.PI * n) / vertices);
+  const ring = angles.map((angle) => [13 * Math.cos(angle), 13 * Math.sin(angle)]);
+  return { type: "Polygon", coordinates: [[...ring, ring[0]]] };
+}
+
+/** Each filter matches five documents. */
+const filters = {
+  branches: { $or: list(7_000, (n) => ({ a: 2 * n, b: 2 * n })) },
+  values: { $or: list(5_000, (n) => ({ s: `s${2 * n}` })) },
+  in: { s: { $in: list(35_000, (n) => `s${2 * n}`) } },
+  patterns: { s: { $in: list(500, (n) => new BsonRegex(`^S${2 * n}$`, "i")) } },
+  $regex: { $nor: list(500, (n) => ({ s: { $regex: `^s${2 * n}\\b` } })) },
+  shape: { at: { $geoWithin: { $geometry: circle(30_000) } } },
+};
+
+for (const [name, fields] of Object.entries(filters)) {
+  test(`a large filter is compiled and planned in steps: ${name}`, async (t) => {
+    const { engine, documents, session, clock } = await fixture();
+    t.after(() => engine.close());
+    const { context } = session;
+    const request = () => ({ bucket: "b", filter: documentOf(fields), pausesIfLarge: true });
+    const pipeline = bson([{ $match: fields }]) as BsonArray;
+    const calls = [
+      async () => documents.count(context, request()),
+      async () =>
+        (await drainCursor(await documents.aggregate(context, { bucket: "b", pipeline }))).length,
+      async () =>
+        (await documents.delete(context, { ...request(), isMulti: true })).deletedIds.length,
+    ];
+    // The calls share the preparation, so one filter is enough to cover all of them.
+    for (const call of name === "patterns" ? calls : calls.slice(0, 1)) {
+      clock.reset();
+      assert.equal(await call(), 5);
+      // The meter charges much for the 64 patterns of a chunk, and for the ranges of a plan.
+      const allowed = ["in", "patterns", "$regex"].includes(name) ? 1_200_000 : 150_000;
+      assert.ok(clock.longestStep < allowed, `${clock.longestStep} units`);
+    }
+  });
+}
+
+test("a large filter finds the same documents in the same order where it cannot pause", async (t) => {
+  const { engine, documents, session, find } = await fixture();
+  t.after(() => engine.close());
+  const { context } = session;
+  for (const fields of [filters.values, filters.patterns]) {
+    const cursor = context.atomically(() =>
+      expectSync(documents.find(context, { bucket: "b", filter: documentOf(fields) })),
+    );
+    assert.deepEqual(await find(fields), await drainCursor(cursor));
+  }
+});
+
+test("an invalid branch of a large filter fails although no document reaches it", async (t) => {
+  const { engine, find } = await fixture();
+  t.after(() => engine.close());
+  const valid = list(4_000, (n) => ({ a: n }));
+  const crossed = {
+    type: "Polygon",
+    coordinates: [
+      [
+        [0, 0],
+        [1, 1],
+        [1, 0],
+        [0, 1],
+        [0, 0],
+      ],
+    ],
+  };
+  const cases = [
+    [{ s: { $regex: "(" } }, /Regular expression is invalid/],
+    [{ $expr: { $nothing: 1 } }, /\$nothing/],
+    [{ at: { $geoWithin: { $geometry: crossed } } }, /edges cross/],
+  ] as const;
+  for (const [branch, error] of cases)
+    await assert.rejects(find({ $or: [...valid, branch] }), error);
+});
+
+test("maxTimeMs ends the preparation of a filter", async (t) => {
+  const { engine, documents, session } = await fixture();
+  t.after(() => engine.close());
+  const request = { bucket: "b", filter: documentOf(filters.patterns), maxTimeMs: 20 };
+  await assert.rejects(async () => documents.find(session.context, request), hasMongoCode(50));
+});
+
+test("a write holds the client's gate while its filter is prepared", async (t) => {
+  const { engine, documents, session, clock, find } = await fixture();
+  t.after(() => engine.close());
+  const gate = new CallGate(clock);
+  const request = {
+    bucket: "b",
+    filter: documentOf(filters.patterns),
+    isMulti: true,
+    pausesIfLarge: gate,
+  };
+  let isStarted = false;
+  const deleted = documents.delete(session.context, request);
+  const later = gate.pass(async () => (isStarted = true));
+  assert.equal(isStarted, false);
+  await Promise.all([deleted, later]);
+  assert.equal((await find()).length, 5);
+});
+
+test("an update pauses while it finds the element for $", async (t) => {
+  const { engine, documents, session, clock, insert, find } = await fixture();
+  t.after(() => engine.close());
+  await insert({ _id: "long", items: list(2_000, (k) => ({ k })) });
+  const filter = documentOf({
+    items: { $elemMatch: { $or: list(500, (n) => ({ k: 1_998 + n })) } },
+  });
+  for (const isMulti of [false, true]) {
+    const update = documentOf({ $inc: { "items.$.n": 1 } });
+    clock.reset();
+    await documents.update(session.context, {
+      bucket: "b",
+      filter,
+      update,
+      isMulti,
+      pausesIfLarge: true,
+    });
+    assert.ok(clock.longestStep < 600_000, `${clock.longestStep} units`);
+  }
+  assert.equal((await find({ "items.1998.n": 2, "items.1999.n": null })).length, 1);
+});

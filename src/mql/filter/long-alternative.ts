@@ -1,0 +1,49 @@
+/**
+ * Compiles a long list of alternatives, such as the branches of $or, in chunks. A chunk is compiled
+ * when the first document reaches it, so the work is spread over the pauses of the query, and a
+ * filter that is only validated costs little.
+ */
+import { countCpuWork } from "../../base/work-meter.ts";
+import { isPatternPrepared } from "../pattern.ts";
+import { runOutsideResumableCall } from "../pauses.ts";
+import { combineConditions } from "./condition-list.ts";
+import type { Condition } from "./condition-list.ts";
+import type { FilterNode } from "./filter-node.ts";
+
+export const CHUNK_LENGTH = 64;
+/** The cost of compiling a branch, in `cpuWorkMeter` units. */
+const BRANCH_WORK = 100;
+
+/** Returns a test that passes if any branch does. `compile` does the same for a chunk. */
+export function compileLongAlternative<T extends Condition>(
+  branches: readonly FilterNode[],
+  compile: (chunk: readonly FilterNode[]) => T,
+): T {
+  if (branches.length <= CHUNK_LENGTH) return compile(branches);
+  const tests: Condition[] = [];
+  for (let at = 0; at < branches.length; at += CHUNK_LENGTH) {
+    const chunk = branches.slice(at, at + CHUNK_LENGTH);
+    // An invalid filter must fail even if no document reaches the invalid part.
+    tests.push(chunk.every(isKnownToCompile) ? compileOnUse(() => compile(chunk)) : compile(chunk));
+  }
+  return combineConditions(tests, true) as T;
+}
+
+function compileOnUse(compile: () => Condition): Condition {
+  let test: Condition | undefined;
+  return (bytes, second, third) => {
+    if (test === undefined) {
+      countCpuWork(CHUNK_LENGTH * BRANCH_WORK);
+      test = runOutsideResumableCall(compile) as Condition;
+    }
+    return test(bytes, second, third);
+  };
+}
+
+function isKnownToCompile(node: FilterNode): boolean {
+  if ("filters" in node) return node.filters.every(isKnownToCompile);
+  if ("filter" in node) return isKnownToCompile(node.filter);
+  if (node.kind === "regex") return isPatternPrepared(node.regex);
+  if (node.kind === "in") return node.regexes.every(isPatternPrepared);
+  return "path" in node && node.kind !== "geo";
+}

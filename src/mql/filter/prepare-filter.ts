@@ -1,0 +1,60 @@
+/**
+ * Does the slow parts of compiling a large filter in steps: parsing its branches, compiling its
+ * patterns, and parsing and validating its shapes. The results are cached as long as the filter's
+ * objects live, so compileFilter() needs no second implementation that can pause.
+ */
+import { isDocumentOrArray } from "../../bson/compare.ts";
+import { BsonRegex, isDocument } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { preparePattern } from "../pattern.ts";
+import { shouldYieldToEventLoop } from "../pauses.ts";
+import type { Pausable } from "../steps.ts";
+import { nodesIn } from "./filter-node.ts";
+import type { FilterNode } from "./filter-node.ts";
+import { checkQueryGeometriesInSteps, geometryOperandsOf } from "./geo/check-geometry.ts";
+import { checkVertexAndRingLimits } from "./geo/check-shape-sizes.ts";
+import { parseQueryGeometryInSteps } from "./geo/geometry.ts";
+import { parseFilterInSteps } from "./parse-filter.ts";
+
+/** A filter with this many values takes 10 to 30 ms to compile and plan. */
+const LARGE_FILTER_VALUES = 8_000;
+/** A pattern counts as this many values. */
+const PATTERN_VALUES = 20;
+
+export function isLargeFilter(filter: BsonDocument): boolean {
+  return remainderAfter(filter, LARGE_FILTER_VALUES) <= 0;
+}
+
+/** Subtracts the number of values from `allowed`, and stops counting at zero. */
+function remainderAfter(value: BsonValue, allowed: number): number {
+  if (typeof value !== "object") return allowed - 1;
+  if (!isDocumentOrArray(value)) return allowed - (value instanceof BsonRegex ? PATTERN_VALUES : 1);
+  let left = allowed - (isDocument(value) && value.has("$regex") ? PATTERN_VALUES : 1);
+  for (const each of value.values()) {
+    if (left <= 0) break;
+    left = remainderAfter(each, left);
+  }
+  return left;
+}
+
+/**
+ * Returns the parsed filter, or throws if it is not valid. Shapes are only validated with
+ * `checksShapes`, because a query on a bucket that does not exist accepts more of them.
+ */
+export function* prepareFilter(filter: BsonDocument, checksShapes: boolean): Pausable<FilterNode> {
+  const root = yield* parseFilterInSteps(filter);
+  const shapes: BsonDocument[] = [];
+  for (const node of nodesIn(root)) {
+    if (node.kind === "geo") shapes.push(node.shape);
+    if (node.kind !== "regex" && node.kind !== "in") continue;
+    for (const regex of node.kind === "in" ? node.regexes : [node.regex]) {
+      preparePattern(regex);
+      if (shouldYieldToEventLoop()) yield;
+    }
+  }
+  if (checksShapes) {
+    checkVertexAndRingLimits(shapes);
+    yield* checkQueryGeometriesInSteps(shapes);
+  } else for (const value of geometryOperandsOf(shapes)) yield* parseQueryGeometryInSteps(value);
+  return root;
+}
