@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { LargeMap } from "../../../base/large-map.ts";
 import { unlimitedMemoryAccount } from "../../memory-account.ts";
 import { runWithoutPausing } from "./pacer.ts";
 import { SeriesGroupingTable } from "./series-grouping-table.ts";
@@ -28,5 +29,18 @@ test("SeriesGroupingTable groups series by name and tags, and treats a missing t
         ["zone", "1"],
       ],
     ],
+  );
+});
+
+test("SeriesGroupingTable spreads many values over maps that grow quickly", (t) => {
+  const count = 40_000;
+  const table = new SeriesGroupingTable(2 * count, unlimitedMemoryAccount);
+  const { mock } = t.mock.method(LargeMap.prototype, "add");
+  for (let n = 0; n < 2 * count; n++) table.add("m", [["host", `h${n % count}`]]);
+  assert.equal(mock.callCount(), count + 1);
+  const { starts } = runWithoutPausing(table.group(["host"], false));
+  assert.deepEqual(
+    starts,
+    Uint32Array.from({ length: count + 1 }, (_, n) => 2 * n),
   );
 });

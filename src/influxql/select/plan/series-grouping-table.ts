@@ -4,6 +4,7 @@
  * of a series on demand.
  */
 import { compareKeys } from "../../../base/key.ts";
+import { LargeMap } from "../../../base/large-map.ts";
 import { sequentialIndexes, stableSortIndexes } from "../../functions/stable-sort.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type { Tags } from "../../select-data-source.ts";
@@ -26,7 +27,7 @@ export interface SeriesIndexesByGroup {
 class TextColumn {
   numbers: Uint32Array;
   texts: string[] = [];
-  readonly #known = new Map<string, number>();
+  #known = new LargeMap<number>();
   readonly #memory: MemoryAccount;
 
   constructor(capacity: number, memory: MemoryAccount) {
@@ -40,7 +41,7 @@ class TextColumn {
     if (number === undefined) {
       this.#memory.hold(TEXT_BYTES + text.length);
       number = this.texts.push(text);
-      this.#known.set(text, number);
+      this.#known.add(text, number);
     }
     this.numbers[member] = number;
   }
@@ -51,7 +52,7 @@ class TextColumn {
 
   /** Renumbers the strings in sorted order, so that comparing numbers compares the strings. */
   *rank(): PausableWork<void> {
-    this.#known.clear();
+    this.#known = new LargeMap();
     const { texts, numbers } = this;
     const indexes = sequentialIndexes(texts);
     const compare = (a: number, b: number): number => compareKeys(texts[a] ?? "", texts[b] ?? "");
@@ -134,14 +135,15 @@ export class SeriesGroupingTable {
       : compareGroups;
     this.#memory.hold(this.#count * 4 * NUMBER_BYTES);
     const indexes = yield* stableSortIndexes(sequentialIndexes({ length: this.#count }), compare);
-    const starts: number[] = [];
+    const starts = new Uint32Array(indexes.length + 1);
+    let groups = 0;
     for (let at = 0; at < indexes.length; at++) {
       const isNew = at === 0 || compareGroups(indexes[at - 1] ?? 0, indexes[at] ?? 0) !== 0;
-      if (isNew) starts.push(at);
+      if (isNew) starts[groups++] = at;
       if (at % MEMBERS_PER_STEP === 0) yield;
     }
-    starts.push(indexes.length);
-    return { places: indexes, starts: new Uint32Array(starts) };
+    starts[groups] = indexes.length;
+    return { places: indexes, starts: starts.subarray(0, groups + 1) };
   }
 
   /**
