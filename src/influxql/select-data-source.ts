@@ -2,6 +2,8 @@
  * The interface through which the executor reads names, fields, tags and points. It presents one
  * consistent state of the database for the duration of a query.
  */
+import type { Steps } from "../base/steps.ts";
+import type { TagEntries } from "../models/series/index/tag-entries.ts";
 import type { FieldType } from "../models/series/columns/field-type.ts";
 import type {
   PointBatch,
@@ -52,12 +54,6 @@ export interface MeasurementInfo {
 export type Tags = readonly (readonly [string, string])[];
 
 /** A value of a tag. */
-export interface TagValueWithSeries {
-  readonly value: string;
-  /** Returns the ascending ids of the value's series. Call it before the iterator advances. */
-  readonly series: () => Uint32Array;
-}
-
 export interface SelectDataSource {
   /**
    * Returns the id of a retention policy, where "" selects the default policy. Throws NOT_FOUND if
@@ -76,11 +72,11 @@ export interface SelectDataSource {
     range?: FieldTypeTimeRange,
   ): MeasurementInfo | undefined;
   /** Returns the ids of all series of a measurement in ascending order. */
-  allSeries(measurement: MeasurementInfo): Uint32Array;
+  allSeries(measurement: MeasurementInfo): Steps<Uint32Array>;
   /** Returns the ids of the series that have the given tag value, in ascending order. */
-  seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Uint32Array;
+  seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Steps<Uint32Array>;
   /** Returns every value that a tag has in a measurement. */
-  tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValueWithSeries>;
+  tagValues(measurement: MeasurementInfo, key: string): TagEntries;
   tagsOf(measurement: MeasurementInfo, seriesId: number): Tags;
   scan(place: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;
 }

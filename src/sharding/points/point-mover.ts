@@ -8,17 +8,23 @@
  * the queue of new points (the outbox), so it never overwrites a newer value. Copying twice is
  * harmless, so after a restart the copy starts over.
  */
+import type { Steps } from "../../base/steps.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { encodeJsonBytes } from "../../models/series/catalog/catalog-rows.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import type { Measurement } from "../../models/series/catalog/measurement.ts";
 import type { RetentionPolicy } from "../../models/series/catalog/retention-policy.ts";
 import { POINT_TIME_NS_MIN } from "../../models/series/catalog/series-time.ts";
-import { intersectIds } from "../../models/series/index/series-ids.ts";
+import {
+  filterIdsInSteps,
+  intersectIdsInSteps,
+} from "../../models/series/index/series-id-steps.ts";
 import { splitBatchByShard } from "../../models/series/lines/split-batch.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import { pointCleanupSlotMapKey, decodeSlotMap } from "../../engine/layout/rows.ts";
+import { readTipInSlices } from "../../engine/series/state/read-tip-in-slices.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
 import { seriesHashSlot } from "../../engine/series/points/point-calls.ts";
 
@@ -122,7 +128,7 @@ export class PointMover {
   }
 
   async #copy(what: CopyTask): Promise<void> {
-    const { spread, index } = this.#models;
+    const { spread, index, clock } = this.#models;
     let ids: Uint32Array = new Uint32Array();
     let generation = -1;
     let next = 0;
@@ -131,8 +137,11 @@ export class PointMover {
       // List the series again if the index has changed. A dropped series must not be copied,
       // because nothing would remove its points.
       if (generation !== index.generation) {
-        ids = this.#movingIds(what).filter((id) => id >= next);
+        // A drop during the listing is delivered after this batch, and so removes its copy too.
         generation = index.generation;
+        ids = await readTipInSlices(this.#shard, clock, (view) =>
+          this.#movingIds(view, what, next),
+        );
       }
       // Stop if nothing is left to copy or the move has ended. A copy made for a DELETE can outlast
       // the move, and would then read outdated points, because the source shard no longer gets
@@ -200,11 +209,16 @@ export class PointMover {
     });
   }
 
-  #movingIds({ measurement, source, only }: CopyTask): Uint32Array {
+  /** Returns the ids of the moving series, beginning with `firstId`. */
+  *#movingIds(view: ReadView, task: CopyTask, firstId: number): Steps<Uint32Array> {
+    const { measurement, source, only } = task;
     const { index, spread } = this.#models;
-    const all = index.seriesOf(this.#shard.tip, measurement.id);
-    const wanted = only === undefined ? all : intersectIds(all, only);
-    return wanted.filter((seriesId) => spread.map.sourceOf(seriesHashSlot(seriesId)) === source);
+    const { map } = spread;
+    const all = yield* index.seriesOf(view, measurement.id);
+    const wanted = only === undefined ? all : yield* intersectIdsInSteps(all, only);
+    return yield* filterIdsInSteps(wanted, (id) => {
+      return id >= firstId && map.sourceOf(seriesHashSlot(id)) === source;
+    });
   }
 
   #policyExists({ measurement, policy }: CopyTask): boolean {

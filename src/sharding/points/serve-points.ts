@@ -12,7 +12,10 @@ import { ScopedMemoryAccount } from "../../influxql/memory-account.ts";
 import type { MemoryAccount } from "../../influxql/memory-account.ts";
 import { createPacingContext, EventLoopPacer } from "../../influxql/select/plan/pacer.ts";
 import { lastAppliedOutboxEntryKey } from "../../models/series/catalog/rows.ts";
-import { emptySeriesIds, unionIds } from "../../models/series/index/series-ids.ts";
+import { filterIdsInSteps } from "../../models/series/index/series-id-steps.ts";
+import { unionIdsInSteps } from "../../models/series/index/series-id-union.ts";
+import { emptySeriesIds } from "../../models/series/index/series-ids.ts";
+import type { SeriesIds } from "../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { exportPoints } from "../../models/series/points/export-points.ts";
 import type { ExportedBatch, ExportRequest } from "../../models/series/points/export-points.ts";
@@ -20,6 +23,7 @@ import { markForwardedChunk } from "../../models/series/points/outbox-entry.ts";
 import type { PointRemoval } from "../../models/series/points/point-removal-log.ts";
 import type { SeriesStorageReadView } from "../../models/series/points/view.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadSpooler } from "../../engine/common/read-spooler.ts";
@@ -179,14 +183,18 @@ function exported(request: ExportRequest, { storage }: SeriesModels): ExportedBa
   }
 }
 
-async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointServiceDependencies) {
+async function keepOnly(map: SlotMap, deps: PointServiceDependencies) {
+  const { links, shard, clock } = deps;
+  const { own } = deps.models;
+  const isForeign = (id: number): boolean => map.ownerOf(seriesHashSlot(id)) !== links.own;
   // Seal the newest points into blocks first, because seriesIn() only searches blocks.
   await own.seal();
-  const others = new Map<number, Uint32Array>();
+  const others = new Map<number, SeriesIds>();
   for (const window of await own.windows()) {
     const all = await own.seriesIn(window);
-    const ids = all.filter((id) => map.ownerOf(seriesHashSlot(id)) !== links.own);
-    others.set(window.policyId, unionIds([ids, others.get(window.policyId) ?? emptySeriesIds]));
+    const ids = await runInSlices(filterIdsInSteps(all, isForeign), clock);
+    const sets = [ids, others.get(window.policyId) ?? emptySeriesIds];
+    others.set(window.policyId, await runInSlices(unionIdsInSteps(sets), clock));
   }
   for (const [policyId, seriesIds] of others) {
     await shard.execute((tx) => {

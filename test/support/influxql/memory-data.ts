@@ -1,4 +1,7 @@
 /** An in-memory data source for query tests, which is filled with line protocol. */
+import { asOneStep } from "../../../src/base/steps.ts";
+import type { Steps } from "../../../src/base/steps.ts";
+import type { TagEntries } from "../../../src/models/series/index/tag-entries.ts";
 import type { Column } from "../../../src/models/series/columns/column.ts";
 import type { FieldType } from "../../../src/models/series/columns/field-type.ts";
 import { fieldTypeCodes } from "../../../src/models/series/columns/field-type.ts";
@@ -18,7 +21,6 @@ import type {
   MeasurementInfo,
   SelectDataSource,
   Tags,
-  TagValueWithSeries,
 } from "../../../src/influxql/select-data-source.ts";
 import { QueryError } from "../../../src/influxql/select/compile/query-error.ts";
 
@@ -121,25 +123,34 @@ export class MemorySelectData implements SelectDataSource {
     return this.#measurements.get(`${policyId}.${name}`);
   }
 
-  allSeries(measurement: MeasurementInfo): Uint32Array {
+  allSeries(measurement: MeasurementInfo): Steps<Uint32Array> {
+    return asOneStep(() => this.#idsOf(measurement));
+  }
+
+  seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Steps<Uint32Array> {
+    return asOneStep(() => this.#idsWithTag(measurement, key, value));
+  }
+
+  #idsOf(measurement: MeasurementInfo): Uint32Array {
     const found = this.#measurements.get(`${measurement.policyId}.${measurement.name}`);
     return Uint32Array.from([...(found?.series.values() ?? [])].map(({ id }) => id)).sort();
   }
 
-  seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Uint32Array {
-    return this.allSeries(measurement).filter((id) =>
+  #idsWithTag(measurement: MeasurementInfo, key: string, value: string): Uint32Array {
+    return this.#idsOf(measurement).filter((id) =>
       this.tagsOf(measurement, id).some(([tag, text]) => tag === key && text === value),
     );
   }
 
-  tagValues(measurement: MeasurementInfo, key: string): TagValueWithSeries[] {
+  *tagValues(measurement: MeasurementInfo, key: string): TagEntries {
     const values = new Set<string>();
-    for (const id of this.allSeries(measurement)) {
+    for (const id of this.#idsOf(measurement)) {
       for (const [tag, value] of this.tagsOf(measurement, id)) if (tag === key) values.add(value);
     }
-    return Array.from(values, (value) => {
-      return { value, series: () => this.seriesWithTag(measurement, key, value) };
-    });
+    for (const value of values) {
+      yield { value, series: () => this.#idsWithTag(measurement, key, value) };
+      yield;
+    }
   }
 
   tagsOf(_measurement: MeasurementInfo, seriesId: number): Tags {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../../../base/steps.ts";
 import { SlotMap } from "../../../cluster/slot-map.ts";
 import { splitDeleteByShard, splitOutboxByShard, batchPointRemovals } from "./divide-changes.ts";
 
@@ -21,7 +22,9 @@ test("splitOutboxByShard() and splitDeleteByShard() send a moving series to both
       .flat()
       .map(([, entry]) => entry.kind === "drop" && String(entry.dropped.seriesIds));
     assert.deepEqual(dropped, expected);
-    const deletes = splitDeleteByShard({ policyId: 1, seriesIds, from: 0n, to: 1n }, map);
+    const deletes = finishSteps(
+      splitDeleteByShard({ policyId: 1, seriesIds, from: 0n, to: 1n }, map),
+    );
     assert.deepEqual(
       deletes.map(([, part]) => String(part.seriesIds)),
       expected,

@@ -1,9 +1,13 @@
 /** Splits writes and deletes of points among the shards that store their series. */
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
+import type { Tags } from "../../../influxql/select-data-source.ts";
+import { filterIdsInSteps } from "../../../models/series/index/series-id-steps.ts";
 import { splitBatchByShard } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
-import type { PointDeleteRequest } from "./point-store.ts";
+import type { FieldCondition, PointDeleteRequest } from "./point-store.ts";
 import type { PointsBySeriesAndTime } from "./point-views.ts";
 import { seriesHashSlot } from "./point-calls.ts";
 import type { KeyedOutboxEntry } from "./point-calls.ts";
@@ -57,18 +61,26 @@ function splitEntryByShard(entry: OutboxEntry, map: SlotMap): (readonly [number,
 }
 
 /** Splits a delete by shard, into plain data that can be sent to other processes. */
-export function splitDeleteByShard(
+export function* splitDeleteByShard(
   what: PointDeleteRequest,
   map: SlotMap,
-): (readonly [number, PointDeleteRequest])[] {
-  return map.shards.flatMap((shard) => {
-    const seriesIds = what.seriesIds.filter((id) => storesSeries(map, shard, id));
-    const where = what.where && {
-      ...what.where,
-      tags: new Map(Array.from(seriesIds, (id) => [id, what.where?.tags.get(id) ?? []])),
-    };
-    return seriesIds.length === 0 ? [] : [[shard, { ...what, seriesIds, where }] as const];
+): Steps<(readonly [number, PointDeleteRequest])[]> {
+  const parts: (readonly [number, PointDeleteRequest])[] = [];
+  for (const shard of map.shards) {
+    const seriesIds = yield* filterIdsInSteps(what.seriesIds, (id) => storesSeries(map, shard, id));
+    const where = what.where && { ...what.where, tags: yield* copyTags(what.where, seriesIds) };
+    if (seriesIds.length > 0) parts.push([shard, { ...what, seriesIds, where }]);
+  }
+  return parts;
+}
+
+function* copyTags({ tags }: FieldCondition, seriesIds: Uint32Array): Steps<Map<number, Tags>> {
+  const copy = new Map<number, Tags>();
+  yield* forEachInSteps(seriesIds, (id) => {
+    copy.set(id, tags.get(id) ?? []);
+    return 0;
   });
+  return copy;
 }
 
 /** Groups the points to remove by time, in lists that each fit into one outbox entry. */

@@ -17,6 +17,7 @@ import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
+import { SeriesIdUnion } from "../../../models/series/index/series-id-union.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { DeleteCondition } from "../../../models/series/points/deleter.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
@@ -33,6 +34,7 @@ import type {
 } from "./point-store.ts";
 import { handlePointReadRequest, enclosingScanRange } from "./point-views.ts";
 import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { nextSlice } from "../../../ports/scheduler.ts";
 
 /** The number of series that seriesIn() reads before it yields to the event loop. */
@@ -75,11 +77,11 @@ export class LocalPointStore implements PointStore {
   }
 
   async seriesIn(at: TimeWindowId): Promise<Uint32Array> {
-    const ids: number[] = [];
+    const ids = new SeriesIdUnion();
     for (let from = 0; ;) {
       const part = this.#storage.seriesIn(at, { from, limit: SERIES_PER_TICK });
-      for (const id of part) ids.push(id);
-      if (part.length < SERIES_PER_TICK) return Uint32Array.from(ids);
+      ids.add(new Uint32Array(part));
+      if (part.length < SERIES_PER_TICK) return runInSlices(ids.finish(), this.#clock);
       from = (part.at(-1) as number) + 1;
       await nextSlice(this.#clock);
     }

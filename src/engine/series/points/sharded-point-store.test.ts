@@ -7,6 +7,8 @@ import {
   START_SECONDS,
 } from "../../../../test/support/sharded-series.ts";
 import { until } from "../../../../test/support/until.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import { prepareDroppedSeries } from "../../../models/series/points/drop-markers.ts";
 
 test("ShardedPointStore passes late points to a continuous query, and retracts its results", async (t) => {
   const results = await assertSameAsSingleShard(t, async (series) => {
@@ -109,4 +111,19 @@ test("a continuous query with time_weighted_mean() fills a gap when it has ended
     return String(await series.ask("SELECT count(w), mean(w) FROM means"));
   });
   assert.equal(results, `0 ${8 * 12} 5`);
+});
+
+test("ShardedPointStore delivers all parts of a prepared drop", async (t) => {
+  const series = await SeriesShards.start(t);
+  await series.write(pointPerHost("v=1", 10));
+  const { spread, catalog } = series.engine.seriesModels;
+  const policyIds = catalog.requireDatabase("db").policies.map(({ id }) => id);
+  const parts = [1, 7].flatMap((first) => {
+    return finishSteps(prepareDroppedSeries(Uint32Array.from({ length: 6 }, (_, i) => first + i)));
+  });
+  const dropping = spread.withWindows(0, (tx) => {
+    for (const part of parts) spread.drop(tx, { ...part, policyIds });
+  });
+  await series.all.until(dropping);
+  assert.deepEqual(await series.stored(), [0, 0, 0]);
 });

@@ -8,6 +8,7 @@ import { rejectOnAbort } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { awaitAllWrites } from "../../../base/outcome.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { shardDownError } from "../../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
@@ -16,10 +17,11 @@ import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import { encodeJsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import { windowStartHourFromSeconds } from "../../../models/series/catalog/series-time.ts";
-import { unionIds } from "../../../models/series/index/series-ids.ts";
+import { unionIdsInSteps } from "../../../models/series/index/series-id-union.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -184,13 +186,12 @@ export class ShardedPointStore implements PointStore {
         // Copy moving series to their new owner first: it needs all fields of a point to evaluate
         // the delete's condition.
         if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
+        const parts = await runInSlices(splitDeleteByShard(what, map), this.#clock);
         // Send the delete between two outbox delivery rounds, so that the old and the new owner of
         // a moving series delete the same points.
         calls = await this.outbox.betweenRounds(() => {
           if (map !== this.#map) return undefined;
-          return splitDeleteByShard(what, map).map(([shard, part]) =>
-            service.call(shard, "delete", part),
-          );
+          return parts.map(([shard, part]) => service.call(shard, "delete", part));
         });
       }
       await awaitAllWrites(calls);
@@ -208,9 +209,8 @@ export class ShardedPointStore implements PointStore {
   }
 
   async seriesIn(at: TimeWindowId): Promise<Uint32Array> {
-    return unionIds(
-      await this.#callAllShards((service, shard) => service.call(shard, "seriesIn", at)),
-    );
+    const sets = await this.#callAllShards((service, shard) => service.call(shard, "seriesIn", at));
+    return runInSlices(unionIdsInSteps(sets), this.#clock);
   }
 
   async retract(points: PointsBySeriesAndTime): Promise<void> {
@@ -238,7 +238,7 @@ export class ShardedPointStore implements PointStore {
       const found = await callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
         return service.call(shard, "empty", { ...what, seriesIds });
       });
-      const empty = unionIds(found);
+      const empty = finishSteps(unionIdsInSteps(found));
       return this.#shard.execute((tx) =>
         operation(
           tx,

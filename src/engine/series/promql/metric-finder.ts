@@ -1,7 +1,7 @@
 /** Finds the stored metrics and series that match a selector, in the catalog and the tag index. */
 import { CronosError } from "../../../base/errors.ts";
 import { memoize } from "../../../base/maps.ts";
-import { mapInSteps, StepMeter } from "../../../base/steps.ts";
+import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type {
   MeasurementInfo,
@@ -20,7 +20,11 @@ import {
 } from "../../../models/series/catalog/metric-mapping.ts";
 import type { StoredMetric } from "../../../models/series/catalog/metric-mapping.ts";
 import { fieldTypeCodes, fieldTypeName } from "../../../models/series/columns/field-type.ts";
-import { intersectIds, subtractIds, unionIds } from "../../../models/series/index/series-ids.ts";
+import {
+  intersectIdsInSteps,
+  subtractIdsInSteps,
+} from "../../../models/series/index/series-id-steps.ts";
+import { SeriesIdUnion } from "../../../models/series/index/series-id-union.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import type { LabelMatcher } from "../../../promql/labels.ts";
 import { labelValueFrom, MetricLabeler } from "./metric-labeler.ts";
@@ -99,23 +103,28 @@ export class MetricFinder {
       if (origin.kind !== "tag") continue;
       const { operator, literals } = matcher;
       if (operator.startsWith("=") && literals?.includes("") === false) {
-        const lookUp = (value: string) => data.seriesWithTag(measurement, origin.key, value);
-        const found = unionIds(yield* mapInSteps(literals, lookUp));
-        ids = ids === undefined ? found : intersectIds(ids, found);
+        const union = new SeriesIdUnion();
+        for (const value of literals) {
+          union.add(yield* data.seriesWithTag(measurement, origin.key, value));
+          yield;
+        }
+        const found = yield* union.finish();
+        ids = ids === undefined ? found : yield* intersectIdsInSteps(ids, found);
         yield;
       } else others.push([origin.key, matcher]);
     }
-    ids ??= data.allSeries(measurement);
+    ids ??= yield* data.allSeries(measurement);
     for (const [key, matcher] of others) {
       if (ids.length <= CHECKED_SERIES_MAX) break;
       // The index does not list the series that lack a tag, so collect those that differ from them.
       const matchesMissing = matcher.matches("");
-      const differing: SeriesIds[] = [];
-      for (const { value, series } of data.tagValues(measurement, key)) {
-        if (matcher.matches(value) !== matchesMissing) differing.push(series());
+      const union = new SeriesIdUnion();
+      for (const entry of data.tagValues(measurement, key)) {
+        if (entry && matcher.matches(entry.value) !== matchesMissing) union.add(entry.series());
         yield;
       }
-      ids = (matchesMissing ? subtractIds : intersectIds)(ids, unionIds(differing));
+      const differing = yield* union.finish();
+      ids = yield* (matchesMissing ? subtractIdsInSteps : intersectIdsInSteps)(ids, differing);
     }
     return ids;
   }

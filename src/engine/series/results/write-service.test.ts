@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../../../base/steps.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { openSeriesModels } from "../state/series-models.ts";
@@ -40,7 +41,7 @@ function pointsOf(
   const measurement = catalog.measurement(database, name) ?? assert.fail(name);
   const view = storage.view();
   const lines: string[] = [];
-  for (const seriesId of index.seriesOf(tip, measurement.id)) {
+  for (const seriesId of finishSteps(index.seriesOf(tip, measurement.id))) {
     const tags = index.tagsOf(tip, measurement.id, seriesId) ?? assert.fail();
     for (const { id: policyId } of database.policies) {
       const place = { policyId, measurementId: measurement.id, seriesId };

@@ -23,13 +23,14 @@ import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { planSelect } from "../../../influxql/select/plan/plan.ts";
 import { prepareSelect } from "../../../influxql/select/run/prepare-select.ts";
-import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
+import { findCandidateSeriesPausable } from "../../../influxql/select/plan/series-finder.ts";
 import { childExpressions } from "../../../influxql/walk.ts";
 import {
   HOUR_NS_BIGINT,
   POINT_TIME_NS_MAX,
   POINT_TIME_NS_MIN,
 } from "../../../models/series/catalog/series-time.ts";
+import { splitIds } from "../../../models/series/index/series-ids.ts";
 import { callOwningShards } from "../points/point-views.ts";
 import type { ShardPointSnapshots } from "../points/point-views.ts";
 
@@ -175,15 +176,24 @@ async function addCost(
     return field === undefined ? [] : (field.forms ?? [field]).map(({ id }) => id);
   });
   const isField = (name: string): boolean => info.fields.some((field) => field.name === name);
-  const ids = findCandidateSeries(compiled.condition, { data: select.data, info, isField });
-  const read = { policyId, measurementId, fieldIds, startHours: touched, from, to };
-  const costs = await callOwningShards(views, ids, (shard, seriesIds) => {
-    return views.ask(shard, "cost", { ...read, seriesIds });
+  const pacer = new EventLoopPacer(select);
+  const finding = findCandidateSeriesPausable(compiled.condition, {
+    data: select.data,
+    info,
+    isField,
   });
-  for (const each of costs) {
-    for (const name of summed) cost[name] += each[name];
+  const read = { policyId, measurementId, fieldIds, startHours: touched, from, to };
+  let files = 0;
+  for (const ids of splitIds(await pacer.run(finding))) {
+    const costs = await callOwningShards(views, ids, (shard, seriesIds) => {
+      return views.ask(shard, "cost", { ...read, seriesIds });
+    });
+    for (const each of costs) {
+      for (const name of summed) cost[name] += each[name];
+      files = Math.max(files, each.files);
+    }
   }
-  cost.files += Math.max(0, ...costs.map(({ files }) => files));
+  cost.files += files;
 }
 
 const summed = ["series", "cachedValues", "blocks", "bytes"] as const;

@@ -210,12 +210,12 @@ export function* tagKeysOfMatchingSeries(
   if (ids.length === 0) return [];
   const found: string[] = [];
   for (const key of keys) {
-    let seen = 0;
-    for (const set of index.setsWithKey(state.view, measurement.id, key)) {
-      if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
-      if (!overlap(set, ids)) continue;
-      found.push(key);
-      break;
+    for (const entry of index.tagValues(state.view, measurement.id, key)) {
+      if (entry === undefined) yield;
+      else if (overlap(entry.series(), ids)) {
+        found.push(key);
+        break;
+      }
     }
   }
   return found;
@@ -272,14 +272,16 @@ export function* matchingTagPairs(
     if (ids.length === 0) return;
   }
   for (const key of filterTagKeys(measurement, filter, state)) {
-    const values = index.valuesOf(state.view, measurement.id, key);
     let pairs: (readonly [string, string])[] = [];
-    for (let seen = 1; values.next(); seen++) {
-      if (ids === undefined || overlap(values.ids, ids))
-        pairs.push([key, fromBinaryString(values.value)]);
-      if (seen % ITEMS_BETWEEN_PAUSES !== 0) continue;
-      yield pairs;
-      pairs = [];
+    let listed: string | undefined;
+    for (const entry of index.tagValues(state.view, measurement.id, key)) {
+      if (entry === undefined) {
+        yield pairs;
+        pairs = [];
+      } else if (entry.value !== listed && (ids === undefined || overlap(entry.series(), ids))) {
+        listed = entry.value;
+        pairs.push([key, listed]);
+      }
     }
     yield pairs;
   }

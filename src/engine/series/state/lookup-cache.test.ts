@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../../../base/steps.ts";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { must } from "../../../base/assert.ts";
@@ -53,7 +54,7 @@ test("SeriesLookupCache keeps snapshots from before and after a new series apart
   await shard.tipDurable();
   const seen = [before, notDurable, open()].map((data) => {
     const cpu = must(data.measurement(a.policyId, "cpu"));
-    const text = `${cpu.tagKeys.join()} ${data.seriesWithTag(cpu, "dc", "x").length}`;
+    const text = `${cpu.tagKeys.join()} ${finishSteps(data.seriesWithTag(cpu, "dc", "x")).length}`;
     data.release();
     return text;
   });
@@ -66,7 +67,7 @@ test("SeriesLookupCache survives new points, but not a rollback or its size limi
   const readsOf = (value: string): number => {
     mock.resetCalls();
     const { index } = models.lookups.current();
-    index.seriesWithTag(shard.tip, a.measurementId, { key: "host", value });
+    finishSteps(index.seriesWithTag(shard.tip, a.measurementId, { key: "host", value }));
     return mock.callCount();
   };
   assert.equal(readsOf("a"), 1);

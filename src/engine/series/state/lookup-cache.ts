@@ -5,6 +5,7 @@
  * instead of clearing it, so a query on an older snapshot neither sees newer entries nor adds stale
  * ones for other queries.
  */
+import type { Steps } from "../../../base/steps.ts";
 import { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import type { SeriesIndex, TagKeyValue } from "../../../models/series/index/series-index.ts";
@@ -79,11 +80,11 @@ class CachedIndex {
     return keys;
   }
 
-  seriesWithTag(view: ReadView, measurementId: number, tag: TagKeyValue): SeriesIds {
+  *seriesWithTag(view: ReadView, measurementId: number, tag: TagKeyValue): Steps<SeriesIds> {
     const name = `${measurementId} ${tag.key.length} ${tag.key}${tag.value}`;
     const known = this.#series.get(name);
     if (known !== undefined) return known;
-    const ids = this.#index.seriesWithTag(view, measurementId, tag);
+    const ids = yield* this.#index.seriesWithTag(view, measurementId, tag);
     if (this.#reserve(name.length * 2 + ids.buffer.byteLength)) this.#series.set(name, ids);
     return ids;
   }

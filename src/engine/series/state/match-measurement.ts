@@ -9,7 +9,6 @@ import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import { findMatchingSeriesIdsPausable, tagValueMatcher } from "./match-series.ts";
 import type { SeriesStatementContext } from "./statement-context.ts";
 import type { PausableSteps } from "./steps.ts";
-import { ITEMS_BETWEEN_PAUSES } from "./steps.ts";
 
 export function* matchMeasurement(
   condition: Expression | undefined,
@@ -50,12 +49,13 @@ function* compare(
   const { matches } = tagValueMatcher(right);
   const isNegated = operator === "!=" || operator === "!~";
   if (left.name === "_name") return matches(measurement.name) !== isNegated;
-  let seen = 0;
-  for (const { value } of models.index.tagValues(view, measurement.id, left.name)) {
-    if (matches(value)) return !isNegated;
-    if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
+  let hasTag = false;
+  for (const entry of models.index.tagValues(view, measurement.id, left.name)) {
+    if (entry === undefined) yield;
+    else if (matches(entry.value)) return !isNegated;
+    else hasTag = true;
   }
-  return isNegated && seen > 0;
+  return isNegated && hasTag;
 }
 
 function refusal(message: string): Error {

@@ -9,16 +9,16 @@ import { someSubexpression } from "../../../influxql/walk.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
+import { emptySeriesIds } from "../../../models/series/index/series-ids.ts";
 import {
-  intersectIds,
-  emptySeriesIds,
-  subtractIds,
-  unionIds,
-} from "../../../models/series/index/series-ids.ts";
+  intersectIdsInSteps,
+  subtractIdsInSteps,
+} from "../../../models/series/index/series-id-steps.ts";
+import { SeriesIdUnion, unionIdsInSteps } from "../../../models/series/index/series-id-union.ts";
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
+import { seriesWithMatchingValue } from "../../../models/series/index/tag-entries.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { PausableSteps } from "./steps.ts";
-import { ITEMS_BETWEEN_PAUSES } from "./steps.ts";
 
 export interface SeriesMatchContext {
   readonly index: SeriesIndex;
@@ -35,26 +35,26 @@ export function* findMatchingSeriesIdsPausable(
   condition: Expression | undefined,
   context: SeriesMatchContext,
 ): PausableSteps<SeriesIds> {
-  if (condition === undefined) return all(context);
+  if (condition === undefined) return yield* all(context);
   switch (condition.kind) {
     case "parens":
       return yield* findMatchingSeriesIdsPausable(condition.inner, context);
     case "not":
-      return subtractIds(
-        all(context),
+      return yield* subtractIdsInSteps(
+        yield* all(context),
         yield* findMatchingSeriesIdsPausable(condition.inner, context),
       );
     case "boolean":
-      return condition.value ? all(context) : emptySeriesIds;
+      return condition.value ? yield* all(context) : emptySeriesIds;
     case "in": {
       const { operand, items, isNegated } = condition;
-      const sets: SeriesIds[] = [];
+      const union = new SeriesIdUnion();
       for (const right of items) {
-        sets.push(yield* findMatchingSeriesIdsPausable(comparison(operand, right), context));
+        union.add(yield* findMatchingSeriesIdsPausable(comparison(operand, right), context));
         yield;
       }
-      const found = unionIds(sets);
-      return isNegated ? subtractIds(all(context), found) : found;
+      const found = yield* union.finish();
+      return isNegated ? yield* subtractIdsInSteps(yield* all(context), found) : found;
     }
     case "binary":
       return yield* matchBinary(condition, context);
@@ -67,7 +67,7 @@ function comparison(left: Expression, right: Expression): Expression {
   return { kind: "binary", operator: "=", left, right };
 }
 
-function all({ index, view, measurement }: SeriesMatchContext): SeriesIds {
+function all({ index, view, measurement }: SeriesMatchContext): PausableSteps<SeriesIds> {
   return index.seriesOf(view, measurement.id);
 }
 
@@ -80,7 +80,7 @@ function* matchBinary(
     const one = yield* findMatchingSeriesIdsPausable(left, context);
     yield;
     const two = yield* findMatchingSeriesIdsPausable(right, context);
-    return operator === "AND" ? intersectIds(one, two) : unionIds([one, two]);
+    return yield* operator === "AND" ? intersectIdsInSteps(one, two) : unionIdsInSteps([one, two]);
   }
   const reversed = left.kind === "string";
   const name = reversed ? right : left;
@@ -93,7 +93,7 @@ function* matchBinary(
     case "!=":
     case "!~": {
       const found = yield* seriesWith(name.name, tagValueMatcher(value), context);
-      return subtractIds(yield* candidates(name.name, context), found);
+      return yield* subtractIdsInSteps(yield* candidates(name.name, context), found);
     }
     default:
       throw invalidComparison();
@@ -103,19 +103,15 @@ function* matchBinary(
 /** Returns the series that can satisfy a negated comparison of this tag. */
 function* candidates(key: string, context: SeriesMatchContext): PausableSteps<SeriesIds> {
   const { needsTag = false } = context;
-  return !needsTag || key === "_name" ? all(context) : yield* withKey(key, context);
+  return !needsTag || key === "_name" ? yield* all(context) : yield* withKey(key, context);
 }
 
 /** Returns the series that have the tag. */
-function* withKey(
+function withKey(
   key: string,
   { index, view, measurement }: SeriesMatchContext,
 ): PausableSteps<SeriesIds> {
-  const sets: SeriesIds[] = [];
-  for (const set of index.setsWithKey(view, measurement.id, key)) {
-    if (sets.push(set) % ITEMS_BETWEEN_PAUSES === 0) yield;
-  }
-  return unionIds(sets);
+  return seriesWithMatchingValue(index.tagValues(view, measurement.id, key), () => true);
 }
 
 /** A test for tag values. `exact` is set if only that one value matches. */
@@ -146,22 +142,18 @@ function* seriesWith(
   context: SeriesMatchContext,
 ): PausableSteps<SeriesIds> {
   const { index, view, measurement, needsTag = false } = context;
-  if (key === "_name") return matches(measurement.name) ? all(context) : emptySeriesIds;
+  if (key === "_name") return matches(measurement.name) ? yield* all(context) : emptySeriesIds;
   if (exact !== undefined && exact !== "") {
-    return index.seriesWithTag(view, measurement.id, { key, value: exact });
+    return yield* index.seriesWithTag(view, measurement.id, { key, value: exact });
   }
   const sets: SeriesIds[] = [];
   if (matches("") && !needsTag) {
-    sets.push(subtractIds(all(context), yield* withKey(key, context)));
+    sets.push(yield* subtractIdsInSteps(yield* all(context), yield* withKey(key, context)));
   }
   if (exact === undefined) {
-    let seen = 0;
-    for (const { value, series } of index.tagValues(view, measurement.id, key)) {
-      if (matches(value)) sets.push(series());
-      if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
-    }
+    sets.push(yield* seriesWithMatchingValue(index.tagValues(view, measurement.id, key), matches));
   }
-  return unionIds(sets);
+  return yield* unionIdsInSteps(sets);
 }
 
 function invalidComparison(): Error {

@@ -5,6 +5,8 @@
 import type { Expression } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
+import { SeriesIdUnion } from "../../../models/series/index/series-id-union.ts";
+import { splitIds } from "../../../models/series/index/series-ids.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import {
   POINT_TIME_NS_MAX,
@@ -35,8 +37,12 @@ export function* findSeriesInTimeRange(
   };
   const spans = span.from > span.to ? [] : policies.map(({ id }) => ({ policyId: id, ...span }));
   const views = yield* state.wait(state.views());
-  const asking = callOwningShards(views, ids, (shard, seriesIds) => {
-    return views.ask(shard, "withPoints", { measurementId: measurement.id, seriesIds, spans });
-  });
-  return Uint32Array.from((yield* state.wait(asking)).flat()).sort();
+  const found = new SeriesIdUnion();
+  for (const part of splitIds(ids)) {
+    const asking = callOwningShards(views, part, (shard, seriesIds) => {
+      return views.ask(shard, "withPoints", { measurementId: measurement.id, seriesIds, spans });
+    });
+    found.add(Uint32Array.from((yield* state.wait(asking)).flat()).sort());
+  }
+  return yield* found.finish();
 }

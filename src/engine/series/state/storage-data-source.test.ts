@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { pointsOf } from "../../../../test/support/series-batch.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
@@ -21,10 +23,10 @@ test("StorageDataSource gives names, tags and series, and the points of one mome
     cpu.fields.map(({ name }) => name),
     ["v"],
   );
-  assert.deepEqual([...data.allSeries(cpu)], [a.seriesId, b.seriesId]);
-  assert.deepEqual([...data.seriesWithTag(cpu, "host", "b")], [b.seriesId]);
+  assert.deepEqual([...finishSteps(data.allSeries(cpu))], [a.seriesId, b.seriesId]);
+  assert.deepEqual([...finishSteps(data.seriesWithTag(cpu, "host", "b"))], [b.seriesId]);
   assert.deepEqual(
-    Array.from(data.tagValues(cpu, "host"), ({ value }) => value),
+    groupTagEntries(data.tagValues(cpu, "host")).map(([value]) => value),
     ["a", "b"],
   );
   assert.deepEqual(data.tagsOf(cpu, b.seriesId), [["host", "b"]]);

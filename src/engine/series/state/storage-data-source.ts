@@ -4,12 +4,12 @@
  * snapshot simply have no points.
  */
 import { getOrCreate } from "../../../base/maps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type {
   FieldInfo,
   MeasurementInfo,
   SelectDataSource,
   Tags,
-  TagValueWithSeries,
   FieldTypeTimeRange,
 } from "../../../influxql/select-data-source.ts";
 import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
@@ -17,6 +17,7 @@ import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { ShardGroupsInTimeRange } from "../../../models/series/catalog/shard-groups.ts";
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
+import type { TagEntries } from "../../../models/series/index/tag-entries.ts";
 import type {
   PointBatch,
   ScanRange,
@@ -131,17 +132,21 @@ export class StorageDataSource implements SelectDataSource {
     return info;
   }
 
-  allSeries({ measurementId }: MeasurementInfo): Uint32Array {
+  allSeries({ measurementId }: MeasurementInfo): Steps<Uint32Array> {
     const { models, snapshot } = this.#state;
     return models.index.seriesOf(snapshot, measurementId);
   }
 
-  seriesWithTag({ measurementId }: MeasurementInfo, key: string, value: string): Uint32Array {
+  seriesWithTag(
+    { measurementId }: MeasurementInfo,
+    key: string,
+    value: string,
+  ): Steps<Uint32Array> {
     const { models, snapshot, lookups } = this.#state;
     return (lookups ?? models).index.seriesWithTag(snapshot, measurementId, { key, value });
   }
 
-  tagValues({ measurementId }: MeasurementInfo, key: string): Iterable<TagValueWithSeries> {
+  tagValues({ measurementId }: MeasurementInfo, key: string): TagEntries {
     const { models, snapshot } = this.#state;
     return models.index.tagValues(snapshot, measurementId, key);
   }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { pointsOf, seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { WriteBatchDataSource } from "./write-batch-data-source.ts";
@@ -16,11 +18,11 @@ test("WriteBatchDataSource reads the points of batches alone, with stored tags",
   assert.deepEqual([...batch.measurementNames(policyId)], ["cpu"]);
   const cpu = batch.measurement(policyId, "cpu");
   assert.ok(cpu);
-  assert.deepEqual([...batch.allSeries(cpu)], [b.seriesId]);
-  assert.deepEqual([...batch.seriesWithTag(cpu, "host", "a")], []);
-  assert.deepEqual([...batch.seriesWithTag(cpu, "host", "b")], [b.seriesId]);
+  assert.deepEqual([...finishSteps(batch.allSeries(cpu))], [b.seriesId]);
+  assert.deepEqual([...finishSteps(batch.seriesWithTag(cpu, "host", "a"))], []);
+  assert.deepEqual([...finishSteps(batch.seriesWithTag(cpu, "host", "b"))], [b.seriesId]);
   assert.deepEqual(
-    Array.from(batch.tagValues(cpu, "host"), ({ value }) => value),
+    groupTagEntries(batch.tagValues(cpu, "host")).map(([value]) => value),
     ["b"],
   );
   assert.deepEqual(batch.tagsOf(cpu, b.seriesId), [["host", "b"]]);

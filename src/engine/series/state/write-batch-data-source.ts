@@ -4,16 +4,18 @@
  * cost depends only on the size of the writes.
  */
 import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
+import { asOneStep, StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type {
   MeasurementInfo,
   SelectDataSource,
   Tags,
-  TagValueWithSeries,
   FieldTypeTimeRange,
 } from "../../../influxql/select-data-source.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { createViewOverWriteBatches } from "../../../models/series/points/batch-view.ts";
 import { emptySeriesIds } from "../../../models/series/index/series-ids.ts";
+import type { TagEntries } from "../../../models/series/index/tag-entries.ts";
 import type {
   PointBatch,
   ScanRange,
@@ -69,18 +71,21 @@ export class WriteBatchDataSource implements SelectDataSource {
     });
   }
 
-  allSeries({ measurementId }: MeasurementInfo): Uint32Array {
-    return this.#series.get(measurementId) ?? emptySeriesIds;
+  allSeries({ measurementId }: MeasurementInfo): Steps<Uint32Array> {
+    return asOneStep(() => this.#series.get(measurementId) ?? emptySeriesIds);
   }
 
-  seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Uint32Array {
-    return this.#tagsIn(measurement).get(key)?.get(value) ?? emptySeriesIds;
+  seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Steps<Uint32Array> {
+    return asOneStep(() => this.#tagsIn(measurement).get(key)?.get(value) ?? emptySeriesIds);
   }
 
   /** Returns only the tag values of the written points. */
-  tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValueWithSeries> {
-    const values = this.#tagsIn(measurement).get(key) ?? [];
-    return Array.from(values, ([value, ids]) => ({ value, series: () => ids }));
+  *tagValues(measurement: MeasurementInfo, key: string): TagEntries {
+    const meter = new StepMeter();
+    for (const [value, ids] of this.#tagsIn(measurement).get(key) ?? []) {
+      yield { value, series: () => ids };
+      if (meter.add(0)) yield;
+    }
   }
 
   tagsOf(measurement: MeasurementInfo, seriesId: number): Tags {
@@ -103,7 +108,7 @@ export class WriteBatchDataSource implements SelectDataSource {
 
   #indexTags(measurement: MeasurementInfo): TagIndex {
     const lists = new Map<string, Map<string, number[]>>();
-    for (const id of this.allSeries(measurement)) {
+    for (const id of this.#series.get(measurement.measurementId) ?? emptySeriesIds) {
       for (const [key, value] of this.tagsOf(measurement, id)) {
         const values = getOrCreate(lists, key, () => new Map());
         pushToMapList(values, value, id);

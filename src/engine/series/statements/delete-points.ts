@@ -11,12 +11,12 @@ import {
   POINT_TIME_NS_MAX,
   POINT_TIME_NS_MIN,
 } from "../../../models/series/catalog/series-time.ts";
-import { runInSlices } from "../../../ports/run-slice.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { findMatchingSeriesIdsPausable, mentionsTime } from "../state/match-series.ts";
 import { fieldsInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
 import type { FieldCondition } from "../points/point-store.ts";
+import { readTipInSlices } from "../state/read-tip-in-slices.ts";
 import { matchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 import { removeEmptySeries } from "./empty-series.ts";
@@ -68,14 +68,10 @@ async function candidateSeries(
   { models, shard }: SeriesStatementContext & { readonly shard: Shard },
 ): Promise<SeriesIds> {
   const hasFields = condition !== undefined && mentionsField(condition, measurement);
-  const view = shard.tipSnapshot();
-  try {
+  return await readTipInSlices(shard, models.clock, (view) => {
     const context = { index: models.index, view, measurement };
-    const steps = findMatchingSeriesIdsPausable(hasFields ? undefined : condition, context);
-    return await runInSlices(steps, models.clock);
-  } finally {
-    view.release();
-  }
+    return findMatchingSeriesIdsPausable(hasFields ? undefined : condition, context);
+  });
 }
 
 /** Returns the condition to evaluate on each point, or undefined if it refers to no field. */

@@ -7,11 +7,15 @@
  *
  * The window itself is dropped last, so repeating the steps after a crash completes the work.
  */
+import type { Steps } from "../../../base/steps.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
-import { toSortedSeriesIds, intersectIds } from "../../../models/series/index/series-ids.ts";
+import { intersectIdsInSteps } from "../../../models/series/index/series-id-steps.ts";
+import { toSortedSeriesIds } from "../../../models/series/index/series-ids.ts";
+import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { readTipInSlices } from "../state/read-tip-in-slices.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { windowsAsInfluxShards } from "../show/show-server.ts";
 import { removeEmptySeries } from "./empty-series.ts";
@@ -39,7 +43,9 @@ export async function dropStorageWindow(
   const doomed = { at, isStill: () => shouldStillDrop(window, deps) };
   const removedIds: number[][] = [];
   for (const measurement of models.catalog.measurements(window.database)) {
-    const seriesIds = intersectIds(models.index.seriesOf(shard.tip, measurement.id), ids);
+    const seriesIds = await readTipInSlices(shard, models.clock, (view) => {
+      return seriesAmong(models.index.seriesOf(view, measurement.id), ids);
+    });
     removedIds.push(await removeEmptySeries({ measurement, seriesIds, doomed }, models));
   }
   await models.points.withWindows(at.policyId, (tx, windows) => {
@@ -56,6 +62,10 @@ export async function dropStorageWindow(
     // removed from the index.
     else models.points.drop(tx, { policyIds, seriesIds: toSortedSeriesIds(removedIds.flat()) });
   });
+}
+
+function* seriesAmong(series: Steps<SeriesIds>, ids: SeriesIds): Steps<SeriesIds> {
+  return yield* intersectIdsInSteps(yield* series, ids);
 }
 
 /** Executes DROP SHARD, which drops the window that SHOW SHARDS lists under this id. */

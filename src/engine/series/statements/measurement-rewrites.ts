@@ -22,6 +22,7 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { readTipInSlices } from "../state/read-tip-in-slices.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 import { splitBatchByShard } from "../../../models/series/lines/split-batch.ts";
@@ -54,7 +55,8 @@ export function beginMeasurementRewrite(
     return catalog.setPending(tx, measurement, { kind: "drop field", fieldIds });
   }
   const { tag: key, from: value, to } = change;
-  if (key === "" || index.seriesWithTag(tx, measurement.id, { key, value }).length === 0) {
+  const stored = index.storedTag(measurement.id, { key, value });
+  if (key === "" || !index.hasTagValue(tx, measurement.id, stored)) {
     throw seriesError("NOT_FOUND", `tag value not found: ${key}=${value}`);
   }
   if (value !== to) catalog.setPending(tx, measurement, change);
@@ -133,8 +135,10 @@ class MeasurementRewriter {
   }
 
   async #dropValues(fieldIds: readonly number[]): Promise<void> {
-    const { shard, models } = this.#deps;
-    const seriesIds = models.index.seriesOf(shard.tip, this.#id);
+    const { shard, models, clock } = this.#deps;
+    const seriesIds = await readTipInSlices(shard, clock, (view) => {
+      return models.index.seriesOf(view, this.#id);
+    });
     for (const { id: policyId } of this.#policies) {
       await models.points.delete({
         policyId,
@@ -148,9 +152,11 @@ class MeasurementRewriter {
   }
 
   async #renameValue(names: TagValueRename): Promise<void> {
-    const { shard, models } = this.#deps;
+    const { shard, models, clock } = this.#deps;
     const old = { key: names.tag, value: names.from };
-    const all = models.index.seriesWithTag(shard.tip, this.#id, old);
+    const all = await readTipInSlices(shard, clock, (view) => {
+      return models.index.seriesWithTag(view, this.#id, old);
+    });
     for (let at = 0; at < all.length; at += SERIES_PER_ROUND) {
       const seriesIds = all.slice(at, at + SERIES_PER_ROUND);
       for (const policy of this.#policies) await this.#copy(seriesIds, policy, names);

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
+import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
+import { must } from "../../../base/assert.ts";
 import { WriteDraft } from "../../../shard/write-draft.ts";
 
 const lines = ["m,h=a v=1 1", "m,h=b v=2 1", "n,h=a v=3 1", "o v=4 1"].join("\n");
@@ -52,3 +55,67 @@ for (const isDisturbed of [false, true]) {
     assert.equal(await listed(), 3_000);
   });
 }
+
+/** Runs `disturb` once, after the next listing of a measurement's series has been read. */
+function afterListing(t: TestContext, { models }: QueryFixture, disturb: () => void): void {
+  const seriesOf = models.index.seriesOf.bind(models.index);
+  const { mock } = t.mock.method(models.index, "seriesOf");
+  mock.mockImplementationOnce(function* listAndDisturb(view, measurementId) {
+    const ids = yield* seriesOf(view, measurementId);
+    disturb();
+    return ids;
+  });
+}
+
+function createSeries({ shard, models }: QueryFixture, name: string, host: string): number {
+  const { catalog, index } = models;
+  const { id } = must(catalog.measurement(catalog.requireDatabase("db"), name));
+  return shard.run((tx) => {
+    const series = index.lookUp(tx, id, [["h", host]]);
+    assert.ok(typeof series !== "number");
+    const seriesId = index.create(tx, series);
+    index.flush(tx);
+    return seriesId;
+  });
+}
+
+test("DROP MEASUREMENT also drops series that are created while it lists them", async (t) => {
+  const fixture = await openQueryFixture(lines);
+  let created = 0;
+  afterListing(t, fixture, () => (created = createSeries(fixture, "m", "new")));
+  const { mock } = t.mock.method(fixture.models.points, "drop");
+  assert.equal(await fixture.ask("DROP MEASUREMENT m"), "");
+  const dropped = mock.calls.flatMap((call) => [...(call.arguments[1].seriesIds ?? [])]);
+  assert.deepEqual(dropped, [1, 2, created]);
+  assert.equal(await fixture.ask("SHOW SERIES"), keys("n,h=a", "o"));
+});
+
+test("DROP SERIES keeps a measurement that gets a series while all others are listed", async (t) => {
+  const fixture = await openQueryFixture(lines);
+  afterListing(t, fixture, () => createSeries(fixture, "m", "new"));
+  assert.equal(await fixture.ask("DROP SERIES FROM m"), "");
+  assert.equal(await fixture.ask("SHOW SERIES FROM m"), keys("m,h=new"));
+});
+
+test("two DROP SERIES that together remove all series also remove the measurement", async () => {
+  const { ask } = await openQueryFixture(lines);
+  await Promise.all(["a", "b"].map((host) => ask(`DROP SERIES FROM m WHERE h = '${host}'`)));
+  assert.equal(await ask("SHOW MEASUREMENTS WITH MEASUREMENT = m"), "");
+});
+
+test("a write between two batches of DROP SERIES keeps only the series of the first", async (t) => {
+  const many = Array.from({ length: 4_098 }, (_, n) => `m,h=h${n} v=1 1`);
+  const { ask, shard, models, write } = await openQueryFixture(many.join("\n"));
+  const remove = models.index.removeDraftedSeries.bind(models.index);
+  let written: Promise<void> | undefined;
+  t.mock.method(models.index, "removeDraftedSeries", (...given: Parameters<typeof remove>) => {
+    written ??= Promise.resolve().then(() => write("m,h=h0 v=2 2\nm,h=h4096 v=2 2"));
+    return remove(...given);
+  });
+  assert.equal(await ask("DROP SERIES FROM m WHERE h != 'h4097'"), "");
+  await written;
+  await models.points.seal();
+  await shard.tipDurable();
+  assert.equal(await ask("SHOW SERIES"), keys("m,h=h0", "m,h=h4097"));
+  assert.match(await ask("SELECT v FROM m WHERE h = 'h0'"), /"values":\[\[2,2\]\]/);
+});

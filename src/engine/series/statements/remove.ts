@@ -8,13 +8,18 @@ import { extractTimeRange } from "../../../influxql/select/compile/time-conditio
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { databaseNotFoundError, seriesError } from "../../../models/series/catalog/series-error.ts";
+import { seriesCountKey } from "../../../models/series/index/index-rows.ts";
 import { removeTagsInSteps } from "../../../models/series/index/remove-series.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
-import { subtractIds } from "../../../models/series/index/series-ids.ts";
+import { emptySeriesIds } from "../../../models/series/index/series-ids.ts";
+import { readSeriesCounts } from "../../../models/series/index/series-tombstones.ts";
+import { prepareDroppedSeries } from "../../../models/series/points/drop-markers.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import { findMatchingSeriesIdsPausable, mentionsTime } from "../state/match-series.ts";
+import type { SeriesMatchContext } from "../state/match-series.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { matchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
@@ -54,11 +59,7 @@ export async function executeSeriesRemoval(
   const database = models.catalog.database(state.database);
   if (database === undefined) throw databaseNotFoundError(state.database);
   if (statement.kind === "drop measurement") {
-    return await context.shard.execute((tx) => {
-      tx.useReserve();
-      const measurement = models.catalog.measurement(database, statement.name);
-      if (measurement !== undefined) dropMeasurement(tx, { measurement, database }, models);
-    });
+    return await dropMeasurementByName(statement.name, database, { ...context, models });
   }
   const { sources, condition, kind } = statement;
   if (kind === "drop series" && mentionsTime(condition)) {
@@ -70,29 +71,71 @@ export async function executeSeriesRemoval(
   const measurements = matchingMeasurements(state, database, sources);
   for (const measurement of measurements) refuseFields(condition, measurement);
   for (const measurement of measurements) {
-    const ids = await seriesToRemove(condition, measurement, { ...context, models });
-    await removeSeries(ids, { measurement, database }, { ...context, models, nextSlice });
+    const found = await readSnapshot(context, (view) => {
+      return seriesToRemove(condition, { index: models.index, view, measurement });
+    });
+    await removeSeries(found, { measurement, database }, { ...context, models, nextSlice });
     // Without a match, nothing has waited for the disk.
-    if (ids.length === 0) await nextSlice();
+    if (found.seriesIds.length === 0) await nextSlice();
   }
 }
 
-/**
- * Finds the matching series in a snapshot, which is released before the possibly long removal
- * begins.
- */
-async function seriesToRemove(
-  condition: Expression | undefined,
-  measurement: Measurement,
-  { shard, models, run }: SeriesRemovalContext & { readonly models: SeriesModels },
-): Promise<SeriesIds> {
+/** Reads a durable snapshot, which is released before the possibly long removal begins. */
+async function readSnapshot<T>(
+  { shard, run }: SeriesRemovalContext,
+  read: (view: ReadView) => PausableSteps<T>,
+): Promise<T> {
   const view = shard.snapshot();
   try {
-    return await run(
-      findMatchingSeriesIdsPausable(condition, { index: models.index, view, measurement }),
-    );
+    return await run(read(view));
   } finally {
     view.release();
+  }
+}
+
+interface MatchingSeries {
+  readonly seriesIds: SeriesIds;
+  /** Whether the measurement had no other series in the snapshot. */
+  readonly isAll: boolean;
+}
+
+function* seriesToRemove(
+  condition: Expression | undefined,
+  context: SeriesMatchContext,
+): PausableSteps<MatchingSeries> {
+  const seriesIds = yield* findMatchingSeriesIdsPausable(condition, context);
+  const { count } = readSeriesCounts(context.view.get(seriesCountKey(context.measurement.id)));
+  return { seriesIds, isAll: seriesIds.length === count };
+}
+
+/** Lists the series in slices, and then drops them and any newer ones in one operation. */
+async function dropMeasurementByName(
+  name: string,
+  database: SeriesDatabase,
+  context: SeriesRemovalContext & { readonly models: SeriesModels },
+): Promise<void> {
+  const { shard, models } = context;
+  const { catalog, index, points } = models;
+  for (let isDone = false; !isDone;) {
+    const listedId = catalog.measurement(database, name)?.id;
+    const seriesIds =
+      listedId === undefined
+        ? emptySeriesIds
+        : await readSnapshot(context, (view) => index.seriesOf(view, listedId));
+    const parts = await context.run(prepareDroppedSeries(seriesIds));
+    isDone = await shard.execute((tx) => {
+      tx.useReserve();
+      // The database may have been dropped, or given other policies, during the listing.
+      const now = catalog.databaseById(database.id);
+      const measurement = now && catalog.measurement(now, name);
+      if (now === undefined || measurement === undefined) return true;
+      if (measurement.id !== listedId) return false;
+      const policyIds = now.policies.map(({ id }) => id);
+      const newer = index.seriesAfter(tx, measurement.id, seriesIds.at(-1) ?? 0);
+      for (const part of [...parts, { seriesIds: newer }]) points.drop(tx, { ...part, policyIds });
+      removeMeasurement(tx, measurement, models);
+      return true;
+    });
   }
 }
 
@@ -107,15 +150,20 @@ interface MeasurementInDatabase {
 }
 
 /**
- * Removes series from the index in batches. The first operation drops the points of all of them.
+ * Removes series from the index in batches, between which other requests run. The first operation
+ * drops the points of all of them, because each drop freezes the head.
  */
 async function removeSeries(
-  seriesIds: SeriesIds,
+  { seriesIds, isAll }: MatchingSeries,
   { measurement, database }: MeasurementInDatabase,
-  { models, shard, signal, nextSlice }: SlicedRemovalContext,
+  { models, shard, signal, run, nextSlice }: SlicedRemovalContext,
 ): Promise<void> {
   const { catalog, index } = models;
-  const what = { seriesIds, policyIds: database.policies.map(({ id }) => id) };
+  const policyIds = database.policies.map(({ id }) => id);
+  const parts = await run(prepareDroppedSeries(seriesIds));
+  const dropPoints = (tx: Transaction): void => {
+    for (const part of parts) models.points.drop(tx, { ...part, policyIds });
+  };
   const { length } = seriesIds;
   for (let start = 0; start < length; start += SERIES_PER_OPERATION) {
     if (start > 0) await nextSlice();
@@ -129,14 +177,16 @@ async function removeSeries(
       tx.useReserve();
       if (catalog.measurementById(measurement.id) !== measurement) return true;
       if (start === 0) {
-        const isAll = length >= index.seriesCount(measurement.id);
-        if (isAll && subtractIds(index.seriesOf(tx, measurement.id), seriesIds).length === 0) {
-          dropMeasurement(tx, { measurement, database }, models);
+        dropPoints(tx);
+        const lastId = seriesIds[length - 1] as number;
+        if (isAll && index.seriesAfter(tx, measurement.id, lastId).length === 0) {
+          removeMeasurement(tx, measurement, models);
           return true;
         }
-        models.points.drop(tx, what);
       }
       index.removeDraftedSeries(tx, { measurementId: measurement.id, ids, drafted });
+      // Another statement may have removed the series that did not match.
+      if (index.seriesCount(measurement.id) === 0) removeMeasurement(tx, measurement, models);
       return false;
     });
     const isOver = await removal.finally(() => drafted?.draft.release());
@@ -146,7 +196,7 @@ async function removeSeries(
   if (length <= SERIES_PER_OPERATION) return;
   await shard.execute((tx) => {
     tx.useReserve();
-    models.points.drop(tx, what);
+    dropPoints(tx);
   });
 }
 
@@ -157,13 +207,11 @@ function refuseFields(condition: Expression | undefined, measurement: Measuremen
   throw seriesError("INVALID_ARGUMENT", message);
 }
 
-function dropMeasurement(
+function removeMeasurement(
   tx: Transaction,
-  { measurement, database }: MeasurementInDatabase,
-  { catalog, index, points }: SeriesModels,
+  measurement: Measurement,
+  { catalog, index }: SeriesModels,
 ): void {
-  const seriesIds = index.seriesOf(tx, measurement.id);
-  points.drop(tx, { seriesIds, policyIds: database.policies.map(({ id }) => id) });
   index.removeMeasurement(tx, measurement.id);
   catalog.removeMeasurement(tx, measurement);
 }

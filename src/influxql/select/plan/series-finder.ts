@@ -3,10 +3,15 @@
  * posting lists. The result is exact for conditions on tags, and a superset if fields are involved.
  */
 import { compareKeys } from "../../../base/key.ts";
-import { intersectIds, subtractIds, unionIds } from "../../../models/series/index/series-ids.ts";
+import {
+  intersectIdsInSteps,
+  subtractIdsInSteps,
+} from "../../../models/series/index/series-id-steps.ts";
+import { SeriesIdUnion, unionIdsInSteps } from "../../../models/series/index/series-id-union.ts";
+import { seriesWithMatchingValue } from "../../../models/series/index/tag-entries.ts";
 import type { BinaryExpression, Expression } from "../../ast.ts";
 import type { MeasurementInfo, SelectDataSource } from "../../select-data-source.ts";
-import { runWithoutPausing, STEP_VALUES } from "./pacer.ts";
+import { runWithoutPausing } from "./pacer.ts";
 import type { PausableWork } from "./pacer.ts";
 import { isTagReference, tagValueMatches } from "./predicate.ts";
 
@@ -15,9 +20,6 @@ export interface FindSeriesOptions {
   readonly info: MeasurementInfo;
   readonly isField: (name: string) => boolean;
 }
-
-/** The number of tag values processed between two chances to yield to the event loop. */
-const VALUES_PER_STEP = 256;
 
 /** Returns the ids of the candidate series in ascending order. */
 export function findCandidateSeries(
@@ -35,7 +37,7 @@ export function* findCandidateSeriesPausable(
   condition: Expression | undefined,
   options: FindSeriesOptions,
 ): PausableWork<Uint32Array> {
-  return (yield* candidatesOf(condition, options)) ?? options.data.allSeries(options.info);
+  return (yield* candidatesOf(condition, options)) ?? (yield* options.data.allSeries(options.info));
 }
 
 /** Returns the series for which the condition can be true, or undefined for all series. */
@@ -53,23 +55,22 @@ function* candidatesOf(
       if (isNegated || operand.kind !== "reference" || !isTagReference(operand, options.isField)) {
         return undefined;
       }
-      let all = noIds;
+      const union = new SeriesIdUnion();
       for (const right of items) {
         const set = yield* candidatesOf(
           { kind: "binary", operator: "=", left: operand, right },
           options,
         );
-        all = all && set ? unite(all, set) : undefined;
+        if (set === undefined) return undefined;
+        union.add(set);
         yield;
       }
-      return all;
+      return yield* union.finish();
     }
     default:
       return undefined;
   }
 }
-
-const noIds: Uint32Array | undefined = new Uint32Array(0);
 
 function* candidatesOfBinary(
   condition: BinaryExpression,
@@ -81,8 +82,8 @@ function* candidatesOfBinary(
     yield;
     const two = yield* candidatesOf(right, options);
     yield;
-    if (operator === "OR") return one && two ? unite(one, two) : undefined;
-    return one && two ? intersectIds(one, two) : (one ?? two);
+    if (operator === "OR") return one && two ? yield* unionIdsInSteps([one, two]) : undefined;
+    return one && two ? yield* intersectIdsInSteps(one, two) : (one ?? two);
   }
   const name = left.kind === "parens" ? left.inner : left;
   if (name.kind !== "reference" || !isTagReference(name, options.isField)) return undefined;
@@ -99,35 +100,14 @@ function* candidatesOfTag(
   if (right.kind !== "string" && right.kind !== "regex") return undefined;
   const takesEmpty = tagValueMatches(operator, "", right);
   if (operator === "=" && right.kind === "string" && !takesEmpty) {
-    return data.seriesWithTag(info, key, right.value);
+    return yield* data.seriesWithTag(info, key, right.value);
   }
   // Series without the tag are found by removing those that have it with another value.
-  const parts: Uint32Array[] = [];
-  let seen = 0;
-  for (const { value, series } of data.tagValues(info, key)) {
-    const part = tagValueMatches(operator, value, right) === takesEmpty ? undefined : series();
-    if (part !== undefined) parts.push(part);
-    if (++seen % VALUES_PER_STEP === 0 || (part?.length ?? 0) > STEP_VALUES) yield;
-  }
-  const ids = unionIds(parts);
+  const differs = (value: string) => tagValueMatches(operator, value, right) !== takesEmpty;
+  const ids = yield* seriesWithMatchingValue(data.tagValues(info, key), differs);
   if (!takesEmpty) return ids;
   yield;
-  const all = data.allSeries(info);
-  yield;
-  return subtractIds(all, ids);
-}
-
-function unite(a: Uint32Array, b: Uint32Array): Uint32Array {
-  const result = new Uint32Array(a.length + b.length);
-  let count = 0;
-  for (let i = 0, j = 0; i < a.length || j < b.length;) {
-    const x = a[i] ?? Infinity;
-    const y = b[j] ?? Infinity;
-    result[count++] = Math.min(x, y);
-    if (x <= y) i++;
-    if (y <= x) j++;
-  }
-  return result.subarray(0, count);
+  return yield* subtractIdsInSteps(yield* data.allSeries(info), ids);
 }
 
 /** Compares the tags of two series of one measurement in series key order. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../../../base/steps.ts";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { Store } from "../../../store/store.ts";
 
@@ -19,5 +20,6 @@ test("DROP DATABASE deletes few ranges, and keeps the measurements between them"
   assert.ok(deleteRange.mock.callCount() < 30);
   for (const model of [models.catalog, models.index]) model.rebuild(shard.tip);
   assert.equal(await ask("SELECT * FROM /.*/"), kept);
-  for (const { id } of dropped) assert.equal(models.index.seriesOf(shard.tip, id).length, 0);
+  for (const { id } of dropped)
+    assert.equal(finishSteps(models.index.seriesOf(shard.tip, id)).length, 0);
 });

@@ -72,10 +72,8 @@ export class IndexDraft implements IngestIndex, SeriesIndexObserver {
       if (this.newSeriesCount(measurementId) === 0) continue;
       for (const name of this.#own.tagKeys(this.#scratch, measurementId)) {
         const key = toBinaryString(name);
-        const values = this.#own.valuesOf(this.#scratch, measurementId, name);
         let count = 0;
-        while (values.next()) {
-          const { value } = values;
+        for (const value of this.#own.valuesOfStored(this.#scratch, measurementId, key)) {
           count += this.#index.hasTagValue(this.#tip, measurementId, { key, value }) ? 0 : 1;
           if (meter.add(VALUE_LOOKUP_BYTES)) yield;
         }

@@ -165,8 +165,7 @@ export class CardinalityLimiter {
     if (count === undefined) {
       count = 0;
       // Count the tag's values, but stop at the limit.
-      const tag = this.#index.tagName(measurementId, key);
-      for (const _ of this.#index.tagValues(view, measurementId, tag)) {
+      for (const _ of this.#index.valuesOfStored(view, measurementId, key)) {
         if (++count >= this.#max.valuesPerTag) break;
       }
       this.#values.set(name, count);

@@ -3,7 +3,7 @@
  * bytes per slot, at most two thirds full), so it allocates no object per series.
  */
 
-import { sortAndDeduplicateIds } from "./series-ids.ts";
+import { sortAndDeduplicateIds } from "./series-id-union.ts";
 
 /** The row number of a series that has no row. */
 export const NO_ROW = -1;

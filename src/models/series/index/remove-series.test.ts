@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { SeriesIndex } from "./series-index.ts";
 
@@ -30,6 +32,6 @@ test("removeSeriesRows removes sparse and dense sets of ids, each only once", as
   assert.deepEqual(removed, [3, 900, 4, 0]);
   const ids = Array.from(index.tagsOfAll(shard.tip, measurement), ([tag]) => Number(tag?.[1]));
   assert.deepEqual(ids, [...left]);
-  assert.deepEqual([...index.seriesOf(shard.tip, measurement)], [...left]);
-  assert.equal([...index.tagValues(shard.tip, measurement, "id")].length, left.size);
+  assert.deepEqual([...finishSteps(index.seriesOf(shard.tip, measurement))], [...left]);
+  assert.equal(groupTagEntries(index.tagValues(shard.tip, measurement, "id")).length, left.size);
 });

@@ -1,11 +1,15 @@
 /**
  * Operations on sets of series ids, which are ascending Uint32Arrays without duplicates. The
- * functions do not modify their arguments unless noted.
+ * functions do not modify their arguments unless noted. Each takes one step; series-id-steps.ts and
+ * series-id-union.ts handle sets that grow with the stored data.
  */
 
 export type SeriesIds = Uint32Array;
 
 export const emptySeriesIds: SeriesIds = new Uint32Array(0);
+
+/** The number of ids that a simple loop handles between two chances to pause. */
+export const IDS_PER_STEP = 16_384;
 
 /** If one set is this many times smaller than the other, binary search replaces a linear merge. */
 const SPARSE = 16;
@@ -28,6 +32,11 @@ export function toSortedSeriesIds(ids: Iterable<number>): SeriesIds {
     if ((all[i] as number) < (all[i - 1] as number)) return all.slice().sort();
   }
   return all;
+}
+
+/** Divides a set into consecutive parts without copying it. An empty set has no parts. */
+export function* splitIds(ids: SeriesIds, partSize = IDS_PER_STEP): Iterable<SeriesIds> {
+  for (let at = 0; at < ids.length; at += partSize) yield ids.subarray(at, at + partSize);
 }
 
 export function hasId(ids: SeriesIds, id: number): boolean {
@@ -67,60 +76,16 @@ export function subtractIds(a: SeriesIds, b: SeriesIds): SeriesIds {
   return rest.slice(0, count);
 }
 
-/** The minimum number of ids for sorting with a bitmap, provided that they are dense enough. */
-const BITS_FROM = 4096;
-/** The maximum average gap between ids for sorting with a bitmap. */
-const SPARSE_MAX = 256;
-
-/** Sorts and deduplicates ids, using a bitmap if they are dense enough. */
-function sortWithBitmap(ids: SeriesIds): SeriesIds {
-  let min = Number.POSITIVE_INFINITY;
-  let max = 0;
-  for (let i = 0; i < ids.length; i++) {
-    min = Math.min(min, ids[i] as number);
-    max = Math.max(max, ids[i] as number);
-  }
-  if (max - min > ids.length * SPARSE_MAX) {
-    ids.sort();
-    return ids.filter((id, index) => index === 0 || id !== ids[index - 1]);
-  }
-  const bits = new Uint32Array(((max - min) >>> 5) + 1);
-  for (let i = 0; i < ids.length; i++) {
-    const bit = (ids[i] as number) - min;
-    bits[bit >>> 5] = (bits[bit >>> 5] as number) | (1 << (bit & 31));
-  }
+/** Returns the ids that are in either set. */
+export function mergeIds(a: SeriesIds, b: SeriesIds): SeriesIds {
+  const all = new Uint32Array(a.length + b.length);
   let count = 0;
-  for (let word = 0; word < bits.length; word++) {
-    for (let rest = bits[word] as number; rest !== 0; rest &= rest - 1) {
-      ids[count++] = min + word * 32 + 31 - Math.clz32(rest & -rest);
-    }
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
+    const x = a[i] ?? Infinity;
+    const y = b[j] ?? Infinity;
+    all[count++] = Math.min(x, y);
+    if (x <= y) i++;
+    if (y <= x) j++;
   }
-  return ids.slice(0, count);
-}
-
-/** Returns the ids that are in any of the sets. */
-export function unionIds(sets: readonly SeriesIds[]): SeriesIds {
-  if (sets.length === 0) return emptySeriesIds;
-  if (sets.length === 1) return (sets[0] as SeriesIds).slice();
-  let length = 0;
-  for (const set of sets) length += set.length;
-  const all = new Uint32Array(length);
-  let end = 0;
-  let isAscending = true;
-  for (const set of sets) {
-    if (end > 0 && set.length > 0 && (set[0] as number) <= (all[end - 1] as number)) {
-      isAscending = false;
-    }
-    all.set(set, end);
-    end += set.length;
-  }
-  if (isAscending) return all;
-  return sortAndDeduplicateIds(all);
-}
-
-/** Sorts and deduplicates ids. The argument may be overwritten. */
-export function sortAndDeduplicateIds(ids: SeriesIds): SeriesIds {
-  if (ids.length >= BITS_FROM) return sortWithBitmap(ids);
-  ids.sort();
-  return ids.filter((id, index) => index === 0 || id !== ids[index - 1]);
+  return count === all.length ? all : all.subarray(0, count);
 }

@@ -4,6 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import fc from "fast-check";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
@@ -121,7 +123,12 @@ class Pair {
     for (const measurementId of measurements) {
       const series = [...model].filter(([, each]) => each.measurementId === measurementId);
       const ids = series.map(([id]) => id).toSorted((a, b) => a - b);
-      assert.deepEqual([...index.seriesOf(view, measurementId)], ids);
+      assert.deepEqual([...finishSteps(index.seriesOf(view, measurementId))], ids);
+      const middle = (ids[ids.length >> 1] ?? 0) - (ids.length % 2);
+      assert.deepEqual(
+        [...index.seriesAfter(view, measurementId, Math.max(middle, 0))],
+        ids.filter((id) => id > middle),
+      );
       const tagsOfAll = Array.from(index.tagsOfAll(view, measurementId), (tags) => [...tags]);
       assert.deepEqual(
         tagsOfAll,
@@ -134,15 +141,13 @@ class Pair {
       const there = keys.filter((key) => (byKey.get(key)?.size ?? 0) > 0);
       assert.deepEqual(index.tagKeys(view, measurementId), there);
       for (const [key, values] of byKey) {
-        const found = Array.from(index.tagValues(view, measurementId, key), (each) => {
-          return [each.value, [...each.series()]];
-        });
+        const found = groupTagEntries(index.tagValues(view, measurementId, key));
         assert.deepEqual(
           found,
           [...values].toSorted(([a], [b]) => (a < b ? -1 : 1)),
         );
         const value = `${measurementId}`;
-        const withTag = index.seriesWithTag(view, measurementId, { key, value });
+        const withTag = finishSteps(index.seriesWithTag(view, measurementId, { key, value }));
         assert.deepEqual([...withTag], values.get(value) ?? []);
       }
     }

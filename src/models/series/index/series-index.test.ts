@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runCountingSteps } from "../../../../test/support/count-steps.ts";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { openTestShard, formatRows, nextTick } from "../../../../test/support/test-shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { IDS_PER_STEP } from "./series-ids.ts";
+import { seriesWithMatchingValue } from "./tag-entries.ts";
 import { SeriesIndex } from "./series-index.ts";
 import type { BackgroundWorkStep } from "./series-index.ts";
 import type { Tag } from "./series-tags.ts";
@@ -53,15 +58,14 @@ test("SeriesIndex finds series by tags, ids by tag, keys and values in order", a
   assert.equal(typeof index.lookUp(tip, measurement, tagsOf({ host: "b" })), "object");
   assert.equal(typeof index.lookUp(tip, 8, tagsOf({ region: "eu", host: "b" })), "object");
   const eu = { key: "region", value: "eu" };
-  assert.deepEqual([...index.seriesWithTag(tip, measurement, eu)], [a, b]);
-  const withHost = [...index.setsWithKey(tip, measurement, "host")].flatMap((ids) => [...ids]);
+  assert.deepEqual([...finishSteps(index.seriesWithTag(tip, measurement, eu))], [a, b]);
+  const hosts = groupTagEntries(index.tagValues(tip, measurement, "host"));
+  const withHost = hosts.flatMap(([, ids]) => ids);
   assert.deepEqual(withHost, [a, b, c]);
-  assert.deepEqual([...index.seriesOf(tip, measurement)], [a, b, c]);
+  assert.deepEqual([...finishSteps(index.seriesOf(tip, measurement))], [a, b, c]);
   assert.equal(index.seriesCount(measurement), 3);
   assert.deepEqual(index.tagKeys(tip, measurement), ["host", "region", "région"]);
-  const values = Array.from(index.tagValues(tip, measurement, "host"), ({ value, series }) => {
-    return [value, ...series()];
-  });
+  const values = hosts.map(([value, ids]) => [value, ...ids]);
   assert.deepEqual(values, [
     ["a", a],
     ["b", b],
@@ -79,7 +83,7 @@ test("SeriesIndex merges series that are created one at a time into few rows", a
   const { index, shard, add } = await openIndex();
   const ids = Array.from({ length: 1000 }, (_, i) => add({ region: "eu", host: `h${i}` })[0]);
   await nextTick();
-  assert.deepEqual([...index.seriesOf(shard.tip, measurement)], ids);
+  assert.deepEqual([...finishSteps(index.seriesOf(shard.tip, measurement))], ids);
   const rows = [...shard.tip.range("Si\x03", "Si\x04")];
   assert.ok(rows.length < 60, `${rows.length} rows`);
 });
@@ -118,10 +122,12 @@ test("SeriesIndex keeps tags of any length", async () => {
   const ids = add({ [key]: `${long}1` }, { [key]: `${long}2` }, { k: "\0".repeat(900) });
   const { tip } = shard;
   assert.deepEqual(index.tagKeys(tip, measurement), ["k", `${long}k`]);
-  const values = [...index.tagValues(tip, measurement, `${long}k`)].map(({ value }) => value);
+  const values = groupTagEntries(index.tagValues(tip, measurement, `${long}k`)).map(
+    ([value]) => value,
+  );
   assert.deepEqual(values.toSorted(), [`${long}1`, `${long}2`]);
   const tag = { key: `${long}k`, value: `${long}2` };
-  assert.deepEqual([...index.seriesWithTag(tip, measurement, tag)], [ids[1]]);
+  assert.deepEqual([...finishSteps(index.seriesWithTag(tip, measurement, tag))], [ids[1]]);
   assert.equal([...index.tagValues(tip, measurement, "k")][0]?.value, "\0".repeat(900));
 });
 
@@ -132,10 +138,10 @@ test("SeriesIndex.removeSeries and removeMeasurement leave nothing behind", asyn
   const removed = shard.run((tx) => index.removeSeries(tx, measurement, gone));
   assert.equal(removed, 2);
   assert.equal(index.seriesCount(measurement), 1);
-  assert.deepEqual([...index.seriesOf(shard.tip, measurement)], [ids[1]]);
-  const values = [...index.tagValues(shard.tip, measurement, "r")];
+  assert.deepEqual([...finishSteps(index.seriesOf(shard.tip, measurement))], [ids[1]]);
+  const values = groupTagEntries(index.tagValues(shard.tip, measurement, "r"));
   assert.deepEqual(
-    values.map(({ value }) => value),
+    values.map(([value]) => value),
     ["x"],
   );
   assert.equal(
@@ -144,7 +150,7 @@ test("SeriesIndex.removeSeries and removeMeasurement leave nothing behind", asyn
   );
   add({ host: "d", r: "x" });
   const r = { key: "r", value: "x" };
-  assert.deepEqual([...index.seriesWithTag(shard.tip, measurement, r)], [ids[1], 4]);
+  assert.deepEqual([...finishSteps(index.seriesWithTag(shard.tip, measurement, r))], [ids[1], 4]);
   shard.run((tx) => index.removeMeasurement(tx, measurement));
   // Only counters remain, and hashes that a later merge removes.
   const kinds = Array.from(shard.tip.range("Si", "Sj"), ([key]) => key.charCodeAt(2));
@@ -174,18 +180,47 @@ test("SeriesIndex rolls back an undone operation, and reloads from its rows", as
   );
 });
 
-test("SeriesIndex.tagValues returns a value with many series once", async () => {
+test("SeriesIndex lists a value with many series once", async () => {
   const { index, shard } = await openIndex();
   shard.run((tx) => {
     for (let i = 0; i < 40_000; i++) create(index, tx, { r: "x", i: `${i}` });
     create(index, tx, { r: "y" });
     index.flush(tx);
   });
-  const values = Array.from(index.tagValues(shard.tip, measurement, "r"), ({ value, series }) => {
-    return [value, series().length];
-  });
+  assert.deepEqual([...index.valuesOfStored(shard.tip, measurement, "r")], ["x", "y"]);
+  const entries = index.tagValues(shard.tip, measurement, "r");
+  const values = groupTagEntries(entries).map(([value, ids]) => [value, ids.length]);
   assert.deepEqual(values, [
     ["x", 40_000],
     ["y", 1],
   ]);
+});
+
+test("SeriesIndex reads many ids in steps, and pauses among deleted values", async () => {
+  const { index, shard } = await openIndex();
+  const count = 3 * IDS_PER_STEP;
+  shard.run((tx) => {
+    for (let i = 0; i < count; i++) create(index, tx, { r: "x", i: `${i}` });
+    index.flush(tx);
+  });
+  const { tip } = shard;
+  for (const read of [
+    index.seriesOf(tip, measurement),
+    index.seriesWithTag(tip, measurement, { key: "r", value: "x" }),
+    seriesWithMatchingValue(index.tagValues(tip, measurement, "r"), () => true),
+  ]) {
+    const { result, steps } = runCountingSteps(read);
+    assert.equal(result.length, count);
+    assert.ok(steps > 3);
+  }
+  const one = index.seriesWithTag(tip, measurement, { key: "i", value: "7" });
+  assert.deepEqual(runCountingSteps(one), { result: Uint32Array.of(8), steps: 1 });
+
+  const gone = Uint32Array.from({ length: count - 1 }, (_, i) => i + 1);
+  shard.run((tx) => index.removeSeries(tx, measurement, gone));
+  const left = runCountingSteps(
+    seriesWithMatchingValue(index.tagValues(tip, measurement, "i"), () => true),
+  );
+  assert.deepEqual([...left.result], [count]);
+  assert.ok(left.steps >= count / 256);
 });

@@ -10,10 +10,12 @@
  *   series-tombstones.ts    ids of deleted series that are still in segments
  *
  * Read methods take a view: a snapshot, the tip (the newest state) or a transaction. Names are
- * ordinary strings unless noted, and ids are returned as ascending arrays (series-ids.ts).
+ * ordinary strings unless noted, and ids are returned as ascending arrays (series-ids.ts). A
+ * caller may pause between the steps of a read only if the view is a snapshot.
  */
 import { assert, must } from "../../../base/assert.ts";
 import { readKeyU32 } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -23,6 +25,7 @@ import {
   putSeriesCounts,
   readSeriesCounts,
   readSeriesTombstones,
+  readSeriesTombstonesInSteps,
 } from "./series-tombstones.ts";
 import type { LiveAndDeletedSeriesCounts } from "./series-tombstones.ts";
 import { SeriesHashIndex } from "./hash-index.ts";
@@ -34,7 +37,8 @@ import {
   prefixUpperBound,
   tagSegmentsPrefix,
 } from "./index-rows.ts";
-import { TagValueCursor } from "./tag-value-cursor.ts";
+import { distinctTagValues, readTagEntries } from "./tag-entries.ts";
+import type { TagEntries, TagEntrySource } from "./tag-entries.ts";
 import type { SeriesToCreate } from "./new-series.ts";
 import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
@@ -43,7 +47,9 @@ import { shiftSegmentInKey } from "./renumber-rows.ts";
 import { TagRenameMap } from "./tag-rename-map.ts";
 import { seriesError } from "../catalog/series-error.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { subtractIds, unionIds } from "./series-ids.ts";
+import { subtractIds } from "./series-ids.ts";
+import { subtractIdsInSteps } from "./series-id-steps.ts";
+import { unionIdsInSteps } from "./series-id-union.ts";
 import type { Tag } from "./series-tags.ts";
 import {
   toBinaryString,
@@ -55,13 +61,6 @@ import {
 import { StoredTagReader } from "./stored-tags.ts";
 import { TagSegmentMerger } from "./tag-segment-merger.ts";
 import { seriesIdsWithTagValue, readTagSegments, listIndexedTagKeys } from "./tag-segment.ts";
-
-/** A value of a tag, and the series that have it. */
-export interface TagValueWithSeries {
-  readonly value: string;
-  /** Returns the series ids. It must be called before the iterator advances. */
-  readonly series: () => SeriesIds;
-}
 
 /** The key and value of a tag. */
 export interface TagKeyValue {
@@ -164,8 +163,16 @@ export class SeriesIndex implements DerivedState {
   }
 
   /** Returns the ids of all series of a measurement. */
-  seriesOf(view: ReadView, measurementId: number): SeriesIds {
+  seriesOf(view: ReadView, measurementId: number): Steps<SeriesIds> {
     return this.#idsOf(view, measurementId, { key: "", value: "" });
+  }
+
+  /**
+   * Returns the series of a measurement whose ids are greater than `seriesId`. Ids only grow, so
+   * this completes the result of seriesOf() for an earlier, durable view.
+   */
+  seriesAfter(view: ReadView, measurementId: number, seriesId: number): SeriesIds {
+    return this.#stored.idsAfter(view, measurementId, seriesId);
   }
 
   /** Returns the number of series of a measurement without reading any rows. */
@@ -174,9 +181,13 @@ export class SeriesIndex implements DerivedState {
   }
 
   /** Returns the ids of the series that have the given tag value. */
-  seriesWithTag(view: ReadView, measurementId: number, { key, value }: TagKeyValue): SeriesIds {
-    const names = { key: this.#storedName(measurementId, key), value: toBinaryString(value) };
-    return this.#idsOf(view, measurementId, names);
+  seriesWithTag(view: ReadView, measurementId: number, tag: TagKeyValue): Steps<SeriesIds> {
+    return this.#idsOf(view, measurementId, this.storedTag(measurementId, tag));
+  }
+
+  /** Converts a tag's key and value to the form that hasTagValue() takes. */
+  storedTag(measurementId: number, { key, value }: TagKeyValue): TagKeyValue {
+    return { key: this.#storedName(measurementId, key), value: toBinaryString(value) };
   }
 
   /** Returns the stored name of a tag, as a binary string. */
@@ -201,11 +212,6 @@ export class SeriesIndex implements DerivedState {
     return false;
   }
 
-  /** Yields the ids of the series that have a tag, as one set per value. */
-  *setsWithKey(view: ReadView, measurementId: number, key: string): Iterable<SeriesIds> {
-    for (const { series } of this.tagValues(view, measurementId, key)) yield series();
-  }
-
   /** Returns the tag keys of a measurement in byte order. */
   tagKeys(view: ReadView, measurementId: number): string[] {
     const keys: Tag[] = [];
@@ -228,29 +234,34 @@ export class SeriesIndex implements DerivedState {
       const tags = this.#stored.get(view, measurementId, seriesId);
       if (tags?.some(([key]) => key === stored) === true) return true;
     }
-    const values = this.valuesOfStored(view, measurementId, stored);
-    if (!values.next()) return false;
-    if (this.#sampleSeries.size >= SAMPLE_SERIES_MAX) this.#sampleSeries.clear();
-    this.#sampleSeries.set(name, values.firstId);
-    return true;
+    for (const entry of this.#entriesOf(view, measurementId, { stored, decode: String })) {
+      if (entry === undefined) continue;
+      if (this.#sampleSeries.size >= SAMPLE_SERIES_MAX) this.#sampleSeries.clear();
+      this.#sampleSeries.set(name, entry.series()[0] as number);
+      return true;
+    }
+    return false;
   }
 
-  /** Returns a cursor over the values of a tag, as binary strings in byte order. */
-  valuesOf(view: ReadView, measurementId: number, key: string): TagValueCursor {
-    return this.valuesOfStored(view, measurementId, this.#storedName(measurementId, key));
+  /** Yields each value of a tag once, in byte order. Both name and values are as stored. */
+  valuesOfStored(view: ReadView, measurementId: number, stored: string): Iterable<string> {
+    return distinctTagValues(this.#entriesOf(view, measurementId, { stored, decode: String }));
   }
 
-  /** Works like valuesOf(), for the stored name of a tag. */
-  valuesOfStored(view: ReadView, measurementId: number, stored: string): TagValueCursor {
+  /** Yields the values of a tag with their series. */
+  tagValues(view: ReadView, measurementId: number, key: string): TagEntries {
+    const stored = this.#storedName(measurementId, key);
+    return this.#entriesOf(view, measurementId, { stored, decode: fromBinaryString });
+  }
+
+  *#entriesOf(
+    view: ReadView,
+    measurementId: number,
+    { stored, decode }: Pick<TagEntrySource, "decode"> & { readonly stored: string },
+  ): TagEntries {
+    const deletedIds = (yield* readSeriesTombstonesInSteps(view, measurementId)).ids;
     const segments = readTagSegments(view, tagSegmentsPrefix(measurementId, stored));
-    return new TagValueCursor(view, segments, readSeriesTombstones(view, measurementId).ids);
-  }
-
-  /** Yields the values of a tag as ordinary strings, in byte order. */
-  *tagValues(view: ReadView, measurementId: number, key: string): Iterable<TagValueWithSeries> {
-    const values = this.valuesOf(view, measurementId, key);
-    const series = (): SeriesIds => values.ids;
-    while (values.next()) yield { value: fromBinaryString(values.value), series };
+    yield* readTagEntries(view, { segments, deletedIds, decode });
   }
 
   /**
@@ -435,13 +446,12 @@ export class SeriesIndex implements DerivedState {
     this.#renamed.rebuild(view);
   }
 
-  #idsOf(view: ReadView, measurementId: number, { key, value }: TagKeyValue): SeriesIds {
-    const sets = seriesIdsWithTagValue(
-      view,
-      readTagSegments(view, tagSegmentsPrefix(measurementId, key)),
-      value,
-    );
-    return subtractIds(unionIds([...sets]), readSeriesTombstones(view, measurementId).ids);
+  *#idsOf(view: ReadView, measurementId: number, { key, value }: TagKeyValue): Steps<SeriesIds> {
+    const segments = readTagSegments(view, tagSegmentsPrefix(measurementId, key));
+    const ids = yield* unionIdsInSteps(seriesIdsWithTagValue(view, segments, value));
+    if (ids.length === 0) return ids;
+    const deleted = yield* readSeriesTombstonesInSteps(view, measurementId);
+    return yield* subtractIdsInSteps(ids, deleted.ids);
   }
 
   #countsOf(measurementId: number): LiveAndDeletedSeriesCounts {

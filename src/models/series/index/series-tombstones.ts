@@ -5,12 +5,15 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32 } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { IndexByteReader, IndexByteWriter } from "../columns/index-bytes.ts";
 import { seriesCountKey, measurementTombstonesPrefix, prefixUpperBound } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { emptySeriesIds, unionIds } from "./series-ids.ts";
+import { emptySeriesIds } from "./series-ids.ts";
+import { unionIdsInSteps } from "./series-id-union.ts";
 
 /** The numbers of live series (`count`) and tombstones (`gone`) of a measurement. */
 export interface LiveAndDeletedSeriesCounts {
@@ -57,16 +60,27 @@ export interface SeriesTombstones {
 }
 
 export function readSeriesTombstones(view: ReadView, measurementId: number): SeriesTombstones {
+  return finishSteps(readSeriesTombstonesInSteps(view, measurementId));
+}
+
+export function* readSeriesTombstonesInSteps(
+  view: ReadView,
+  measurementId: number,
+): Steps<SeriesTombstones> {
   if (readSeriesCounts(view.get(seriesCountKey(measurementId))).gone === 0)
     return { ids: emptySeriesIds, keys: [] };
   const prefix = measurementTombstonesPrefix(measurementId);
-  const sets: SeriesIds[] = [];
   const keys: Key[] = [];
-  for (const [key, bytes] of view.range(prefix, prefixUpperBound(prefix))) {
+  const rows = view.range(prefix, prefixUpperBound(prefix));
+  return { ids: yield* unionIdsInSteps(decodeRows(rows, keys)), keys };
+}
+
+/** Yields the ids of each row, and appends its key to `keys`. */
+function* decodeRows(rows: Iterable<Row>, keys: Key[]): Iterable<SeriesIds> {
+  for (const [key, bytes] of rows) {
     keys.push(key);
-    sets.push(decodeIds(bytes));
+    yield decodeIds(bytes);
   }
-  return { ids: unionIds(sets), keys };
 }
 
 function decodeIds(bytes: Uint8Array): SeriesIds {

@@ -5,6 +5,7 @@
 import { readKeyU32 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { tagBlockKey } from "./index-rows.ts";
+import type { SeriesIds } from "./series-ids.ts";
 import type { Tag } from "./series-tags.ts";
 import { TagBlockReader } from "./tag-block.ts";
 
@@ -46,6 +47,20 @@ export class StoredTagReader {
       const block = new TagBlockReader(firstSeriesIdFromBlockKey(key), bytes);
       while (block.next()) yield block.tags;
     }
+  }
+
+  /** Returns the ids of the measurement's series that are greater than `seriesId`. */
+  idsAfter(view: ReadView, measurementId: number, seriesId: number): SeriesIds {
+    const ids: number[] = [];
+    const collect = (block: TagBlockReader | undefined): void => {
+      while (block?.next() === true) if (block.id > seriesId) ids.push(block.id);
+    };
+    collect(blockWith(view, measurementId, seriesId));
+    const start = tagBlockKey(measurementId, seriesId + 1);
+    for (const [key, bytes] of view.range(start, tagBlockKey(measurementId + 1, 0))) {
+      collect(new TagBlockReader(firstSeriesIdFromBlockKey(key), bytes));
+    }
+    return new Uint32Array(ids);
   }
 
   /** Discards the cached position. It must be called when rows change. */

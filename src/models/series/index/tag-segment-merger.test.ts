@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { tagSegmentsPrefix } from "./index-rows.ts";
-import { TagValueCursor } from "./tag-value-cursor.ts";
+import { readTagEntries } from "./tag-entries.ts";
 import { emptySeriesIds } from "./series-ids.ts";
 import { TagSegmentMerger } from "./tag-segment-merger.ts";
 import { readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
@@ -27,10 +28,9 @@ function addRun(shard: Shard, merger: TagSegmentMerger, first: number, count = 3
 }
 
 function idsOf(shard: Shard): number[] {
-  const merged = new TagValueCursor(shard.tip, readTagSegments(shard.tip, prefix), emptySeriesIds);
-  const ids: number[] = [];
-  while (merged.next()) ids.push(...merged.ids);
-  return ids;
+  const segments = readTagSegments(shard.tip, prefix);
+  const source = { segments, deletedIds: emptySeriesIds, decode: String };
+  return groupTagEntries(readTagEntries(shard.tip, source)).flatMap(([, ids]) => ids);
 }
 
 test("TagSegmentMerger merges eight segments into one over several operations", async () => {

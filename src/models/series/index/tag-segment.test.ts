@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { tagSegmentsPrefix } from "./index-rows.ts";
-import { TagValueCursor } from "./tag-value-cursor.ts";
+import { readTagEntries } from "./tag-entries.ts";
 import { seriesIdsWithTagValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
 test("a value with too many series for one entry spans several entries and blocks", async () => {
@@ -23,10 +24,9 @@ test("a value with too many series for one entry spans several entries and block
     );
   });
   assert.deepEqual(counts, [1, 49_999, 1]);
-  const merged = new TagValueCursor(shard.tip, segments, Uint32Array.of(1, 10));
-  assert.ok(merged.next());
-  assert.equal(merged.value, "b");
-  assert.deepEqual(merged.ids.subarray(0, 2), Uint32Array.of(15, 20));
-  assert.ok(merged.next());
-  assert.ok(!merged.next());
+  const source = { segments, deletedIds: Uint32Array.of(1, 10), decode: String };
+  const merged = groupTagEntries(readTagEntries(shard.tip, source));
+  assert.equal(merged.length, 2);
+  assert.equal(merged[0]?.[0], "b");
+  assert.deepEqual(merged[0]?.[1].slice(0, 2), [15, 20]);
 });

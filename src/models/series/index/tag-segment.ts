@@ -279,9 +279,7 @@ export function* seriesIdsWithTagValue(
     const cursor = new TagSegmentCursor(segment);
     if (!cursor.seek(view, value)) continue;
     do {
-      const ids = new Uint32Array(cursor.entry.count);
-      cursor.entry.copyIds(ids, 0);
-      yield ids;
+      yield cursor.entry.readIds();
     } while (cursor.next(view) && cursor.entry.compare(value) === 0);
   }
 }

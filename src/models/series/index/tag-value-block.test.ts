@@ -25,7 +25,7 @@ test("TagValueBlockReader reads back values and ids, and compares in string orde
         const read = new Uint32Array(block.count + 1);
         block.copyIds(read, 1);
         assert.deepEqual(read.subarray(1), its);
-        assert.equal(block.firstId, its[0]);
+        assert.deepEqual(block.readIds(), its);
       }
       assert.ok(!block.next());
     }),

@@ -93,12 +93,6 @@ export class TagValueBlockReader {
     return this.#count;
   }
 
-  /** The smallest series id in the current entry. */
-  get firstId(): number {
-    if (this.#count === 1) return this.#firstId;
-    return new IndexByteReader(this.#reader.bytes, this.#idsAt).leb();
-  }
-
   /** Advances to the next entry. Returns false at the end. */
   next(): boolean {
     const reader = this.#reader;
@@ -133,6 +127,12 @@ export class TagValueBlockReader {
       if (difference !== 0) return difference;
     }
     return this.#length - other.length;
+  }
+
+  readIds(): SeriesIds {
+    const ids = new Uint32Array(this.#count);
+    this.copyIds(ids, 0);
+    return ids;
   }
 
   /**

@@ -57,9 +57,10 @@ export class TagValueCache {
   }
 
   #load(view: ReadView, { measurementId, key }: MeasurementTagValue, tag: CachedTag): void {
-    const cursor = this.#index.valuesOfStored(view, measurementId, key);
     tag.values = new Set();
-    while (cursor.next()) if (!this.#keep(tag, cursor.value, LOAD_BYTES_MAX)) return;
+    for (const value of this.#index.valuesOfStored(view, measurementId, key)) {
+      if (!this.#keep(tag, value, LOAD_BYTES_MAX)) return;
+    }
   }
 
   /** Returns false, and drops all values of the tag, if the value does not fit. */

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runCountingSteps } from "../../../../test/support/count-steps.ts";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { DropMarkerRegistry } from "./drop-markers.ts";
+import {
+  decodeDropMarker,
+  DropMarkerRegistry,
+  encodeDropMarker,
+  prepareDroppedSeries,
+} from "./drop-markers.ts";
 import { HeadBuffer } from "./head-buffer.ts";
 import type { HeadBufferTimeWindow } from "./head-buffer.ts";
 
@@ -49,4 +55,17 @@ test("a drop applies only to heads up to its own, also after reloading", async (
   drops.load(shard.tip);
   assert.equal(drops.lastHead, 0);
   await shard.close();
+});
+
+test("prepareDroppedSeries() encodes bounded parts in steps, in the usual format", () => {
+  const ids = Uint32Array.from({ length: 2 ** 18 + 2 }, (_, i) => 1 + i * 200);
+  const { result: parts, steps } = runCountingSteps(prepareDroppedSeries(ids));
+  assert.ok(steps > 16);
+  const markers = parts.map((part) => encodeDropMarker({ head: 1, policyIds: [1], ...part }));
+  assert.deepEqual(
+    markers.map((bytes) => decodeDropMarker(1, bytes).seriesIds),
+    [ids.subarray(0, -2), ids.subarray(-2)],
+  );
+  const small = encodeDropMarker({ head: 1, policyIds: [3], seriesIds: Uint32Array.of(7, 9) });
+  assert.deepEqual([...small], [1, 2, 2, 6, 2, 4, 14, 4]);
 });

@@ -13,8 +13,10 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
 import { dropMarkerKey, dropMarkerPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { readKeyU48 } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { DroppedPointsFilter } from "./sealer.ts";
-import { hasId, emptySeriesIds } from "../index/series-ids.ts";
+import { hasId, emptySeriesIds, IDS_PER_STEP, splitIds } from "../index/series-ids.ts";
 import { corruptPointsError, SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 
 const FORMAT = 1;
@@ -23,6 +25,11 @@ const WINDOW = 1;
 const SERIES = 2;
 const U32_MAX = 0xffffffff;
 const HOUR_MAX = 2 ** 31;
+/**
+ * A part of a drop is decoded and divided among the shards in one step. Smaller parts would slow
+ * down sealing, which looks up each series in every marker.
+ */
+const DROPPED_SERIES_MAX = 256 * 1024;
 
 /** The scope of a drop: whole policies, one of their windows, or some of their series. */
 export interface PointDropScope {
@@ -30,7 +37,11 @@ export interface PointDropScope {
   readonly startHour?: number | undefined;
   /** The dropped series, in ascending order. */
   readonly seriesIds?: Uint32Array | undefined;
+  /** The stored form of `seriesIds`, if prepareDroppedSeries() has computed it in advance. */
+  readonly encodedIds?: Uint8Array | undefined;
 }
+
+export type DroppedSeries = Pick<PointDropScope, "seriesIds" | "encodedIds">;
 
 export interface DropMarker extends PointDropScope {
   readonly number: number;
@@ -60,7 +71,7 @@ export class DropMarkerRegistry implements DroppedPointsFilter {
   put(tx: Transaction, what: Omit<DropMarker, "number">): void {
     const drop = { ...what, number: this.#next++ };
     tx.put(dropMarkerKey(drop.number), encodeDropMarker(drop));
-    tx.onApplied(() => this.#add(drop));
+    tx.onApplied(() => this.#add({ ...drop, encodedIds: undefined }));
     tx.onDurable(() => {
       const known = this.#all.get(drop.number);
       if (known !== undefined) known.isDurable = true;
@@ -126,16 +137,37 @@ export function encodeDropMarker(drop: Omit<DropMarker, "number">): Uint8Array {
   for (const policyId of drop.policyIds) writer.integer(policyId);
   if (drop.seriesIds !== undefined) {
     writer.u8(SERIES);
-    writer.integer(drop.seriesIds.length);
-    let before = 0;
-    for (const id of drop.seriesIds) {
-      writer.integer(id - before);
-      before = id;
-    }
-  } else if (drop.startHour === undefined) writer.u8(POLICIES);
+    const ids = drop.encodedIds ?? finishSteps(encodeIds(drop.seriesIds));
+    return Buffer.concat([writer.written(), ids]);
+  }
+  if (drop.startHour === undefined) writer.u8(POLICIES);
   else {
     writer.u8(WINDOW);
     writer.integer(drop.startHour);
+  }
+  return writer.written();
+}
+
+/**
+ * Divides series into the parts of a drop and encodes them, so that the operation that drops them
+ * only has to copy bytes.
+ */
+export function* prepareDroppedSeries(ids: Uint32Array): Steps<DroppedSeries[]> {
+  const parts: DroppedSeries[] = [];
+  for (const seriesIds of splitIds(ids, DROPPED_SERIES_MAX)) {
+    parts.push({ seriesIds, encodedIds: yield* encodeIds(seriesIds) });
+  }
+  return parts;
+}
+
+function* encodeIds(ids: Uint32Array): Steps<Uint8Array> {
+  const writer = new SeriesByteWriter();
+  writer.integer(ids.length);
+  for (let i = 0, before = 0; i < ids.length; i++) {
+    const id = ids[i] as number;
+    writer.integer(id - before);
+    before = id;
+    if ((i + 1) % IDS_PER_STEP === 0) yield;
   }
   return writer.written();
 }

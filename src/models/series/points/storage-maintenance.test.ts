@@ -28,7 +28,9 @@ test("StorageMaintenance removes the blocks of dropped series, then the drop mar
   await storage.seal();
   await write(2);
   assert.equal(count(pointBlockPrefix), 2);
-  await shard.execute((tx) => storage.dropSeries(tx, { seriesIds: [2], policyIds: [1] }));
+  await shard.execute((tx) =>
+    storage.dropSeries(tx, { seriesIds: Uint32Array.of(2), policyIds: [1] }),
+  );
   await storage.seal();
   assert.equal(count(pointBlockPrefix), 1);
   assert.equal(count(dropMarkerPrefix), 0);

@@ -88,7 +88,7 @@ class Pair {
   }
 
   async dropSeries(seriesId: number): Promise<void> {
-    const what = { seriesIds: [seriesId], policyIds: [policyId] };
+    const what = { seriesIds: Uint32Array.of(seriesId), policyIds: [policyId] };
     await this.parts.shard.execute((tx) => this.storage.dropSeries(tx, what));
     // The dropped series' points may remain visible until the next seal.
     await this.storage.seal();

@@ -33,6 +33,7 @@ import {
 } from "../catalog/rows.ts";
 import type { KeyRange, TimeWindowId } from "../catalog/rows.ts";
 import { toSortedSeriesIds } from "../index/series-ids.ts";
+import type { SeriesIds } from "../index/series-ids.ts";
 import { HOUR_NS_BIGINT, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import { SeriesStorageReadView } from "./view.ts";
 import { hasPointsInOtherWindows, listSeriesIdsWithBlocks } from "./window-series.ts";
@@ -148,8 +149,9 @@ export class SeriesStorage implements DerivedState {
   /**
    * Dispatches to dropSeries(), dropPolicy() or dropWindow(), depending on the scope of the drop.
    */
-  drop(tx: Transaction, { policyIds, startHour, seriesIds }: PointDropScope): void {
-    if (seriesIds !== undefined) return this.dropSeries(tx, { seriesIds, policyIds });
+  drop(tx: Transaction, what: PointDropScope): void {
+    const { policyIds, startHour, seriesIds } = what;
+    if (seriesIds !== undefined) return this.dropSeries(tx, { ...what, seriesIds });
     for (const policyId of policyIds) {
       if (startHour === undefined) this.dropPolicy(tx, policyId);
       else this.dropWindow(tx, { policyId, startHour });
@@ -174,12 +176,8 @@ export class SeriesStorage implements DerivedState {
    * Drops series from the given policies. Queries may still find their points until these are
    * removed in the background. The series must not receive new points before seal() has done so.
    */
-  dropSeries(
-    tx: Transaction,
-    what: { readonly seriesIds: Iterable<number>; readonly policyIds: readonly number[] },
-  ): void {
-    const seriesIds = toSortedSeriesIds(what.seriesIds);
-    if (seriesIds.length > 0) this.#drop(tx, { policyIds: what.policyIds, seriesIds });
+  dropSeries(tx: Transaction, what: PointDropScope & { readonly seriesIds: SeriesIds }): void {
+    if (what.seriesIds.length > 0) this.#drop(tx, what);
   }
 
   /**
@@ -251,7 +249,7 @@ export class SeriesStorage implements DerivedState {
   async deletePoints(what: PointsToDelete): Promise<number> {
     this.#heads.freeze();
     const head = this.#heads.active.sequence - 1;
-    const seriesIds = Uint32Array.from(what.seriesIds).sort();
+    const seriesIds = toSortedSeriesIds(what.seriesIds);
     return await this.#background.runDelete(head, async () => {
       await this.#background.sealFrozen();
       let removed = 0;
@@ -298,8 +296,8 @@ export class SeriesStorage implements DerivedState {
       // Start a new head, so that the drop does not apply to points written from now on.
       this.#heads.freeze();
       const head = this.#heads.active.sequence - 1;
-      const { policyIds, startHour, seriesIds } = what;
-      this.#drops.put(at, { head, policyIds, startHour, seriesIds });
+      const { policyIds, startHour, seriesIds, encodedIds } = what;
+      this.#drops.put(at, { head, policyIds, startHour, seriesIds, encodedIds });
       at.onDurable(() => this.#background.requestSeal());
     });
     this.#background.watch();

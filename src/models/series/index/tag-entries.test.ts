@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
 import fc from "fast-check";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { tagSegmentsPrefix } from "./index-rows.ts";
-import { TagValueCursor } from "./tag-value-cursor.ts";
+import { readTagEntries } from "./tag-entries.ts";
 import { emptySeriesIds } from "./series-ids.ts";
 import { seriesIdsWithTagValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
@@ -41,13 +42,8 @@ test("segments return the series of each value, both separately and merged", asy
       [...seriesIdsWithTagValue(tip, read, each)].flatMap((ids) => [...ids]);
     for (const [each, ids] of expected) assert.deepEqual(idsOf(each), ids);
     assert.deepEqual(idsOf(other), expected.get(other) ?? []);
-    const merged = new TagValueCursor(tip, read, emptySeriesIds);
-    const values: [string, number[]][] = [];
-    while (merged.next()) {
-      const { firstId } = merged;
-      values.push([merged.value, [...merged.ids]]);
-      assert.ok(merged.ids.includes(firstId));
-    }
+    const source = { segments: read, deletedIds: emptySeriesIds, decode: String };
+    const values = groupTagEntries(readTagEntries(tip, source));
     assert.deepEqual(
       values,
       [...expected].toSorted(([a], [b]) => (a < b ? -1 : 1)),
