@@ -119,3 +119,22 @@ test("a write between two batches of DROP SERIES keeps only the series of the fi
   assert.equal(await ask("SHOW SERIES"), keys("m,h=h0", "m,h=h4097"));
   assert.match(await ask("SELECT v FROM m WHERE h = 'h0'"), /"values":\[\[2,2\]\]/);
 });
+
+test("an interrupted DROP SERIES leaves the remaining series complete, and writable", async (t) => {
+  const many = Array.from({ length: 4_098 }, (_, n) => `m,h=h${n} v=1 1`);
+  const { ask, models, write } = await openQueryFixture(many.join("\n"));
+  const kill = async (): Promise<string> => {
+    const [, id] = must((await ask("SHOW QUERIES")).match(/\[(\d+),"DROP/) ?? undefined);
+    return ask(`KILL QUERY ${id}`);
+  };
+  const remove = models.index.removeDraftedSeries.bind(models.index);
+  t.mock.method(models.index, "removeDraftedSeries", (...given: Parameters<typeof remove>) => {
+    void Promise.resolve().then(kill);
+    return remove(...given);
+  });
+  assert.match(await ask("DROP SERIES FROM m WHERE h != 'h4097'"), /error/);
+  await write("m,h=h4096 v=2 2");
+  await models.points.seal();
+  assert.equal(await ask("SHOW SERIES"), keys("m,h=h4096", "m,h=h4097"));
+  assert.match(await ask("SELECT v FROM m WHERE h = 'h4096'"), /"values":\[\[1,1\],\[2,2\]\]/);
+});

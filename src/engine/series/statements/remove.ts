@@ -150,8 +150,8 @@ interface MeasurementInDatabase {
 }
 
 /**
- * Removes series from the index in batches, between which other requests run. The first operation
- * drops the points of all of them, because each drop freezes the head.
+ * Removes series from the index in batches, between which other requests run. Each batch drops
+ * only its own points, because a series must get no new ones after that, even if the statement ends early.
  */
 async function removeSeries(
   { seriesIds, isAll }: MatchingSeries,
@@ -160,10 +160,7 @@ async function removeSeries(
 ): Promise<void> {
   const { catalog, index } = models;
   const policyIds = database.policies.map(({ id }) => id);
-  const parts = await run(prepareDroppedSeries(seriesIds));
-  const dropPoints = (tx: Transaction): void => {
-    for (const part of parts) models.points.drop(tx, { ...part, policyIds });
-  };
+  const parts = isAll ? await run(prepareDroppedSeries(seriesIds)) : [];
   const { length } = seriesIds;
   for (let start = 0; start < length; start += SERIES_PER_OPERATION) {
     if (start > 0) await nextSlice();
@@ -176,14 +173,13 @@ async function removeSeries(
     const removal = shard.execute((tx) => {
       tx.useReserve();
       if (catalog.measurementById(measurement.id) !== measurement) return true;
-      if (start === 0) {
-        dropPoints(tx);
-        const lastId = seriesIds[length - 1] as number;
-        if (isAll && index.seriesAfter(tx, measurement.id, lastId).length === 0) {
-          removeMeasurement(tx, measurement, models);
-          return true;
-        }
+      const lastId = seriesIds[length - 1] as number;
+      if (start === 0 && isAll && index.seriesAfter(tx, measurement.id, lastId).length === 0) {
+        for (const part of parts) models.points.drop(tx, { ...part, policyIds });
+        removeMeasurement(tx, measurement, models);
+        return true;
       }
+      models.points.drop(tx, { seriesIds: ids.slice(), policyIds });
       index.removeDraftedSeries(tx, { measurementId: measurement.id, ids, drafted });
       // Another statement may have removed the series that did not match.
       if (index.seriesCount(measurement.id) === 0) removeMeasurement(tx, measurement, models);
@@ -192,12 +188,6 @@ async function removeSeries(
     const isOver = await removal.finally(() => drafted?.draft.release());
     if (isOver) return;
   }
-  // Drop the points again, because series in later batches may have received new points meanwhile.
-  if (length <= SERIES_PER_OPERATION) return;
-  await shard.execute((tx) => {
-    tx.useReserve();
-    dropPoints(tx);
-  });
 }
 
 /** Rejects a condition on fields with the message of InfluxDB 1.x, which begins with a shard id. */

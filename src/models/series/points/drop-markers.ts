@@ -106,7 +106,11 @@ export class DropMarkerRegistry implements DroppedPointsFilter {
   }
 
   series(head: HeadBuffer, seriesId: number): boolean {
-    return this.#some(head, (drop) => hasId(drop.seriesIds ?? emptySeriesIds, seriesId));
+    return this.#some(head, ({ seriesIds: ids = emptySeriesIds }) => {
+      // A large DROP SERIES leaves hundreds of markers, each with its own range of ids.
+      const isInRange = seriesId >= (ids[0] ?? 0) && seriesId <= (ids[ids.length - 1] ?? 0);
+      return isInRange && hasId(ids, seriesId);
+    });
   }
 
   #some(head: HeadBuffer, test: (drop: KnownDrop) => boolean): boolean {
