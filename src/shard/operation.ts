@@ -122,6 +122,16 @@ export class OperationTransaction implements Transaction {
     return this.#running().byteLength - this.#startBytes;
   }
 
+  /** The maximum of `writtenBytes` for the running operation. */
+  get bytesMax(): number {
+    // A record holds twice the usual limit, including the earlier operations of its batch.
+    const factor = this.#mayFillRecord ? 2 : (this.#observed?.observer.factor ?? 1);
+    return Math.min(
+      Math.floor(this.#bytesMax * factor),
+      Math.max(this.#bytesMax, 2 * this.#bytesMax - this.#startBytes),
+    );
+  }
+
   hasWritten(key: Key): boolean {
     return this.#overlay.lookup(key) !== undefined;
   }
@@ -343,12 +353,7 @@ export class OperationTransaction implements Transaction {
     const arena = this.#running();
     const after = arena.byteLength - this.#startBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     if (after <= this.#bytesMax) return arena;
-    // A record holds twice the usual limit, including the earlier operations of its batch.
-    const factor = this.#mayFillRecord ? 2 : (this.#observed?.observer.factor ?? 1);
-    const bytesMax = Math.min(
-      Math.floor(this.#bytesMax * factor),
-      Math.max(this.#bytesMax, 2 * this.#bytesMax - this.#startBytes),
-    );
+    const { bytesMax } = this;
     // Use `!(a <= b)` rather than `a > b` to reject NaN too. A value without a length produces NaN,
     // and would corrupt the batch.
     if (!(after <= bytesMax)) throw invalidWriteSizeError(after, bytesMax);

@@ -7,6 +7,7 @@
  * discarded by dropping it.
  */
 import { isCronosError } from "../base/errors.ts";
+import type { CronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import { wrapEachStep } from "../base/steps.ts";
@@ -22,6 +23,8 @@ import type { StagedWrites } from "./staged-writes.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
 type Hook = () => void;
+
+type CallOutcome<T> = { readonly result: T } | { readonly failure: CronosError | undefined };
 
 const cannotPause = new Error("The call must run in a regular operation");
 
@@ -61,18 +64,15 @@ export class PausableOperation extends OperationTransaction {
     for (let at = this.#undos.length - 1; at >= 0; at--) (this.#undos[at] as Hook)();
   }
 
-  /**
-   * Returns undefined, and undoes the call, if it fails or makes a change that cannot be redone.
-   * The adopting operation then runs it, which also gives the client the right error.
-   */
-  *tryCall<T>(call: Steps<T>): Steps<{ readonly result: T } | undefined> {
+  /** Undoes the call if it fails, or if it makes a change that cannot be redone, which is no failure. */
+  *tryCall<T>(call: Steps<T>): Steps<CallOutcome<T>> {
     const rollBack = this.mark();
     try {
       return { result: yield* wrapEachStep(call, (step) => this.#checked(step)) };
     } catch (error) {
       if (error !== cannotPause && (!isCronosError(error) || isInternalError(error))) throw error;
       rollBack();
-      return undefined;
+      return { failure: isCronosError(error) ? error : undefined };
     }
   }
 

@@ -10,6 +10,7 @@
  * nothing that waits for it can deadlock.
  */
 import { isCronosError } from "../base/errors.ts";
+import type { CronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Steps } from "../base/steps.ts";
 import { schedulerOf, TIME_SLICE_MS } from "../ports/scheduler.ts";
@@ -57,17 +58,31 @@ export interface SlicedWork<T> {
   release(): void;
 }
 
-/**
- * Applies the first calls, usually all, and returns their results. Returns undefined if the earlier
- * writes of `tx` or others have made them invalid.
- */
-export type AdoptCalls<T> = (tx: Transaction) => readonly T[] | undefined;
+export interface SlicedResults<T> {
+  /** The results of the first calls, usually of all. */
+  readonly results: readonly T[];
+  /** The error of the next call, which has been undone. */
+  readonly failure?: CronosError | undefined;
+}
+
+export interface FinishedCalls<T> extends SlicedResults<T> {
+  /**
+   * Applies the calls that have succeeded. Returns false if the earlier writes of `tx` or others
+   * have made them invalid.
+   */
+  adoptIn(tx: Transaction): boolean;
+}
 
 interface Dependencies extends DraftDependencies {
   readonly shard: {
     readonly now: ShardTimeMs;
     backpressure(writer: "due"): Promise<void> | undefined;
   };
+}
+
+interface Outcome<T> extends SlicedResults<T> {
+  readonly results: T[];
+  failure?: CronosError | undefined;
 }
 
 interface Running {
@@ -89,7 +104,11 @@ export class SlicedOperationRunner {
 
   /** Whether the running operation may throw LongCommitError. One that adopts calls would lose them. */
   get isAvailable(): boolean {
-    return !this.#isCommitting && !this.#deps.longWrites.isClosed;
+    return !this.#isCommitting && !this.isClosed;
+  }
+
+  get isClosed(): boolean {
+    return this.#deps.longWrites.isClosed;
   }
 
   /** Resolves when the current sliced operation has ended. */
@@ -103,7 +122,10 @@ export class SlicedOperationRunner {
   }
 
   /** Runs the calls, and then `commit`, which must adopt them before it awaits anything. */
-  async run<T, R>(work: SlicedWork<T>, commit: (adopt: AdoptCalls<T>) => Promise<R>): Promise<R> {
+  async run<T, R>(
+    work: SlicedWork<T>,
+    commit: (calls: FinishedCalls<T> | undefined) => Promise<R>,
+  ): Promise<R> {
     // The result is wrapped, because closing the shard must not wait for a commit's locks.
     const { committed } = await this.#deps.longWrites.run(async () => {
       while (this.#running !== undefined) await this.#running.ended;
@@ -113,10 +135,10 @@ export class SlicedOperationRunner {
       const running = { footprint, ended, delaysWriters: work.delaysWriters, isValid: true };
       this.#running = running;
       try {
-        const adopt = await this.#attempts(work, running);
+        const calls = await this.#attempts(work, running);
         await work.beforeCommit();
         this.#isCommitting = true;
-        return { committed: commit(adopt) };
+        return { committed: commit(calls) };
       } finally {
         this.#isCommitting = running.isValid = false;
         this.#running = undefined;
@@ -161,21 +183,21 @@ export class SlicedOperationRunner {
     );
   }
 
-  async #attempts<T>(work: SlicedWork<T>, running: Running): Promise<AdoptCalls<T>> {
+  async #attempts<T>(work: SlicedWork<T>, running: Running): Promise<FinishedCalls<T> | undefined> {
     try {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-        const adopt = await this.#attempt(work, running);
-        if (adopt !== undefined) return adopt;
+        const calls = await this.#attempt(work, running);
+        if (calls !== undefined) return calls;
         running.delaysWriters = true;
       }
     } catch (error) {
       // A commit that has begun still completes while the database is closing.
       if (!isCronosError(error, "CLOSED")) throw error;
     }
-    return () => undefined;
+    return undefined;
   }
 
-  async #attempt<T>(work: SlicedWork<T>, running: Running): Promise<AdoptCalls<T> | undefined> {
+  async #attempt<T>(work: SlicedWork<T>, running: Running): Promise<FinishedCalls<T> | undefined> {
     const { clock, shard, stager, longWrites } = this.#deps;
     // Each slice counts as a request's first, and so overtakes those of long queries.
     const nextSlice = () => schedulerOf(clock).join()();
@@ -184,8 +206,8 @@ export class SlicedOperationRunner {
     running.footprint.beginAttempt();
     // One time for all slices keeps the order of events whose due time passes meanwhile.
     const operation = new PausableOperation(this.#deps, running.footprint, shard.now);
-    const results: T[] = [];
-    const steps = runCalls(work, operation, results);
+    const outcome: Outcome<T> = { results: [] };
+    const steps = runCalls(work, operation, outcome);
     const isValid = (): boolean => running.isValid && operation.areConditionsMet;
     for (let hasMore = true; hasMore;) {
       longWrites.checkTime();
@@ -196,12 +218,13 @@ export class SlicedOperationRunner {
     await operation.seal(stager);
     await nextSlice();
     if (!isValid()) return undefined;
-    return (tx) => {
-      if (!(tx instanceof OperationTransaction)) return undefined;
-      if (!isValid() || running.footprint.isWrittenBy(tx)) return undefined;
+    const adoptIn = (tx: Transaction): boolean => {
+      if (!(tx instanceof OperationTransaction)) return false;
+      if (!isValid() || running.footprint.isWrittenBy(tx)) return false;
       operation.adoptIn(tx);
-      return results;
+      return true;
     };
+    return { ...outcome, adoptIn };
   }
 
   /** Returns whether further steps follow. */
@@ -223,11 +246,12 @@ export class SlicedOperationRunner {
 function* runCalls<T>(
   work: SlicedWork<T>,
   operation: PausableOperation,
-  results: T[],
+  outcome: Outcome<T>,
 ): Steps<void> {
+  const { results } = outcome;
   while (results.length < work.count) {
     const done = yield* operation.tryCall(work.call(operation, results.length));
-    if (done === undefined) return;
+    if ("failure" in done) return void (outcome.failure = done.failure);
     results.push(done.result);
     yield;
   }

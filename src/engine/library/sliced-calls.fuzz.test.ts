@@ -96,7 +96,7 @@ async function outcomeOf(t: TestContext, seed: number, isSliced: boolean): Promi
   };
   const acted = isSliced ? commits.afterSlice(1, act) : undefined;
   const inOneStep: SlicedOperationRunner["run"] = (_, commit) =>
-    act().then(() => commit(() => undefined));
+    act().then(() => commit(undefined));
   if (!isSliced) t.mock.method(SlicedOperationRunner.prototype, "run", inOneStep);
   const callSeed = random.below(2 ** 30);
   const result = await db

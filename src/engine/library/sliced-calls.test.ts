@@ -11,7 +11,9 @@ import { leasePrefix } from "../../models/events/topics/rows.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { InteractiveTransaction } from "../../shard/interactive.ts";
+import { PausableOperation } from "../../shard/pausable-operation.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
+import { TransactionSizeTracker } from "../../shard/transaction-size.ts";
 import type { AsyncTransactionWithoutJobs } from "./async-transaction-api.ts";
 import { slicedCallLimits } from "./sliced-calls.ts";
 
@@ -21,6 +23,7 @@ const eventOf = (topic: string, id: string, delayMs = 0) => ({
   payload: "1",
   in: delayMs,
 });
+type First = (tx: AsyncTransactionWithoutJobs) => Promise<unknown>;
 const codeOf = (call: Promise<unknown>) =>
   call.then(
     () => "ok",
@@ -44,11 +47,7 @@ async function start(t: TestContext) {
   for (const topic of ["t", "other"])
     await done(db.events.configureTopic(topic, { partitions: 1 }));
   /** Replaces the events "old…" of "t" with "a" and "b". `act` runs when only "b" is missing. */
-  const commit = async (
-    act: () => Promise<unknown>,
-    first?: (tx: AsyncTransactionWithoutJobs) => Promise<unknown>,
-    tries = 1,
-  ) => {
+  const commit = async (act: () => Promise<unknown>, first?: First, tries = 1) => {
     const acting = commits.afterSlice(3, act);
     const committing = db.transactAsync(
       async (tx) => {
@@ -166,6 +165,76 @@ test("a quota that others fill after the last slice refuses the whole commit", a
   await filling;
   assert.equal(await done(pending()), "");
 });
+
+/** Commits a group of publishes, and counts the chunks that were stored outside of slices. */
+async function publishGroup(
+  t: TestContext,
+  { db, done }: Awaited<ReturnType<typeof start>>,
+  { count, bytes = 1, first }: { count: number; bytes?: number; first?: First },
+) {
+  const { model } = db.shardParts.topics;
+  const publish = t.mock.method(model, "publish");
+  const payload = "x".repeat(bytes);
+  const committing = db.transactAsync(async (tx) => {
+    await first?.(tx);
+    for (let n = 0; n < count; n++)
+      await tx.events.publish({ ...eventOf("t", `${n}`, 1e6), payload });
+  });
+  const code = await done(codeOf(committing));
+  const unsliced = publish.mock.calls.filter(
+    (it) => !(it.arguments[0] instanceof PausableOperation),
+  );
+  return { code, unsliced: unsliced.length, pending: (await done(db.stats())).eventsPending };
+}
+
+const quota = { kind: "namespaces", name: "global" } as const;
+// The first chunk shows that the commit is long.
+const refused = { code: "LIMIT_EXCEEDED", unsliced: 1 };
+
+test("a group that exceeds a quota in slices does not run again in one step", async (t) => {
+  const started = await start(t);
+  await started.done(started.db.limits.set(quota, { pendingEvents: 3500 }));
+  const first: First = (tx) => tx.keys().set("k", "v");
+  assert.deepEqual(await publishGroup(t, started, { count: 4000, first }), {
+    ...refused,
+    pending: 0,
+  });
+  assert.equal(await started.done(started.db.keys.get("k")), undefined);
+});
+
+test("a commit is sliced again if others fill a quota after its last check", async (t) => {
+  const started = await start(t);
+  const { db, done, commits } = started;
+  await done(db.limits.set(quota, { pendingEvents: 3000 }));
+  const filling = commits.afterSlice(3, () => db.events.publish(eventOf("other", "x", 1e6)));
+  // The other publish is not sliced either.
+  const expected = { ...refused, unsliced: 2, pending: 1 };
+  assert.deepEqual(await publishGroup(t, started, { count: 3000 }), expected);
+  await filling;
+  assert.equal(commits.attempts, 2);
+});
+
+for (const [what, bytes, keys] of [
+  ["by itself", 6000, 0],
+  ["with the other writes", 2000, 2],
+] as const) {
+  test(`a group that is too large ${what} does not run again in one step`, async (t) => {
+    const started = await start(t);
+    const { operationBytesMax } = started.db.shardParts.shard;
+    const count = Math.ceil(operationBytesMax / 5000);
+    const first: First = async (tx) => {
+      for (let n = 0; n < keys; n++)
+        await tx.keys().set(`${n}`, Buffer.alloc(operationBytesMax / 3));
+    };
+    // The estimate would refuse these calls early, unlike those that rewrite stored events.
+    t.mock.method(TransactionSizeTracker.prototype, "addWrite", () => {});
+    assert.deepEqual(await publishGroup(t, started, { count, bytes, first }), {
+      code: "TOO_LARGE",
+      unsliced: 1,
+      pending: 0,
+    });
+  });
+}
 
 test("a failed append during the pause makes the calls run again", async (t) => {
   const { lives, db, done, pass, commits, commit, pending } = await start(t);

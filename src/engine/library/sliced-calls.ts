@@ -4,19 +4,21 @@
  * (shard/sliced-operations.ts), and the commit runs again and adopts them.
  */
 import { must } from "../../base/assert.ts";
-import { asOneStep, finishSteps, wrapEachStep } from "../../base/steps.ts";
+import { isCronosError } from "../../base/errors.ts";
+import { finishSteps, wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { TopicHolds } from "../../models/events/topic-holds.ts";
 import type { TopicName } from "../../models/events/topic-holds.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { isInternalError } from "../../shard/operation.ts";
 import { LongCommitError } from "../../shard/sliced-operations.ts";
-import type { AdoptCalls } from "../../shard/sliced-operations.ts";
+import type { FinishedCalls, SlicedResults } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { onChildrenNeeded, publishChildrenFirst } from "./sliced-children.ts";
+import { isFinalFailure } from "./sliced-failure.ts";
 import { slicedRangeOf, suspendTimeouts } from "./sliced-outcomes.ts";
-import { tryToApply } from "../../shard/try-to-apply.ts";
 
 /** When a commit counts as long, and how many steps a slice has at most. Only tests change this. */
 export const slicedCallLimits = { ms: 50, stepsMin: 4, stepsMax: 2_000, sliceStepsMax: 2_000 };
@@ -54,8 +56,9 @@ export class SlicedCalls<T = void> {
   #from = 0;
   readonly #options: SlicedCallsOptions;
   #wasLong = false;
-  #adopt: AdoptCalls<T> | undefined;
-  #adopted: readonly T[] = [];
+  #wasRefused = false;
+  #adopt: ((tx: Transaction) => SlicedResults<T> | undefined) | undefined;
+  #adopted: SlicedResults<T> | undefined;
   #spent = { steps: 0, ms: 0, longestMs: 0 };
 
   constructor(options: SlicedCallsOptions) {
@@ -80,8 +83,12 @@ export class SlicedCalls<T = void> {
   apply(tx: Transaction, at: number): T {
     if (at === 0) this.#spent = { steps: 0, ms: 0, longestMs: 0 };
     const index = at - this.#from;
-    if (index === 0) this.#adopted = this.#adopt?.(tx) ?? [];
-    if (index >= 0 && index < this.#adopted.length) return this.#adopted[index] as T;
+    if (index === 0) this.#adopted = this.#adopt?.(tx);
+    if (index >= 0 && this.#adopted !== undefined) {
+      const { results, failure } = this.#adopted;
+      if (index < results.length) return results[index] as T;
+      if (failure !== undefined) throw failure;
+    }
     const call = this.#wrap(must(this.#calls[at])(tx));
     const { model, clock } = this.#options;
     if (this.#wasLong || !model.sliced.isAvailable) return finishSteps(call);
@@ -165,20 +172,42 @@ export class SlicedCalls<T = void> {
       },
     };
     return model.sliced
-      .run(work, (adopt) => {
-        this.#adopt = (tx) => {
-          let results: readonly T[] | undefined;
-          const adopting = asOneStep(() => {
-            results = adopt(tx);
-            if (results !== undefined) holds.adopted(tx);
-            return true;
-          });
-          return finishSteps(tryToApply(tx, { bytesMax: Infinity }, adopting))
-            ? results
-            : undefined;
-        };
+      .run(work, (sliced) => {
+        this.#adopt = sliced && ((tx) => this.#tryToAdopt(tx, sliced, holds));
         return commit();
       })
       .finally(allowTimeouts);
+  }
+
+  /** Returns undefined, and changes nothing, if the commit must run the calls itself. */
+  #tryToAdopt(
+    tx: Transaction,
+    sliced: FinishedCalls<T>,
+    holds: TopicHolds,
+  ): SlicedResults<T> | undefined {
+    const { results, failure } = sliced;
+    const isFinal = failure !== undefined && isFinalFailure(tx, failure);
+    try {
+      return tx.savepoint(() => {
+        if (!sliced.adoptIn(tx)) return undefined;
+        holds.adopted(tx);
+        return isFinal ? sliced : { results };
+      });
+    } catch (error) {
+      // The calls would write as much in one step.
+      if (!isCronosError(error) || isInternalError(error) || error.code === "TOO_LARGE")
+        throw error;
+      if (error.code === "LIMIT_EXCEEDED") this.#sliceAgain();
+      return undefined;
+    }
+  }
+
+  /** Others have filled a quota since it was checked. Only the calls can tell whether they still fit. */
+  #sliceAgain(): void {
+    const { model, transaction } = this.#options;
+    // Writers continue before the slices begin again.
+    if (this.#wasRefused || model.sliced.isClosed || transaction?.mustNotConflict === true) return;
+    this.#wasRefused = true;
+    throw new LongCommitError((commit) => this.#runInSlices(commit));
   }
 }
