@@ -44,16 +44,20 @@ export function commitOrSlice<T>(commit: () => Promise<T>): Promise<T> {
 
 /** The calls to run, and how their model takes part. */
 export interface SlicedWork<T> {
-  readonly units: RowUnits;
   readonly count: number;
   /** This ends a slice under a clock that stands still. */
   readonly sliceStepsMax: number;
-  /** Whether the writes of clients wait from the first attempt on. */
+  /**
+   * Whether the writes of clients wait from the first attempt on. Such work also overtakes a running
+   * operation that does not delay them, which starts again afterwards.
+   */
   readonly delaysWriters: boolean;
+  /** Each call is followed by one of release(). */
+  begin(): RowUnits;
   call(tx: Transaction, at: number): Steps<T>;
   /** Must call `run`. Each attempt has its own `tx`. */
   slice(tx: Transaction, run: () => boolean): boolean;
-  /** Repeats the waits that precede a commit. It is called after the last slice. */
+  /** Repeats the waits that precede a commit. It is called after each attempt. */
   beforeCommit(): Promise<void> | undefined;
   release(): void;
 }
@@ -66,12 +70,15 @@ export interface SlicedResults<T> {
 }
 
 export interface FinishedCalls<T> extends SlicedResults<T> {
+  isValid(): boolean;
   /**
    * Applies the calls that have succeeded. Returns false if the earlier writes of `tx` or others
    * have made them invalid.
    */
   adoptIn(tx: Transaction): boolean;
 }
+
+type Commit<T, R> = (calls: FinishedCalls<T> | undefined) => Promise<R>;
 
 interface Dependencies extends DraftDependencies {
   readonly shard: {
@@ -88,6 +95,7 @@ interface Outcome<T> extends SlicedResults<T> {
 interface Running {
   readonly footprint: OperationFootprint;
   readonly ended: Promise<void>;
+  readonly release: () => void;
   delaysWriters: boolean;
   isValid: boolean;
 }
@@ -121,29 +129,18 @@ export class SlicedOperationRunner {
     return this.#running?.delaysWriters === true ? this.#running.ended : undefined;
   }
 
-  /** Runs the calls, and then `commit`, which must adopt them before it awaits anything. */
-  async run<T, R>(
-    work: SlicedWork<T>,
-    commit: (calls: FinishedCalls<T> | undefined) => Promise<R>,
-  ): Promise<R> {
-    // The result is wrapped, because closing the shard must not wait for a commit's locks.
+  /**
+   * Runs the calls, and then `commit`, which must adopt them before it awaits anything. It gets
+   * undefined if it must run them itself.
+   */
+  async run<T, R>(work: SlicedWork<T>, commit: Commit<T, R>): Promise<R> {
     const { committed } = await this.#deps.longWrites.run(async () => {
-      while (this.#running !== undefined) await this.#running.ended;
-      let end!: () => void;
-      const ended = new Promise<void>((resolve) => (end = resolve));
-      const footprint = new OperationFootprint(work.units);
-      const running = { footprint, ended, delaysWriters: work.delaysWriters, isValid: true };
-      this.#running = running;
-      try {
-        const calls = await this.#attempts(work, running);
-        await work.beforeCommit();
-        this.#isCommitting = true;
-        return { committed: commit(calls) };
-      } finally {
-        this.#isCommitting = running.isValid = false;
-        this.#running = undefined;
-        work.release();
-        end();
+      if (work.delaysWriters && this.#running?.delaysWriters === false) this.#end(this.#running);
+      // A commit that was overtaken delays writers, so that this happens only once.
+      for (let { delaysWriters } = work; ; delaysWriters = true) {
+        while (this.#running !== undefined) await this.#running.ended;
+        const done = await this.#attempts(work, this.#begin(work, delaysWriters), commit);
+        if (done !== undefined) return done;
       }
     });
     return committed;
@@ -183,18 +180,54 @@ export class SlicedOperationRunner {
     );
   }
 
-  async #attempts<T>(work: SlicedWork<T>, running: Running): Promise<FinishedCalls<T> | undefined> {
+  #begin<T>(work: SlicedWork<T>, delaysWriters: boolean): Running {
+    let resolve!: () => void;
+    const ended = new Promise<void>((it) => (resolve = it));
+    const footprint = new OperationFootprint(work.begin());
+    const release = (): void => {
+      work.release();
+      resolve();
+    };
+    return (this.#running = { footprint, ended, release, delaysWriters, isValid: true });
+  }
+
+  #end(running: Running): void {
+    if (this.#running !== running) return;
+    this.#isCommitting = running.isValid = false;
+    this.#running = undefined;
+    running.release();
+  }
+
+  /**
+   * Returns undefined if another commit has overtaken this one. The result is wrapped, because
+   * closing the shard must not wait for a commit's locks.
+   */
+  async #attempts<T, R>(
+    work: SlicedWork<T>,
+    running: Running,
+    commit: Commit<T, R>,
+  ): Promise<{ readonly committed: Promise<R> } | undefined> {
     try {
-      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-        const calls = await this.#attempt(work, running);
-        if (calls !== undefined) return calls;
+      for (let left = ATTEMPTS_MAX - 1; ; left--) {
+        const calls = await this.#attempt(work, running).catch((error: unknown) => {
+          // A commit that has begun still completes while the database is closing.
+          if (!isCronosError(error, "CLOSED")) throw error;
+          left = 0;
+          return undefined;
+        });
+        running.delaysWriters ||= calls === undefined;
+        // An exclusive transaction may discard this attempt, and would discard the next one.
+        await work.beforeCommit();
+        if (this.#running !== running) return undefined;
+        if (calls?.isValid() === true || left === 0) {
+          this.#isCommitting = true;
+          return { committed: commit(calls) };
+        }
         running.delaysWriters = true;
       }
-    } catch (error) {
-      // A commit that has begun still completes while the database is closing.
-      if (!isCronosError(error, "CLOSED")) throw error;
+    } finally {
+      this.#end(running);
     }
-    return undefined;
   }
 
   async #attempt<T>(work: SlicedWork<T>, running: Running): Promise<FinishedCalls<T> | undefined> {
@@ -202,6 +235,7 @@ export class SlicedOperationRunner {
     // Each slice counts as a request's first, and so overtakes those of long queries.
     const nextSlice = () => schedulerOf(clock).join()();
     await nextSlice();
+    if (this.#running !== running) return undefined;
     running.isValid = true;
     running.footprint.beginAttempt();
     // One time for all slices keeps the order of events whose due time passes meanwhile.
@@ -224,7 +258,7 @@ export class SlicedOperationRunner {
       operation.adoptIn(tx);
       return true;
     };
-    return { ...outcome, adoptIn };
+    return { ...outcome, isValid, adoptIn };
   }
 
   /** Returns whether further steps follow. */

@@ -381,6 +381,67 @@ test("a paused commit waits for an exclusive transaction that has begun meanwhil
   assert.deepEqual([code, await done(must(exclusive))], ["ok", "ok"]);
 });
 
+test("a commit is sliced again if an exclusive transaction discards it after its last slice", async (t) => {
+  const { db, done, pass, commits, commit, pending } = await start(t);
+  const publish = async (tx: AsyncTransactionWithoutJobs) => {
+    await pass(300);
+    await tx.events.publish(eventOf("t", "old", 1e6));
+  };
+  const exclusive = commits.afterSlice(4, async () => {
+    // Its own commit is short.
+    Object.assign(slicedCallLimits, { stepsMin: 100, stepsMax: 100 });
+    void db.transactAsync(publish, { exclusive: true });
+    await pass();
+  });
+  assert.equal(await commit(async () => {}, undefined, 2), "ok");
+  await exclusive;
+  assert.deepEqual([await done(pending()), commits.attempts, commits.adopted], ["a,b", 2, 1]);
+});
+
+/** Reads the key "k", and publishes two events that the paused commit cancels if it comes later. */
+async function readAndPublish(tx: AsyncTransactionWithoutJobs): Promise<void> {
+  await tx.keys().set("seen", (await tx.keys().get("k")) ?? "nothing");
+  await tx.events.publish(eventOf("t", "old1", 1e6));
+  await tx.events.cancel({ topic: "other", prefix: "x" });
+  await tx.events.publish(eventOf("t", "kept", 2e6));
+}
+
+/** Writes the key "k". A commit does not delay writers if somebody has written since it began. */
+function writeWithoutDelay(db: CrashableDatabase["db"]): First {
+  return (tx) =>
+    tx
+      .keys()
+      .set("k", "v")
+      .then(() => db.keys.set("unrelated", "1"));
+}
+
+for (const slice of [1, 4]) {
+  test(`a commit that must not conflict overtakes one that is paused after slice ${slice}`, async (t) => {
+    const { db, done, pass, commits, commit, pending } = await start(t);
+    const second = t.mock.fn(readAndPublish);
+    let overtaking: Promise<unknown> | undefined;
+    void commits.afterSlice(slice, () => {
+      overtaking = db.transactAsync(second);
+      return pass();
+    });
+    assert.equal(await commit(async () => {}, writeWithoutDelay(db), 2), "ok");
+    await done(must(overtaking));
+    assert.deepEqual(
+      [await done(pending()), String(await done(db.keys.get("seen"))), second.mock.callCount()],
+      ["a,b,kept", "nothing", 1],
+    );
+    assert.deepEqual([commits.attempts, commits.adopted], [3, 2]);
+    assert.ok([...db.shardParts.topics.model.catalog.topics()].every(({ isHeld }) => !isHeld));
+  });
+}
+
+test("a last try beside a paused commit is not sliced, because nothing protects its pauses", async (t) => {
+  const { db, commits, commit } = await start(t);
+  const lastTry = () => db.transactAsync(readAndPublish, { tries: 1 });
+  assert.equal(await commit(lastTry, writeWithoutDelay(db), 2), "ok");
+  assert.deepEqual([commits.attempts, commits.adopted], [2, 1]);
+});
+
 test("a quota with many partitions counts a sliced commit once", async (t) => {
   const { lives, db, done, commits, commit } = await start(t);
   await done(db.events.configureTopic("wide", { partitions: 1024 }));

@@ -16,6 +16,7 @@ import { isInternalError } from "../../shard/operation.ts";
 import { LongCommitError } from "../../shard/sliced-operations.ts";
 import type { FinishedCalls, SlicedResults } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { isPauseUnsafe } from "./protected-attempt.ts";
 import { onChildrenNeeded, publishChildrenFirst } from "./sliced-children.ts";
 import { isFinalFailure } from "./sliced-failure.ts";
 import { slicedRangeOf, suspendTimeouts } from "./sliced-outcomes.ts";
@@ -139,8 +140,10 @@ export class SlicedCalls<T = void> {
     const { model, transaction } = this.#options;
     if (this.#wasLong) return;
     this.#wasLong = true;
-    // It would queue behind the other commit, which may write what it has read.
-    if (model.sliced.ended !== undefined && transaction?.mustNotConflict === true) return;
+    if (model.sliced.ended !== undefined && transaction?.mustNotConflict === true) {
+      // It must overtake the other commit, which may write what it has read.
+      if (model.sliced.writersResume !== undefined || isPauseUnsafe(transaction)) return;
+    }
     throw new LongCommitError((commit) => this.#runInSlices(commit));
   }
 
@@ -149,14 +152,14 @@ export class SlicedCalls<T = void> {
     const named = [...topics()];
     const { from, to } = slicedRangeOf(model, this.#deliveryIds, named);
     this.#from = from;
-    const holds = new TopicHolds(model, named);
+    let holds: TopicHolds;
     const allowTimeouts = suspendTimeouts(model, this.#deliveryIds);
     onLong?.();
     const work = {
-      units: holds,
       count: to - from,
       sliceStepsMax: slicedCallLimits.sliceStepsMax,
       delaysWriters: transaction?.mustNotConflict === true,
+      begin: () => (holds = new TopicHolds(model, named)),
       call: (tx: Transaction, at: number) =>
         this.#wrap(
           publishChildrenFirst(tx, model.largeBatches.backlog, must(this.#calls[from + at])),
