@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { allKeysReadWriteSet, KeyRangeSet } from "../../shard/retry-priorities.ts";
+import type { Engine } from "../engine.ts";
+import { withCallOrder } from "../library/ordered-database.ts";
 import { open } from "../open/open.ts";
+import { tryInOwnTransaction } from "./own-transaction.ts";
 
 const COUNT = 300;
 
@@ -52,4 +57,87 @@ test("a purge drops many buckets in several operations", async (t) => {
   await engine.namespaces.purge("a");
   assert.deepEqual([left[0], left.at(-1)], [2 * COUNT, 0]);
   assert.ok(left.every((now, at) => (left[at - 1] ?? now) - now < COUNT / 2));
+});
+
+/** Returns a function that increments a document in a transaction of its own, which runs `act` in a pause. */
+async function startCounter(t: TestContext) {
+  const engine = await open(":memory:");
+  t.after(() => engine.close());
+  const bucket = engine.bucket("b");
+  await bucket.insert({ _id: 1, n: 0 });
+  const { shard } = engine.shardParts;
+  const increment = async (act: () => unknown = () => {}): Promise<number | undefined> => {
+    const { context } = engine.openSession();
+    let attempts = 0;
+    const done = await tryInOwnTransaction(engine.shardParts, context, async (own, pause) => {
+      const update = new Map([["$inc", new Map([["n", 1]])]]);
+      const request = { bucket: "b", filter: new Map([["_id", 1]]), update };
+      await engine.documents.findAndModify(context.inTransaction(own), request);
+      act();
+      for (let slices = 0; slices < 10; slices++) await pause();
+      return ++attempts;
+    });
+    await context.settled();
+    return done?.value;
+  };
+  const assertCount = async (n: number): Promise<void> => {
+    assert.deepEqual(await bucket.findOne({}), { _id: 1, n });
+    assert.ok(shard.reservations.isEmpty && !shard.retryPriorities.hasBegunBesides(undefined));
+  };
+  return { engine, increment, assertCount };
+}
+
+const change = { $inc: { n: 1 } };
+/** The writers, each with the attempts that are needed beside it. */
+const writers: Record<string, [(engine: Engine) => Promise<unknown>, number]> = {
+  "plain writes": [(engine) => engine.bucket("b").updateOne({ _id: 1 }, change), 2],
+  "async transactions": [
+    (engine) => engine.transactAsync((tx) => tx.bucket("b").updateOne({ _id: 1 }, change)),
+    2,
+  ],
+  "synchronous transactions": [
+    (engine) =>
+      withCallOrder(engine).transact((tx) => tx.bucket("b").updateOne({ _id: 1 }, change)),
+    3,
+  ],
+};
+
+for (const [name, [write, needed]] of Object.entries(writers)) {
+  test(`a further attempt makes ${name} of its documents wait`, async (t) => {
+    const { engine, increment, assertCount } = await startCounter(t);
+    const writes: Promise<unknown>[] = [];
+    assert.equal(await increment(() => writes.push(write(engine))), needed);
+    await Promise.all(writes);
+    await assertCount(needed + 1);
+  });
+}
+
+test("writes of the same documents in their own transactions take turns", async (t) => {
+  const { increment, assertCount } = await startCounter(t);
+  const attempts = await Promise.all(Array.from({ length: 5 }, () => increment()));
+  assert.deepEqual(attempts, [1, 2, 2, 2, 2]);
+  await assertCount(5);
+});
+
+test("a further attempt that fails releases its documents", async (t) => {
+  const { engine, increment, assertCount } = await startCounter(t);
+  const writes: Promise<unknown>[] = [];
+  const act = (): void => {
+    if (writes.push(engine.bucket("b").updateOne({ _id: 1 }, change)) === 2) throw new Error("No");
+  };
+  await assert.rejects(increment(act), /No/);
+  await Promise.all(writes);
+  await assertCount(2);
+});
+
+test("the commit does not wait for a client's retry, which may be waiting for the write", async (t) => {
+  const { engine, increment, assertCount } = await startCounter(t);
+  const retry = engine.shardParts.shard.retryPriorities.take({
+    reads: allKeysReadWriteSet.reads,
+    writes: new KeyRangeSet(),
+  });
+  await retry?.begun;
+  assert.equal(await increment(), 1);
+  retry?.end();
+  await assertCount(1);
 });

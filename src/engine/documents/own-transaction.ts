@@ -1,17 +1,25 @@
 /**
  * Runs a large atomic write in an interactive transaction of its own, so that it can pause. Its
- * commit pauses too (shard/staged-commits.ts).
+ * commit pauses too (shard/staged-commits.ts). After a conflict, the next attempt gets priority on
+ * its rows and reserves them (keys/attempt-priority.ts).
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
+import type { CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import { RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
+import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { takeAttemptPriority } from "../keys/attempt-priority.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 
 export const OWN_TRANSACTION_ATTEMPTS_MAX = 3;
+
+/** A commit waits only for these. The retry of a client's transaction may be waiting for the commit. */
+const ownPriorities = new WeakSet<RetryPriority>();
 
 export interface OwnTransactionDependencies {
   readonly shard: Shard;
@@ -34,24 +42,34 @@ export function tryInOwnTransaction<T>(
   write: OwnTransactionWrite<T>,
 ): Promise<{ readonly value: T } | undefined> {
   const nextSlice = schedulerOf(clock).join();
-  const pause = async (): Promise<void> => {
-    await nextSlice();
+  const pause = async (transaction?: InteractiveTransaction): Promise<void> => {
+    await (transaction?.pause(nextSlice) ?? nextSlice());
     shard.longWrites.checkTime();
   };
-  const commit = async <Result>(operation: (tx: Transaction) => Result): Promise<Result> => {
-    for (let room = context.room(); room !== undefined; room = exclusiveEnd(shard)) await room;
-    return context.write(operation);
-  };
+  const commitOf =
+    (transaction: InteractiveTransaction): CommitRunner =>
+    async (operation) => {
+      for (let left = RETRY_PRIORITY_WAITS_MAX; left > 0; left--) {
+        const retry = transaction.blockingRetry;
+        if (retry === undefined || !ownPriorities.has(retry)) break;
+        await retry.ended;
+      }
+      for (let room = context.room(); room !== undefined; room = exclusiveEnd(shard)) await room;
+      return context.write(operation);
+    };
   return shard.longWrites.run(async () => {
-    for (let attempt = 0; attempt < OWN_TRANSACTION_ATTEMPTS_MAX; attempt++) {
+    let failed: ReadWriteSet | undefined;
+    for (let attempts = 0; attempts < OWN_TRANSACTION_ATTEMPTS_MAX; attempts++) {
       let transaction: InteractiveTransaction | undefined;
+      let priority: RetryPriority | undefined;
       try {
         // Earlier calls that are waiting for room go first.
         await context.room();
-        await pause();
-        transaction = shard.begin();
-        const value = await write(transaction, pause);
-        await transaction.commit(commit);
+        if (failed !== undefined) priority = await protect(shard, context, { attempts, failed });
+        await (priority === undefined ? pause() : shard.retryPriorities.nextSlice(priority));
+        const own = (transaction = shard.begin({ turn: priority }));
+        const value = await write(own, () => pause(own));
+        await own.commit(commitOf(own));
         return { value };
       } catch (error) {
         if (error instanceof RowsLockedError) {
@@ -59,16 +77,31 @@ export function tryInOwnTransaction<T>(
           continue;
         }
         if (isLimitOfTransactions(error)) break;
+        failed = transaction?.failed ?? failed;
         if (isCronosError(error, "CONFLICT")) continue;
         // An error such as "duplicate key" can reveal a write that is not durable yet.
         context.seeNewest();
         throw error;
       } finally {
         transaction?.rollback();
+        priority?.end();
       }
     }
     return undefined;
   });
+}
+
+async function protect(
+  shard: Shard,
+  context: SessionCallContext,
+  { attempts, failed }: { readonly attempts: number; readonly failed: ReadWriteSet },
+): Promise<RetryPriority | undefined> {
+  const { reads, dependencies: rows = reads, writes } = failed;
+  const namespace = context.namespaces.findNewest(context.namespaceName);
+  const spaces = namespace === undefined ? [] : [{ namespaceId: namespace.id }];
+  const priority = await takeAttemptPriority(shard, { attempts, rows, writes, spaces });
+  if (priority !== undefined) ownPriorities.add(priority);
+  return priority;
 }
 
 function exclusiveEnd(shard: Shard): Promise<void> | undefined {

@@ -18,16 +18,17 @@ export interface FurtherAttempt {
   /** The number of attempts that have failed. */
   readonly attempts: number;
   readonly rows: KeyRangeSet;
-  readonly spaces: readonly Keyspace[];
+  /** Without it, retries that read the rows do not take turns with this attempt. */
+  readonly writes?: KeyRangeSet;
+  readonly spaces: readonly Pick<Keyspace, "namespaceId">[];
 }
 
 /** Resolves with undefined if there are too many priorities. The caller must end the priority. */
 export async function takeAttemptPriority(
   shard: Shard,
-  { attempts, rows, spaces }: FurtherAttempt,
+  { attempts, rows, writes = new KeyRangeSet(), spaces }: FurtherAttempt,
 ): Promise<RetryPriority | undefined> {
-  // Transactions that only read the keys need not wait.
-  const priority = shard.retryPriorities.take({ reads: rows, writes: new KeyRangeSet() });
+  const priority = shard.retryPriorities.take({ reads: rows, writes });
   if (priority === undefined) return undefined;
   await priority.begun;
   const reserved = attempts >= ATTEMPTS_BEFORE_RESERVING_NAMESPACES ? spaces : [];

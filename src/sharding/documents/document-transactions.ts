@@ -14,6 +14,7 @@ import {
   isOutcomeUnknown,
   transactionAbortedError,
 } from "../links/local-shard.ts";
+import { ConflictHistory } from "../transactions/conflict-history.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { SnapshotScope } from "../transactions/coordinator.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
@@ -132,38 +133,40 @@ export async function transactWithRetries<T>(
   }
 }
 
-/**
- * Works like tryInOwnTransaction() on any shards. Each attempt has a new session, because the
- * priority of a retry would expire while `work` pauses.
- */
+/** Works like tryInOwnTransaction() on any shards. */
 export async function tryInCrossShardTransaction<T>(
   host: DocumentShardDependencies,
   outer: SessionCallContext,
   work: (context: SessionCallContext) => MaybePromise<T>,
 ): Promise<{ readonly value: T } | undefined> {
   await outer.settled();
+  const session = host.openSession();
+  session.enterNamespace(outer.namespaceName);
+  const conflicts = new ConflictHistory({ reservesAtOnce: true });
+  const coordinator = new CrossShardCoordinator(host, session, conflicts);
   let scope: SnapshotScope = "none";
-  for (let attempt = 0; attempt < OWN_TRANSACTION_ATTEMPTS_MAX; attempt++) {
-    const session = host.openSession();
-    session.enterNamespace(outer.namespaceName);
-    const coordinator = new CrossShardCoordinator(host, session);
-    try {
-      await coordinator.begin(false, scope);
-      const value = await work(session.context);
-      await coordinator.end();
-      return { value };
-    } catch (error) {
-      if (isCronosError(error, "CONFLICT")) continue;
-      const isLimit = isCronosError(error, "TOO_LARGE") || isCronosError(error, "OVERLOADED");
-      if (isLimit && !isOutcomeUnknown(error)) break;
-      // An error can reveal a write that is not durable yet.
-      outer.seeNewest();
-      // Separate snapshots can show a document on both its old and its new shard.
-      if (!isCronosError(error, "ALREADY_EXISTS") || coordinator.isAligned) throw error;
-      scope = "all";
-    } finally {
-      coordinator.close();
+  try {
+    for (let attempt = 0; attempt < OWN_TRANSACTION_ATTEMPTS_MAX; attempt++) {
+      try {
+        await coordinator.begin(false, scope);
+        const value = await work(session.context);
+        await coordinator.end();
+        return { value };
+      } catch (error) {
+        const { isAligned } = coordinator;
+        coordinator.rollback();
+        if (isCronosError(error, "CONFLICT")) continue;
+        const isLimit = isCronosError(error, "TOO_LARGE") || isCronosError(error, "OVERLOADED");
+        if (isLimit && !isOutcomeUnknown(error)) break;
+        // An error can reveal a write that is not durable yet.
+        outer.seeNewest();
+        // Separate snapshots can show a document on both its old and its new shard.
+        if (!isCronosError(error, "ALREADY_EXISTS") || isAligned) throw error;
+        scope = "all";
+      }
     }
+    return undefined;
+  } finally {
+    coordinator.close();
   }
-  return undefined;
 }

@@ -23,6 +23,12 @@ export class ConflictHistory {
   #conflicts = 0;
   #wanted: Iterable<number> | undefined;
   #needsOneSnapshot = false;
+  readonly #firstCount: number;
+
+  /** With `reservesAtOnce`, the first retry already reserves its rows. */
+  constructor({ reservesAtOnce = false } = {}) {
+    this.#firstCount = reservesAtOnce ? CONFLICTS_BEFORE_RESERVING : 1;
+  }
 
   aborted(wanted: Iterable<number>, needsOneSnapshot: boolean): void {
     this.#wanted = wanted;
@@ -30,7 +36,8 @@ export class ConflictHistory {
   }
 
   nextAttempt(): Retry {
-    const conflicts = (this.#conflicts = this.latest.size === 0 ? 0 : this.#conflicts + 1);
+    const next = Math.max(this.#conflicts + 1, this.#firstCount);
+    const conflicts = (this.#conflicts = this.latest.size === 0 ? 0 : next);
     if (conflicts <= CONFLICTS_BEFORE_RESERVING) this.#all.clear();
     for (const shard of this.latest) this.#all.add(shard);
     this.latest.clear();

@@ -127,13 +127,14 @@ export class CrossShardCoordinator implements TransactionControl {
    * The shards on which the last transaction had a conflict. The next transaction counts as its
    * retry, and begins on them first, waiting for its turn to have priority over other writers.
    */
-  readonly #conflicts = new ConflictHistory();
+  readonly #conflicts: ConflictHistory;
   #isClosed = false;
   /** The shards on which the latest lock() has claimed the documents. */
   #claimed: readonly number[] = [];
 
-  constructor(host: CoordinatorDependencies, session: Session) {
+  constructor(host: CoordinatorDependencies, session: Session, conflicts = new ConflictHistory()) {
     this.#host = host;
+    this.#conflicts = conflicts;
     this.#service = host.branches.service;
     this.client = host.newClient();
     this.branch = host.branches.of(host.links.own, this.client, session);
