@@ -85,7 +85,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
       clock,
       shard,
       contextOf: (namespaceId, now) => this.#contextOf(namespaceId, now),
-      pause: () => this.pause,
+      pause: () => this.pause ?? this.slicedWriter.whenExpiryMayRun(),
       onError: (error) => warn(`Expired keys could not be removed: ${String(error)}`),
     });
     this.#runner.load(shard.tip);

@@ -35,6 +35,8 @@ export type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute };
 
 /** After this many attempts, the write runs without pauses, so that nothing can interfere. */
 const PAUSED_ATTEMPTS_MAX = 5;
+/** Delaying the expiry also delays its notifications, so the first protected attempt does without. */
+const ATTEMPTS_BEFORE_DELAYING_EXPIRY = 2;
 /** Starting to watch more keys than this takes longer than a slice. */
 const WATCHED_KEYS_MAX = 1_024;
 /** A transaction costs more and causes a flush, so an operation first gets this long to end. */
@@ -82,6 +84,7 @@ export class SlicedKeyWriter {
   readonly #cleaner: HiddenCollectionCleaner;
   /** The end of each write that needs several slices, with the header rows of its keys. */
   readonly #running = new Map<PackedKeySet, { ended: Promise<void>; delaysReads: boolean }>();
+  readonly #delayingExpiry = new Set<RetryPriority>();
   #rollbacks = 0;
   /** Writes in transactions run one at a time, because each holds all its rows in memory. */
   readonly #transactions = new SerialQueue();
@@ -104,6 +107,12 @@ export class SlicedKeyWriter {
     for (const [used, { ended, delaysReads }] of this.#running)
       if ((isWrite || delaysReads) && names.some((it) => used.has(it))) return ended;
     return isWrite ? this.#options.shard.reservations.whenFree(names) : undefined;
+  }
+
+  /** Returns a promise while the removal of expired keys must wait for an attempt. Ask again afterwards. */
+  whenExpiryMayRun(): Promise<void> | undefined {
+    for (const priority of this.#delayingExpiry) return priority.ended;
+    return undefined;
   }
 
   /** Returns a promise only if the write needs more than one slice. */
@@ -194,7 +203,11 @@ export class SlicedKeyWriter {
     const spaces = spacesOf(write, caller.keys()).map((it) => it.space);
     const rows =
       running.conflictedRows ?? (await runInSlices(rowsOfKeys(spaces, write.keys), clock));
-    running.priority = await takeAttemptPriority(shard, { attempts, rows, spaces });
+    const priority = await takeAttemptPriority(shard, { attempts, rows, spaces });
+    running.priority = priority;
+    if (priority === undefined || attempts < ATTEMPTS_BEFORE_DELAYING_EXPIRY) return;
+    this.#delayingExpiry.add(priority);
+    void priority.ended.then(() => this.#delayingExpiry.delete(priority));
   }
 
   async #inTransaction<T>(running: Running<T>, request: TransactionWrite<T>): Promise<Result<T>> {

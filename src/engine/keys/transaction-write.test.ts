@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { interruptions, startLargeKeyWorld } from "../../../test/support/large-keys.ts";
+import { sleep } from "../../ports/sleep.ts";
+import { InteractiveTransaction } from "../../shard/interactive.ts";
 
 /** More than a single operation handles. */
 const SIZE = 17_000;
@@ -113,3 +115,30 @@ test("a command with many keys waits for a sliced write that uses its last key",
   assert.deepEqual(await all.until(Promise.all([stored, deleted])), ["OK", "1"]);
   assert.equal(await call("DBSIZE"), String(SIZE - 1));
 });
+
+for (const count of [1, 2]) {
+  test(`a large DEL on ${count} shards ends in slices while its keys expire`, async (t) => {
+    const { all, client, call, assertClean } = await start(t, count);
+    const { shard, clock } = all.engine(0).shardParts;
+    await call(mset);
+    const expiring = names.slice(0, 40).map((name, at) => `PEXPIRE ${name} ${1000 + 100 * at}`);
+    await all.until(client.pipeline(...expiring, "SET other v PX 1500"));
+    await all.until(sleep(clock, 1000));
+    const attempts = t.mock.method(shard, "begin");
+    const { pause } = InteractiveTransaction.prototype;
+    const paused = new WeakSet<InteractiveTransaction>();
+    // A key expires during each attempt.
+    async function pauseLonger(this: InteractiveTransaction, nextSlice: () => Promise<void>) {
+      if (!paused.has(this)) await sleep(clock, 250);
+      paused.add(this);
+      return pause.call(this, nextSlice);
+    }
+    t.mock.method(InteractiveTransaction.prototype, "pause", pauseLonger);
+    const deleted = Number(await call(["DEL", ...names]));
+    assert.ok(deleted > SIZE - 40 && deleted < SIZE);
+    assert.equal(attempts.mock.callCount(), 3);
+    await all.until(sleep(clock, 10));
+    assert.equal(await call("DBSIZE"), "0");
+    assertClean();
+  });
+}
