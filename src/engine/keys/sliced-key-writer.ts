@@ -28,7 +28,7 @@ import { HiddenCollectionCleaner } from "./hidden-collection-cleaner.ts";
 import { KeyChangeDetector } from "./key-change-detector.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute } from "./sliced-key-write.ts";
 import { SlicedTransaction } from "./sliced-transaction.ts";
-import { abandonSteps, writeInTransaction } from "./transaction-write.ts";
+import { abandonSteps, keysAtFixedTime, writeInTransaction } from "./transaction-write.ts";
 import type { TransactionWrite } from "./transaction-write.ts";
 
 export type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute };
@@ -60,7 +60,8 @@ interface Attempt<T> {
 
 interface PausedAttempt<T> {
   readonly attempt: Attempt<T>;
-  readonly watch: KeyChangeDetector;
+  /** The last attempt needs none, because nothing else runs between its slices. */
+  readonly watch: KeyChangeDetector | undefined;
 }
 
 interface Running<T> {
@@ -231,6 +232,7 @@ export class SlicedKeyWriter {
     const keys = caller.keys();
     const { paused } = running;
     if (paused !== undefined && isOutdated(paused, keys)) return void this.#endAttempt(running);
+    const isLast = running.attempts >= PAUSED_ATTEMPTS_MAX;
     let attempt = paused?.attempt;
     let isSliced = attempt !== undefined;
     let step: IteratorResult<undefined, T>;
@@ -239,7 +241,7 @@ export class SlicedKeyWriter {
         attempt ??= startAttempt(
           new SlicedTransaction(operation, capabilities, keys.now),
           write,
-          keys,
+          isLast ? keysAtFixedTime(keys) : keys,
         );
         attempt.tx.resume(operation);
         const last = runOperationSteps(attempt, running, clock);
@@ -271,7 +273,9 @@ export class SlicedKeyWriter {
     if (attempt !== undefined && running.paused === undefined) {
       running.paused = {
         attempt,
-        watch: new KeyChangeDetector(shard, spacesOf(write, keys), [...write.keys]),
+        watch: isLast
+          ? undefined
+          : new KeyChangeDetector(shard, spacesOf(write, keys), [...write.keys]),
       };
       running.attempts++;
     }
@@ -282,7 +286,7 @@ export class SlicedKeyWriter {
     const { paused } = running;
     running.priority?.end();
     running.paused = running.priority = undefined;
-    paused?.watch.close();
+    paused?.watch?.close();
     const hidden = paused?.attempt.tx.hidden;
     if (hidden !== undefined) this.#cleaner.release(hidden);
   }
@@ -313,6 +317,7 @@ function isOutdated<T>(
   { attempt: { tx }, watch }: PausedAttempt<T>,
   keys: KeyOperationContext,
 ): boolean {
+  if (watch === undefined) return false;
   return watch.hasChanged(keys) || tx.hasKeyExpired(keys.now) || tx.isFormatOutdated;
 }
 

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { interruptions, startLargeKeyWorld } from "../../../test/support/large-keys.ts";
+import { CronosError } from "../../base/errors.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { InteractiveTransaction } from "../../shard/interactive.ts";
+import { SlicedKeyWriter } from "./sliced-key-writer.ts";
 
 /** More than a single operation handles. */
 const SIZE = 17_000;
@@ -142,3 +144,19 @@ for (const count of [1, 2]) {
     assertClean();
   });
 }
+
+test("the attempt that does not pause is not restarted by the expired keys that it removes", async (t) => {
+  const { all, client, call, assertClean } = await start(t);
+  const { shard, clock } = all.engine(0).shardParts;
+  t.mock.method(SlicedKeyWriter.prototype, "whenExpiryMayRun", () => new Promise(() => {}));
+  await all.until(client.pipeline(...names.map((name) => `SET ${name} v PX 60000`), "SET kept v"));
+  await all.until(sleep(clock, 70_000), 10_000);
+  const conflict = () => Promise.reject(new CronosError("CONFLICT", "Modified"));
+  const commits = t.mock.method(InteractiveTransaction.prototype, "commit", conflict);
+  const watches = t.mock.method(shard.watched, "watch");
+  assert.equal(await call(["DEL", ...names, "kept"]), "1");
+  assert.deepEqual([commits.mock.callCount(), watches.mock.callCount()], [5, 0]);
+  commits.mock.restore();
+  assert.equal(await call("DBSIZE"), "0");
+  assertClean();
+});
