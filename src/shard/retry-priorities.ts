@@ -195,6 +195,9 @@ interface PriorityState {
   timer: Timer | undefined;
 }
 
+/** Returns a promise while a new priority must not begin. */
+type PriorityDelay = (isExclusive: boolean) => Promise<void> | undefined;
+
 export class RetryPriorityRegistry {
   readonly #clock: Clock;
   /**
@@ -208,10 +211,9 @@ export class RetryPriorityRegistry {
    */
   readonly #priorities = new Map<RetryPriority, PriorityState>();
 
-  readonly #delay: (() => Promise<void> | undefined) | undefined;
+  readonly #delay: PriorityDelay | undefined;
 
-  /** `delay` returns a promise while no new priority may begin. */
-  constructor(clock: Clock, delay?: () => Promise<void> | undefined) {
+  constructor(clock: Clock, delay?: PriorityDelay) {
     this.#delay = delay;
     this.#clock = clock;
   }
@@ -227,7 +229,7 @@ export class RetryPriorityRegistry {
       return writes.overlaps(footprint.reads) || footprint.writes.overlaps(reads);
     });
     const waits = earlier.map(({ ended }) => ended);
-    const delay = this.#delay?.();
+    const delay = this.#delay?.(footprint === allKeysReadWriteSet);
     const priority = new RetryPriority(this, footprint, delay ? [...waits, delay] : waits);
     const extraMs = (footprint.conditions?.size ?? 0) * IDLE_MS_PER_CONDITION;
     this.#priorities.set(priority, {

@@ -126,7 +126,7 @@ export class Shard {
     const { store } = replica;
     this.#leadership = options.leadership;
     this.#clock = clock;
-    this.retryPriorities = new RetryPriorityRegistry(clock, () => this.pauses.turn());
+    this.retryPriorities = new RetryPriorityRegistry(clock, (it) => this.#delayPriority(it));
     this.pauses = this.#protectPauses();
     this.reservations = new RowReservations(clock);
     this.longWrites = new LongWriteTracker(clock);
@@ -164,6 +164,15 @@ export class Shard {
     this.sliced = new SlicedOperationRunner({ ...drafting, shard: this });
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions(options);
+  }
+
+  /**
+   * An exclusive transaction could discard each further attempt of a sliced commit. With several
+   * shards it must not wait, because its priority on the other shards would expire meanwhile.
+   */
+  #delayPriority(isExclusive: boolean): Promise<void> | undefined {
+    const mayWait = isExclusive && this.crossShard === undefined;
+    return this.pauses.turn() ?? (mayWait ? this.sliced.repetitionEnded : undefined);
   }
 
   #protectPauses(): ProtectedPauses {

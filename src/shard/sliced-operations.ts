@@ -4,7 +4,7 @@
  *
  * Correctness rests on validation: a write to the footprint discards the attempt. Waiting only
  * ensures progress. Background work on the footprint waits from the start, and after a discarded
- * attempt all writes of clients do.
+ * attempt all writes of clients do, and new exclusive transactions.
  *
  * Invariant: it waits only for time slices, flushes and an exclusive transaction, which expires. So
  * nothing that waits for it can deadlock.
@@ -96,7 +96,9 @@ interface Running {
   readonly footprint: OperationFootprint;
   readonly ended: Promise<void>;
   readonly release: () => void;
-  delaysWriters: boolean;
+  readonly delaysWriters: boolean;
+  /** Whether an attempt has been discarded. Writers then wait in any case. */
+  isRepeated: boolean;
   isValid: boolean;
 }
 
@@ -126,7 +128,12 @@ export class SlicedOperationRunner {
 
   /** Works like `ended`, if the writes of clients must wait. */
   get writersResume(): Promise<void> | undefined {
-    return this.#running?.delaysWriters === true ? this.#running.ended : undefined;
+    return this.#running?.delaysWriters === true ? this.#running.ended : this.repetitionEnded;
+  }
+
+  /** Works like `ended`, if an attempt has been discarded. */
+  get repetitionEnded(): Promise<void> | undefined {
+    return this.#running?.isRepeated === true ? this.#running.ended : undefined;
   }
 
   /**
@@ -135,11 +142,11 @@ export class SlicedOperationRunner {
    */
   async run<T, R>(work: SlicedWork<T>, commit: Commit<T, R>): Promise<R> {
     const { committed } = await this.#deps.longWrites.run(async () => {
-      if (work.delaysWriters && this.#running?.delaysWriters === false) this.#end(this.#running);
+      if (work.delaysWriters && this.writersResume === undefined) this.#end(this.#running);
       // A commit that was overtaken delays writers, so that this happens only once.
-      for (let { delaysWriters } = work; ; delaysWriters = true) {
+      for (let isRepeated = false; ; isRepeated = true) {
         while (this.#running !== undefined) await this.#running.ended;
-        const done = await this.#attempts(work, this.#begin(work, delaysWriters), commit);
+        const done = await this.#attempts(work, this.#begin(work, isRepeated), commit);
         if (done !== undefined) return done;
       }
     });
@@ -180,7 +187,8 @@ export class SlicedOperationRunner {
     );
   }
 
-  #begin<T>(work: SlicedWork<T>, delaysWriters: boolean): Running {
+  #begin<T>(work: SlicedWork<T>, isRepeated: boolean): Running {
+    const { delaysWriters } = work;
     let resolve!: () => void;
     const ended = new Promise<void>((it) => (resolve = it));
     const footprint = new OperationFootprint(work.begin());
@@ -188,11 +196,18 @@ export class SlicedOperationRunner {
       work.release();
       resolve();
     };
-    return (this.#running = { footprint, ended, release, delaysWriters, isValid: true });
+    return (this.#running = {
+      footprint,
+      ended,
+      release,
+      delaysWriters,
+      isRepeated,
+      isValid: true,
+    });
   }
 
-  #end(running: Running): void {
-    if (this.#running !== running) return;
+  #end(running: Running | undefined): void {
+    if (running === undefined || this.#running !== running) return;
     this.#isCommitting = running.isValid = false;
     this.#running = undefined;
     running.release();
@@ -215,7 +230,7 @@ export class SlicedOperationRunner {
           left = 0;
           return undefined;
         });
-        running.delaysWriters ||= calls === undefined;
+        running.isRepeated ||= calls === undefined;
         // An exclusive transaction may discard this attempt, and would discard the next one.
         await work.beforeCommit();
         if (this.#running !== running) return undefined;
@@ -223,7 +238,7 @@ export class SlicedOperationRunner {
           this.#isCommitting = true;
           return { committed: commit(calls) };
         }
-        running.delaysWriters = true;
+        running.isRepeated = true;
       }
     } finally {
       this.#end(running);

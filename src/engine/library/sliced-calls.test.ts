@@ -398,6 +398,20 @@ test("a commit is sliced again if an exclusive transaction discards it after its
   assert.deepEqual([await done(pending()), commits.attempts, commits.adopted], ["a,b", 2, 1]);
 });
 
+test("an exclusive transaction waits for the second attempt of a commit", async (t) => {
+  const { db, done, pass, commits, commit, pending } = await start(t);
+  let exclusive: Promise<unknown> | undefined;
+  const second = commits.afterSlice(5, () => {
+    Object.assign(slicedCallLimits, { stepsMin: 100, stepsMax: 100 });
+    const publish: First = (tx) => tx.events.publish(eventOf("t", "old-later", 2e6));
+    exclusive = db.transactAsync(publish, { exclusive: true });
+    return pass();
+  });
+  await commit(() => db.events.publish(eventOf("t", "old", 1e6)), undefined, 2);
+  await done(second.then(() => exclusive));
+  assert.deepEqual([await done(pending()), commits.attempts], ["a,b,old-later", 2]);
+});
+
 /** Reads the key "k", and publishes two events that the paused commit cancels if it comes later. */
 async function readAndPublish(tx: AsyncTransactionWithoutJobs): Promise<void> {
   await tx.keys().set("seen", (await tx.keys().get("k")) ?? "nothing");
