@@ -12,7 +12,6 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Transaction } from "../../shard/transaction.ts";
 import { takeAttemptPriority } from "../keys/attempt-priority.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 
