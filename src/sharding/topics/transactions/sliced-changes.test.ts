@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { sliceCommits } from "../../../../test/support/sliced-commits.ts";
+import { CronosError } from "../../../base/errors.ts";
 import { CancelRescheduleService } from "../../../models/events/changes/event-changes.ts";
 import { sleep } from "../../../ports/sleep.ts";
 
@@ -42,6 +43,20 @@ test("a sliced prepare leaves nothing behind if the deciding shard refuses", asy
   await commit();
   assert.equal(await pending(), after);
   assert.equal(await world.done(world.events.cancel({ topic: "t", ids: ["new"] })), 1);
+});
+
+test("a call that fails in the slices of a prepare does not run again, and changes no shard", async (t) => {
+  const { world, commit, pending } = await start(t);
+  const { model } = world.all.engine(1).shardParts.topics;
+  const refusal = new CronosError("LIMIT_EXCEEDED", "The quota is full");
+  const publish = t.mock.method(model, "publish", () => {
+    throw refusal;
+  });
+  await assert.rejects(commit(), { code: refusal.code, message: refusal.message });
+  assert.deepEqual([publish.mock.callCount(), await pending()], [1, before]);
+  publish.mock.restore();
+  await commit();
+  assert.equal(await pending(), after);
 });
 
 for (const [index, phase] of ["prepare", "decision", "finish"].entries()) {
