@@ -84,6 +84,20 @@ export class DocumentLocks {
     }
   }
 
+  /** Like context.atomically(), but throws `DocumentLockedError` if `run` changes reserved rows. */
+  atomically<T>(context: SessionCallContext, run: () => T): T {
+    if (!context.isAutocommit || this.#shard.reservations.isEmpty) return context.atomically(run);
+    try {
+      return context.atomically(() => {
+        const result = run();
+        this.#shard.respectReservations();
+        return result;
+      });
+    } catch (error) {
+      throw error instanceof RowsLockedError ? new DocumentLockedError(error) : error;
+    }
+  }
+
   #writeAlone<T>(context: SessionCallContext, operation: (tx: Transaction) => T): T {
     if (this.#locks.size === 0 && this.#shard.reservations.isEmpty) return context.write(operation);
     return context.write((tx) => {

@@ -312,15 +312,18 @@ export class DocumentService extends BucketDefinitionService {
     await buckets.router?.divide(bucket, key);
   }
 
-  /** Like SessionCallContext.atomically(), for calls on one bucket that may be on other shards. */
+  /**
+   * Like SessionCallContext.atomically(), for calls on one bucket that may be on other shards. `work`
+   * is called again after a conflict, or after waiting for reserved rows.
+   */
   atomically<T>(
     context: SessionCallContext,
     bucket: string,
     work: AtomicCallback<T>,
   ): MaybePromise<T> {
-    const { router } = this.#parts.buckets;
+    const { router, locks } = this.#parts.buckets;
     if (router !== undefined) return router.atomically(context, bucket, work);
-    return context.atomically(() => expectSync(work(context)));
+    return locks.retrying(() => locks.atomically(context, () => expectSync(work(context))));
   }
 
   /**

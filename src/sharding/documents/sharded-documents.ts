@@ -191,17 +191,21 @@ export class ShardedDocumentService implements DocumentRouter {
     name: string,
     work: AtomicCallback<T>,
   ): MaybePromise<T> {
-    return this.#routes.retrying(context, name, () => {
+    const { locks } = this.#host.parts.buckets;
+    const attempt = (): MaybePromise<T> => {
       const { bucket = {} } = this.#routes.find(context, name) ?? {};
       const { links, held, traffic } = this.#host;
       const isFree =
         links.own === META_SHARD || (context.transaction === undefined && held.isEmpty);
       const isHere = isFree && isOnlyOnShard(bucket, links.own);
       if (isHere)
-        return traffic.asOneCommand(() => context.atomically(() => expectSync(work(context))));
+        return traffic.asOneCommand(() =>
+          locks.atomically(context, () => expectSync(work(context))),
+        );
       if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
       return this.#routes.asOneStatement(context, work);
-    });
+    };
+    return this.#routes.retrying(context, name, () => locks.retrying(attempt));
   }
 
   tryInSlices<T>(

@@ -42,6 +42,13 @@ const writers: Record<string, [(all: SimulatedShards) => () => Promise<boolean>,
     },
     2,
   ],
+  commands: [
+    (all) => {
+      const client = all.connect(0);
+      return () => client.call(small).then(() => true);
+    },
+    2,
+  ],
   transactions: [
     (all) => {
       const client = all.connect(0);

@@ -4,6 +4,7 @@ import { BucketClient, bucketScenario } from "../../../../test/support/bucket-cl
 import { manyShapes } from "../../../../test/support/large-shapes.ts";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { recordWriterLoads } from "../../../../test/support/writer-loads.ts";
+import { tryInOwnTransaction } from "../../../engine/documents/own-transaction.ts";
 
 const four = [{ n: 1 }, { n: 2 }, { n: 3 }, { n: 4 }];
 
@@ -118,4 +119,29 @@ test("a batch whose indexes take long is changed in short steps, all or nothing"
   await client.ask("COMMIT");
   assert.deepEqual(await client.find("b", {}), [{ n: "text" }]);
   assert.ok(Math.max(...loads) < 2, loads.join());
+});
+
+test("BUCKET.UPDATE waits for a reserved document, and then finds its element again", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const { engine } = database;
+  const bucket = engine.bucket("b");
+  await bucket.insert({ _id: 1, items: [{ k: "a", n: 0 }] });
+  const { context } = engine.openSession();
+  const push = new Map<string, unknown>([
+    ["$each", [new Map([["k", "new"]])]],
+    ["$position", 0],
+  ]);
+  const update = new Map([["$push", new Map([["items", push]])]]);
+  const request = { bucket: "b", filter: new Map([["_id", 1]]), update: update as never };
+  const increment = ["BUCKET.UPDATE", "b", '{"items.k":"a"}', '{"$inc":{"items.$.n":1}}'];
+  const replies: Promise<unknown>[] = [];
+  await tryInOwnTransaction(engine.shardParts, context, async (own, pause) => {
+    await engine.documents.findAndModify(context.inTransaction(own), request);
+    replies.push(database.pipe().call(increment));
+    for (let slices = 0; slices < 20; slices++) await pause();
+  });
+  await Promise.all(replies);
+  assert.equal(replies.length, 2);
+  assert.deepEqual(await bucket.findOne({}), { _id: 1, items: [{ k: "new" }, { k: "a", n: 2 }] });
 });

@@ -150,7 +150,8 @@ export class UpdateOrDeleteCursor implements BucketCursor {
     found: readonly Buffer[],
     change: DocumentBatchMutator,
   ): MaybePromise<readonly BsonValue[]> {
-    const { client, context, bucket } = this.#options;
+    const { client, context, bucket, readsDocuments } = this.#options;
+    let attempts = 0;
     const ifSlow = (error: unknown): MaybePromise<readonly BsonValue[]> => {
       if (mongoCodeOf(error) !== mongoErrorCodes.MaxTimeMSExpired) throw error;
       return this.#changeInSlices(found, change);
@@ -158,13 +159,12 @@ export class UpdateOrDeleteCursor implements BucketCursor {
     try {
       const ids = client.server.engine.documents.atomically(context, bucket, (inner) => {
         // A bucket on other shards is already in a transaction, which can pause.
-        return change(
-          inner,
-          found,
-          inner.isAtomic
-            ? { slowDocumentBytes: OWN_TRANSACTION_BYTES_MIN }
-            : { pausesIfLarge: true },
-        );
+        const pauses = inner.isAtomic
+          ? { slowDocumentBytes: OWN_TRANSACTION_BYTES_MIN }
+          : { pausesIfLarge: true };
+        const isOutdated = attempts++ > 0 && readsDocuments === true;
+        const current = isOutdated ? this.#readAgain(inner, found) : found;
+        return andThen(current, (documents) => change(inner, documents, pauses));
       });
       return ids instanceof Promise ? ids.catch(ifSlow) : ids;
     } catch (error) {
