@@ -5,6 +5,9 @@ import { openQueryFixture, testQueryResults } from "../../../../test/support/que
 import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { WriteDraft } from "../../../shard/write-draft.ts";
+import { withCallOrder } from "../../library/ordered-database.ts";
+import { open } from "../../open/open.ts";
+import { SERIES_LISTED_AT_ONCE_MAX } from "./remove.ts";
 
 const lines = ["m,h=a v=1 1", "m,h=b v=2 1", "n,h=a v=3 1", "o v=4 1"].join("\n");
 const keys = (...all: readonly string[]): string =>
@@ -81,6 +84,7 @@ function createSeries({ shard, models }: QueryFixture, name: string, host: strin
 
 test("DROP MEASUREMENT also drops series that are created while it lists them", async (t) => {
   const fixture = await openQueryFixture(lines);
+  t.mock.method(fixture.models.index, "seriesCount", () => SERIES_LISTED_AT_ONCE_MAX + 1);
   let created = 0;
   afterListing(t, fixture, () => (created = createSeries(fixture, "m", "new")));
   const { mock } = t.mock.method(fixture.models.points, "drop");
@@ -88,6 +92,20 @@ test("DROP MEASUREMENT also drops series that are created while it lists them", 
   const dropped = mock.calls.flatMap((call) => [...(call.arguments[1].seriesIds ?? [])]);
   assert.deepEqual(dropped, [1, 2, created]);
   assert.equal(await fixture.ask("SHOW SERIES"), keys("n,h=a", "o"));
+});
+
+test("DROP MEASUREMENT keeps the client's next write, even if it is not awaited", async (t) => {
+  const engine = await open(":memory:");
+  t.after(() => engine.close());
+  const series = withCallOrder(engine).series("db");
+  await series.createDatabase();
+  await series.write("m v=1 1");
+  await Promise.all([series.query("DROP MEASUREMENT m"), series.write("m v=2 2")]);
+  const [found] = await series.query("SELECT v FROM m");
+  assert.deepEqual(
+    found?.rows.map((row) => row["v"]),
+    [2],
+  );
 });
 
 test("DROP SERIES keeps a measurement that gets a series while all others are listed", async (t) => {

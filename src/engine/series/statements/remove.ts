@@ -3,6 +3,7 @@
  * only tag conditions. delete-points.ts handles other DELETE statements.
  */
 import type { CancelSignal } from "../../../base/cancellation.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { Expression, Statement, StatementOf } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -11,7 +12,6 @@ import { databaseNotFoundError, seriesError } from "../../../models/series/catal
 import { seriesCountKey } from "../../../models/series/index/index-rows.ts";
 import { removeTagsInSteps } from "../../../models/series/index/remove-series.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
-import { emptySeriesIds } from "../../../models/series/index/series-ids.ts";
 import { readSeriesCounts } from "../../../models/series/index/series-tombstones.ts";
 import { prepareDroppedSeries } from "../../../models/series/points/drop-markers.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
@@ -30,6 +30,9 @@ import { mentionsField } from "./delete-points.ts";
 const SERIES_PER_OPERATION = 4096;
 /** Each series can be in a tag block of its own, and rewriting this many takes about 20 ms. */
 const DRAFTED_SERIES_MIN = 128;
+
+/** Listing and encoding this many takes about 25 ms. */
+export const SERIES_LISTED_AT_ONCE_MAX = 200_000;
 
 type RemovingKind = "delete" | "drop series" | "drop measurement";
 export type SeriesRemovalStatement = StatementOf<RemovingKind>;
@@ -108,7 +111,10 @@ function* seriesToRemove(
   return { seriesIds, isAll: seriesIds.length === count };
 }
 
-/** Lists the series in slices, and then drops them and any newer ones in one operation. */
+/**
+ * Drops a measurement in one operation. Many series are listed in slices before it, and the operation
+ * adds the newer ones. Otherwise it starts at once, so that no later call of the client overtakes it.
+ */
 async function dropMeasurementByName(
   name: string,
   database: SeriesDatabase,
@@ -117,22 +123,25 @@ async function dropMeasurementByName(
   const { shard, models } = context;
   const { catalog, index, points } = models;
   for (let isDone = false; !isDone;) {
-    const listedId = catalog.measurement(database, name)?.id;
-    const seriesIds =
-      listedId === undefined
-        ? emptySeriesIds
-        : await readSnapshot(context, (view) => index.seriesOf(view, listedId));
-    const parts = await context.run(prepareDroppedSeries(seriesIds));
+    const id = catalog.measurement(database, name)?.id;
+    const isLarge = id !== undefined && index.seriesCount(id) > SERIES_LISTED_AT_ONCE_MAX;
+    const listed = isLarge
+      ? await readSnapshot(context, (view) => index.seriesOf(view, id))
+      : undefined;
+    const parts = listed === undefined ? [] : await context.run(prepareDroppedSeries(listed));
     isDone = await shard.execute((tx) => {
       tx.useReserve();
       // The database may have been dropped, or given other policies, during the listing.
       const now = catalog.databaseById(database.id);
       const measurement = now && catalog.measurement(now, name);
       if (now === undefined || measurement === undefined) return true;
-      if (measurement.id !== listedId) return false;
-      const policyIds = now.policies.map(({ id }) => id);
-      const newer = index.seriesAfter(tx, measurement.id, seriesIds.at(-1) ?? 0);
-      for (const part of [...parts, { seriesIds: newer }]) points.drop(tx, { ...part, policyIds });
+      if (listed !== undefined && measurement.id !== id) return false;
+      const policyIds = now.policies.map((policy) => policy.id);
+      const others =
+        listed === undefined
+          ? finishSteps(index.seriesOf(tx, measurement.id))
+          : index.seriesAfter(tx, measurement.id, listed.at(-1) ?? 0);
+      for (const part of [...parts, { seriesIds: others }]) points.drop(tx, { ...part, policyIds });
       removeMeasurement(tx, measurement, models);
       return true;
     });
