@@ -224,13 +224,15 @@ export class RetryPriorityRegistry {
    */
   take(footprint: ReadWriteSet, idleMsMax = IDLE_MS_MAX): RetryPriority | undefined {
     if (this.#priorities.size >= PRIORITIES_MAX) return undefined;
-    const earlier = [...this.#priorities.keys()].filter((priority) => {
-      const { reads, writes } = priority.footprint;
-      return writes.overlaps(footprint.reads) || footprint.writes.overlaps(reads);
-    });
+    const earlier = this.overlapping(footprint);
     const waits = earlier.map(({ ended }) => ended);
     const delay = this.#delay?.(footprint === allKeysReadWriteSet);
     const priority = new RetryPriority(this, footprint, delay ? [...waits, delay] : waits);
+    if (waits.length > 0) {
+      // The program may be waiting for nothing but the expiry of an earlier priority.
+      const alive = this.#clock.keepAlive();
+      void Promise.race([priority.begun, priority.ended]).then(() => alive.cancel());
+    }
     const extraMs = (footprint.conditions?.size ?? 0) * IDLE_MS_PER_CONDITION;
     this.#priorities.set(priority, {
       idleMsMax: idleMsMax + extraMs,
@@ -239,6 +241,19 @@ export class RetryPriorityRegistry {
       timer: undefined,
     });
     return priority;
+  }
+
+  /** Returns the priorities for which a new one with this footprint would wait. */
+  overlapping(footprint: ReadWriteSet): RetryPriority[] {
+    return [...this.#priorities.keys()].filter((priority) => {
+      const { reads, writes } = priority.footprint;
+      return writes.overlaps(footprint.reads) || footprint.writes.overlaps(reads);
+    });
+  }
+
+  /** Whether an exclusive priority is active, or waiting to begin. */
+  get hasExclusive(): boolean {
+    return [...this.#priorities.keys()].some(({ footprint }) => footprint === allKeysReadWriteSet);
   }
 
   /**

@@ -141,3 +141,16 @@ test("the commit does not wait for a client's retry, which may be waiting for th
   retry?.end();
   await assertCount(1);
 });
+
+test("a further attempt does not queue behind a client's retry either", async (t) => {
+  const { engine, increment, assertCount } = await startCounter(t);
+  const everything = { reads: allKeysReadWriteSet.reads, writes: allKeysReadWriteSet.writes };
+  const retry = engine.shardParts.shard.retryPriorities.take(everything);
+  await retry?.begun;
+  let written: Promise<unknown> | undefined;
+  const disturb = () => (written ??= engine.bucket("b").updateOne({ _id: 1 }, change));
+  assert.equal(await increment(disturb), 2);
+  retry?.end();
+  await written;
+  await assertCount(2);
+});

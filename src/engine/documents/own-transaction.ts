@@ -17,7 +17,7 @@ import type { SessionCallContext } from "../sessions/call-context.ts";
 
 export const OWN_TRANSACTION_ATTEMPTS_MAX = 3;
 
-/** A commit waits only for these. The retry of a client's transaction may be waiting for the commit. */
+/** A write waits only for these. The retry of a client's transaction may be waiting for the write. */
 const ownPriorities = new WeakSet<RetryPriority>();
 
 export interface OwnTransactionDependencies {
@@ -96,11 +96,12 @@ async function protect(
   { attempts, failed }: { readonly attempts: number; readonly failed: ReadWriteSet },
 ): Promise<RetryPriority | undefined> {
   const { reads, dependencies: rows = reads, writes } = failed;
+  const earlier = shard.retryPriorities.overlapping({ reads: rows, writes });
+  if (!earlier.every((priority) => ownPriorities.has(priority))) return undefined;
   const namespace = context.namespaces.findNewest(context.namespaceName);
   const spaces = namespace === undefined ? [] : [{ namespaceId: namespace.id }];
-  const priority = await takeAttemptPriority(shard, { attempts, rows, writes, spaces });
-  if (priority !== undefined) ownPriorities.add(priority);
-  return priority;
+  const onTaken = (priority: RetryPriority): void => void ownPriorities.add(priority);
+  return takeAttemptPriority(shard, { attempts, rows, writes, spaces, onTaken });
 }
 
 function exclusiveEnd(shard: Shard): Promise<void> | undefined {

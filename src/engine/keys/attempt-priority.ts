@@ -21,15 +21,18 @@ export interface FurtherAttempt {
   /** Without it, retries that read the rows do not take turns with this attempt. */
   readonly writes?: KeyRangeSet;
   readonly spaces: readonly Pick<Keyspace, "namespaceId">[];
+  /** Called before the wait for earlier priorities. */
+  readonly onTaken?: (priority: RetryPriority) => void;
 }
 
 /** Resolves with undefined if there are too many priorities. The caller must end the priority. */
 export async function takeAttemptPriority(
   shard: Shard,
-  { attempts, rows, writes = new KeyRangeSet(), spaces }: FurtherAttempt,
+  { attempts, rows, writes = new KeyRangeSet(), spaces, onTaken }: FurtherAttempt,
 ): Promise<RetryPriority | undefined> {
   const priority = shard.retryPriorities.take({ reads: rows, writes });
   if (priority === undefined) return undefined;
+  onTaken?.(priority);
   await priority.begun;
   const reserved = attempts >= ATTEMPTS_BEFORE_RESERVING_NAMESPACES ? spaces : [];
   shard.reservations.add(
