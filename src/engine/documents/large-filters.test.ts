@@ -11,6 +11,7 @@ import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { BsonRegex } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { CallGate } from "../common/call-gate.ts";
+import { withCallOrder } from "../library/ordered-database.ts";
 import { expectSync } from "./maybe-promise.ts";
 
 const list = <T>(length: number, at: (n: number) => T) => Array.from({ length }, (_, n) => at(n));
@@ -145,6 +146,22 @@ test("a write holds the client's gate while its filter is prepared", async (t) =
   assert.equal(isStarted, false);
   await Promise.all([deleted, later]);
   assert.equal((await find()).length, 5);
+});
+
+test("a read with a large filter does not see the client's next write", async (t) => {
+  const { engine } = await fixture();
+  t.after(() => engine.close());
+  const bucket = withCallOrder(engine).bucket("c");
+  const filter = { s: { $in: list(35_000, (n) => `s${n}`) } };
+  for (const [read, expected] of [
+    [() => bucket.count(filter), 1],
+    [() => bucket.distinct("s", filter), ["s1"]],
+    [() => bucket.findOne(filter), { _id: 1, s: "s1" }],
+  ] as const) {
+    await bucket.insert({ _id: 1, s: "s1" });
+    const [found] = await Promise.all([read(), bucket.deleteOne({ _id: 1 })]);
+    assert.deepEqual(found, expected);
+  }
 });
 
 test("an update pauses while it finds the element for $", async (t) => {

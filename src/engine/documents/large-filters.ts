@@ -31,18 +31,16 @@ export function withFilterPreparation<Request extends FilteredRequest, T>(
     const isOrdered = access === "write" && context.isAutocommit;
     if (access === "write" && !request.pausesIfLarge) return call(context, request);
     // The function of an exclusive transaction may be waiting for a call behind the gate.
-    if (isOrdered && deps.shard.retryPriorities.exclusive !== undefined)
-      return call(context, request);
+    if (isOrdered && deps.shard.retryPriorities.hasExclusive) return call(context, request);
     const deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
     const steps = prepareRequest(deps, context, request);
     const prepared = runSyncOrInTimeSlices(steps, deps, { context, deadline });
-    if (!isOrdered || prepared === undefined)
-      return andThen(prepared, () => call(context, request));
-    return writeWhenPrepared(deps, context, {
-      prepared,
-      gate: request.pausesIfLarge,
-      write: () => call(context, request),
-    });
+    const run = () => call(context, request);
+    if (prepared === undefined) return run();
+    const gate = request.pausesIfLarge;
+    if (isOrdered) return writeWhenPrepared(deps, context, { prepared, gate, write: run });
+    // A read has no view yet, so the client's later writes must wait too.
+    return typeof gate === "object" ? gate.after(prepared, async () => run()) : prepared.then(run);
   };
 }
 

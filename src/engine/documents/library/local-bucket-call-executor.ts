@@ -91,7 +91,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const context = this.#contextOf(call);
     const run = (): Answer => {
       this.#seeEarlierWrites();
-      return this.#run(context, call, false);
+      return this.#run(context, call, this.#pausesIfLarge());
     };
     const busy = this.#order.gateFor(context, call.bucket, false);
     return busy === undefined ? run() : busy.pass(async () => this.#deps.use.refusal() ?? run());

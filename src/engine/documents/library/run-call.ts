@@ -146,7 +146,7 @@ function notDocuments(): CronosError {
   return new CronosError("INVALID_ARGUMENT", "Invalid bucket.insert() documents: expected objects");
 }
 
-type CallInput = Pick<RunningCall, "bucket" | "args">;
+type CallInput = Pick<RunningCall, "bucket" | "args" | "pausesIfLarge">;
 
 function bucketRequest({ bucket, args }: CallInput): BaseBucketRequest {
   const { options } = args;
@@ -163,10 +163,11 @@ function bucketRequest({ bucket, args }: CallInput): BaseBucketRequest {
  * This repeats the fields of bucketRequest(), because spreading them would take a third of the time
  * of a short query.
  */
-function findRequest({ bucket, args }: CallInput, limit?: number): FindRequest {
+function findRequest({ bucket, args, pausesIfLarge }: CallInput, limit?: number): FindRequest {
   const { options } = args;
   return {
     bucket,
+    pausesIfLarge,
     filter: args.document("filter"),
     sort: options.document("sort"),
     projection: options.document("projection"),
