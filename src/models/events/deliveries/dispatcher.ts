@@ -31,6 +31,7 @@ import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
 import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";
 import { topicHasWakeUps } from "../groups/wake-ups.ts";
+import { TimeoutWave } from "./timeout-wave.ts";
 
 const SLICED_COMMIT_EXTENSION_MS = 1000;
 
@@ -64,6 +65,7 @@ export class DeliveryDispatcher {
    * The alarm for acknowledgement timeouts. It uses elapsed time, so clock steps do not affect it.
    */
   readonly #timeouts: Alarm;
+  readonly #timeoutWave = new TimeoutWave();
   readonly #listener: DispatchListener;
   readonly #hooks: DeliveryHooks;
   readonly #pump: DeliveryPump;
@@ -547,6 +549,8 @@ export class DeliveryDispatcher {
   #timedOut(delivery: Delivery): void {
     // The consumer has answered in time, so the pauses of its commit must not make that fail.
     if (delivery.slicedCommits > 0) return this.extend(delivery, SLICED_COMMIT_EXTENSION_MS);
+    const delayMs = this.#timeoutWave.delayOfNext(this.#clock.monotonic());
+    if (delayMs > 0) return this.extend(delivery, delayMs);
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
       // No handler may have the event, for example if its lease was written before sending. Requeue
@@ -559,7 +563,8 @@ export class DeliveryDispatcher {
     if (member !== undefined && member.respondedAt <= (delivery.startedAt ?? 0)) {
       member.isStuck = true;
       member.pace.failed();
-      this.relieveStuckMember(member);
+      // This visits all of the member's deliveries, which may time out together.
+      if (this.#timeoutWave.isFirstOf(member)) this.relieveStuckMember(member);
       this.#suspectHang(member);
     }
     this.#listener.timedOut(delivery);

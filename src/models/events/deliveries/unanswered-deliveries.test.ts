@@ -20,6 +20,7 @@ for (const cause of ["a crash", "a timeout"]) {
     await clock.advance(1);
     assert.equal(inbox.deliveries.length, COUNT);
     const settling = () => inbox.deliveries.filter((it) => it.isOpen && it.isSettling).length;
+    const searches = t.mock.method(model.dispatcher, "relieveStuckMember");
     let largest = 0;
     let late: Promise<unknown> | undefined;
     const { checkEnd } = OperationTransaction.prototype;
@@ -36,12 +37,13 @@ for (const cause of ["a crash", "a timeout"]) {
     );
 
     if (cause === "a crash") void model.consumers.leave(member, { kind: "gone", error: "Lost" });
-    await clock.advance(cause === "a crash" ? 1 : 1000);
+    await clock.advance(cause === "a crash" ? 1 : 1100);
     await waitForIdle();
     await late;
 
     // The first slice may come in the same turn as the failures.
     assert.ok(largest <= 2 * FAILED_EVENTS_PER_SLICE + 1, `${largest} outcomes in one operation`);
+    assert.ok(searches.mock.callCount() <= Math.ceil(COUNT / FAILED_EVENTS_PER_SLICE));
     assert.equal([...model.dispatcher.open].length, 0);
     const filter = { topic: member.group.topic, groupId: member.group.id, ids: undefined };
     const { letters } = readDeadLetters(shard.tip, filter, { after: undefined, limit: COUNT });
