@@ -103,6 +103,29 @@ test("a fallback name is certain only if no other client has a request in progre
   assert.deepEqual(causes(), [["commit"], ["commit", "find"]]);
 });
 
+test("a long turn of short steps is reported, but neither a busy loop nor a stall again", () => {
+  const { detector, run, causes } = setUp();
+  detector.watchGaps();
+  detector.checkTurn();
+  for (const steps of [[50], [60], [400], [80, 80, 80]]) {
+    for (const ms of steps) run(workOf("request"), ms);
+    detector.checkTurn();
+  }
+  assert.deepEqual(causes(), [["request"], ["many short steps in a row"]]);
+});
+
+test("many clients that leave together are a more likely cause than a short request", () => {
+  const { detector, work, causes } = setUp();
+  detector.watchGaps();
+  detector.openRequest(workOf("Ack"));
+  for (const count of [1000, 1]) {
+    for (let left = count; left > 0; left--) detector.noteDeparture();
+    work(200);
+    detector.checkTurn();
+  }
+  assert.deepEqual(causes(), [["closing many connections or requests", "Ack"], ["Ack"]]);
+});
+
 test("gaps are not reported unless they are watched, because they may be an application's", () => {
   const { detector, stalls, work } = setUp();
   detector.watchGaps()();

@@ -13,6 +13,10 @@ export const STALL_MS = 100;
 /** Work that has just run for `ms` is a more likely cause of a stall than short requests. */
 const BUSY = { ms: 2, keptMs: 1000, keptMax: 8 };
 const CAUSES_MAX = 4;
+/** This many clients that leave together are a possible cause themselves. */
+const DEPARTURES_MIN = 200;
+/** How often checkTurn() must be called. */
+export const TURN_CHECK_MS = STALL_MS / 2;
 
 /** What is running, for fairness and for reports. */
 export interface Work {
@@ -45,6 +49,8 @@ export type StallListener = (stall: Stall) => void;
 export type StallClock = Pick<Clock, "monotonic" | "processorMs" | "idleMs">;
 
 const unknownWork: WorkDescription = { operation: "a long request or background task" };
+const manySteps = backgroundWork("many short steps in a row");
+const departures = backgroundWork("closing many connections or requests");
 
 export class StallDetector {
   readonly #clock: StallClock;
@@ -62,6 +68,10 @@ export class StallDetector {
   #since = 0;
   #workedBefore = 0;
   #idleBefore = 0;
+  /** The event loop's busy time at the last checkTurn(), plus the stalls since then. */
+  #explainedMs: number | undefined;
+  #workedAtTurnCheck = 0;
+  #departures = 0;
 
   constructor(clock: StallClock) {
     this.#clock = clock;
@@ -85,13 +95,34 @@ export class StallDetector {
 
   /**
    * Also reports the code that has no name, until the returned function is called. The process must
-   * run no application, and must call check() well within STALL_MS, so that short turns do not add up.
+   * run no application, and must call checkTurn() regularly, so that short turns do not add up.
    */
   watchGaps(): () => void {
     if (this.#gapWatchers++ === 0) this.#restart(this.#clock.monotonic());
     return () => {
-      if (--this.#gapWatchers === 0) this.#requests.clear();
+      if (--this.#gapWatchers > 0) return;
+      this.#requests.clear();
+      this.#explainedMs = undefined;
     };
+  }
+
+  /** Works like check(), and also reports a long turn of the event loop that had no long step. */
+  checkTurn(): void {
+    this.check();
+    const now = this.#clock.monotonic();
+    const busyMs = now - (this.#clock.idleMs?.() ?? 0);
+    const workedMs = this.#stopwatch.read(now) - this.#workedAtTurnCheck;
+    const ms = busyMs - (this.#explainedMs ?? busyMs) - TURN_CHECK_MS;
+    if (ms > STALL_MS)
+      this.#tell(this.#listeners, { ...this.#cause(manySteps), ...durations(ms, workedMs) });
+    this.#explainedMs = busyMs;
+    this.#workedAtTurnCheck += workedMs;
+    this.#departures = 0;
+  }
+
+  /** Records that a connection, call or request has ended. */
+  noteDeparture(): void {
+    this.#departures++;
   }
 
   /** Reports the current gap if it was long, and begins another. */
@@ -144,11 +175,15 @@ export class StallDetector {
 
   #report(work: Work | undefined, ms: number, now: number): void {
     if (ms <= STALL_MS || (work?.isUpkeep !== true && !this.isWatched)) return;
-    const workedMs = Math.max(0, Math.min(ms, this.#stopwatch.read(now) - this.#workedBefore));
-    const cause = this.#cause(work);
-    const stall = { ...cause, ms: Math.round(ms), processorMs: Math.round(workedMs) };
-    for (const listener of this.#listeners) listener(stall);
-    if (work?.isUpkeep === true) for (const listener of this.#upkeepListeners) listener(stall);
+    const workedMs = this.#stopwatch.read(now) - this.#workedBefore;
+    const stall = { ...this.#cause(work), ...durations(ms, workedMs) };
+    if (this.#explainedMs !== undefined) this.#explainedMs += ms;
+    this.#tell(this.#listeners, stall);
+    if (work?.isUpkeep === true) this.#tell(this.#upkeepListeners, stall);
+  }
+
+  #tell(listeners: ReadonlySet<StallListener>, stall: Stall): void {
+    for (const listener of listeners) listener(stall);
   }
 
   #noteBusy(work: Work, now: number): void {
@@ -180,8 +215,17 @@ export class StallDetector {
     return [
       ...requests.filter(({ client }) => busyClients.has(client)),
       ...busy.filter(({ isUpkeep }) => isUpkeep),
+      ...(this.#departures >= DEPARTURES_MIN ? [departures] : []),
       ...requests,
       ...busy.filter(({ isFallback }) => isFallback),
     ];
   }
+}
+
+function backgroundWork(operation: string): Work {
+  return { client: {}, isFallback: true, describe: () => ({ operation }) };
+}
+
+function durations(ms: number, workedMs: number): Pick<Stall, "ms" | "processorMs"> {
+  return { ms: Math.round(ms), processorMs: Math.round(Math.max(0, Math.min(ms, workedMs))) };
 }

@@ -13,6 +13,7 @@ import type { LimitEnforcer } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
 import { processMemory } from "../ports/memory-gauge.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
+import type { StallDetector } from "../ports/stall-detector.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
 import { ClientPauseGate } from "./client-pause-gate.ts";
 import { MessageAllowance } from "./message-allowance.ts";
@@ -122,6 +123,7 @@ export class ClientRegistry {
   /** The values set by CONFIG SET, keyed by setting name. */
   readonly settings = new Map<string, string>();
   readonly #clients = new Map<number, Client>();
+  readonly #stalls: StallDetector;
   #lastId = 0;
   #idStep = 1;
 
@@ -134,6 +136,7 @@ export class ClientRegistry {
     this.pause = new ClientPauseGate(clock);
     this.allowance = new MessageAllowance(clock, processMemory);
     schedulerOf(clock).watchMemory(processMemory);
+    this.#stalls = schedulerOf(clock).stalls;
     this.slowLog = new SlowLog(clock);
     this.monitors = new MonitorBroadcaster(clock);
     this.latency = new LatencyMonitor(clock);
@@ -180,6 +183,7 @@ export class ClientRegistry {
 
   remove(client: Client): void {
     this.#clients.delete(client.id);
+    this.#stalls.noteDeparture();
   }
 
   get(id: number): Client | undefined {

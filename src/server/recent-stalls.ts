@@ -1,12 +1,11 @@
 /** Logs the work that holds the thread for too long, and keeps it for the server's status. */
 import type { Clock } from "../ports/clock.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
-import { STALL_MS } from "../ports/stall-detector.ts";
+import { STALL_MS, TURN_CHECK_MS } from "../ports/stall-detector.ts";
 import type { Stall } from "../ports/stall-detector.ts";
 
 const KEPT_MS = 10 * 60_000;
 const KEPT_MAX = 10;
-const GAP_CHECK_MS = STALL_MS / 2;
 
 export interface RecordedStall extends Stall {
   readonly at: number;
@@ -35,7 +34,8 @@ export function watchStalls(
     const cause = isSystemDelay
       ? "The process waited for a processor or a disk during an operation"
       : "An operation held the thread";
-    log.info(stall, `${cause}, so due events had to wait`);
+    const doubt = stall.alternatives === undefined ? "" : ". The cause given is only a likely one";
+    log.info(stall, `${cause}, so due events had to wait${doubt}`);
     onStall({ ...stall, at: clock.now(), isSystemDelay });
   });
   const ignoreGaps = isEmbedded || clock.idleMs === undefined ? undefined : watchGaps(clock);
@@ -52,8 +52,8 @@ function watchGaps(clock: Clock): () => void {
   let timer = clock.after(0, check);
   function check(): void {
     ignore ??= stalls.watchGaps();
-    stalls.check();
-    timer = clock.after(GAP_CHECK_MS, check);
+    stalls.checkTurn();
+    timer = clock.after(TURN_CHECK_MS, check);
   }
   return () => {
     timer.cancel();
