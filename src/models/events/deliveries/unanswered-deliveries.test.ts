@@ -43,7 +43,7 @@ for (const cause of ["a crash", "a timeout"]) {
 
     // The first slice may come in the same turn as the failures.
     assert.ok(largest <= 2 * FAILED_EVENTS_PER_SLICE + 1, `${largest} outcomes in one operation`);
-    assert.ok(searches.mock.callCount() <= Math.ceil(COUNT / FAILED_EVENTS_PER_SLICE));
+    assert.ok(searches.mock.callCount() <= 4, "one search for each wave of timeouts");
     assert.equal([...model.dispatcher.open].length, 0);
     const filter = { topic: member.group.topic, groupId: member.group.id, ids: undefined };
     const { letters } = readDeadLetters(shard.tip, filter, { after: undefined, limit: COUNT });

@@ -9,7 +9,7 @@ import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { DeliveryOutcomeWriter, FailureOutcome } from "./delivery-outcome-writer.ts";
 
-export const FAILED_EVENTS_PER_SLICE = 256;
+export const FAILED_EVENTS_PER_SLICE = 64;
 
 export class UnansweredDeliveries {
   readonly #clock: Clock;
