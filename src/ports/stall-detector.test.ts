@@ -114,6 +114,16 @@ test("a long turn of short steps is reported, but neither a busy loop nor a stal
   assert.deepEqual(causes(), [["request"], ["many short steps in a row"]]);
 });
 
+test("an idle process is checked rarely, and the first work after that is no long turn", () => {
+  const { detector, stalls, idle, run } = setUp();
+  detector.watchGaps();
+  idle(detector.checkTurn());
+  assert.equal(detector.checkTurn(), 500);
+  for (let count = 0; count < 50; count++) run(workOf("request"), 10);
+  assert.equal(detector.checkTurn(), 50);
+  assert.deepEqual(stalls, []);
+});
+
 test("many clients that leave together are a more likely cause than a short request", () => {
   const { detector, work, causes } = setUp();
   detector.watchGaps();

@@ -15,8 +15,8 @@ const BUSY = { ms: 2, keptMs: 1000, keptMax: 8 };
 const CAUSES_MAX = 4;
 /** This many clients that leave together are a possible cause themselves. */
 const DEPARTURES_MIN = 200;
-/** How often checkTurn() must be called. */
-export const TURN_CHECK_MS = STALL_MS / 2;
+/** The intervals of checkTurn(). Waking an idle process 20 times a second costs 0.5 % of a core. */
+const TURN_CHECK = { busyMs: STALL_MS / 2, idleMs: 500, idleShare: 0.03 };
 
 /** What is running, for fairness and for reports. */
 export interface Work {
@@ -71,6 +71,8 @@ export class StallDetector {
   /** The event loop's busy time at the last checkTurn(), plus the stalls since then. */
   #explainedMs: number | undefined;
   #workedAtTurnCheck = 0;
+  #busyAtTurnCheck = Number.NEGATIVE_INFINITY;
+  #turnCheckMs = TURN_CHECK.busyMs;
   #departures = 0;
 
   constructor(clock: StallClock) {
@@ -106,18 +108,24 @@ export class StallDetector {
     };
   }
 
-  /** Works like check(), and also reports a long turn of the event loop that had no long step. */
-  checkTurn(): void {
+  /**
+   * Works like check(), and also reports a long turn of the event loop that had no long step.
+   * Returns after how many milliseconds it must be called again.
+   */
+  checkTurn(): number {
     this.check();
     const now = this.#clock.monotonic();
     const busyMs = now - (this.#clock.idleMs?.() ?? 0);
     const workedMs = this.#stopwatch.read(now) - this.#workedAtTurnCheck;
-    const ms = busyMs - (this.#explainedMs ?? busyMs) - TURN_CHECK_MS;
+    const ms = busyMs - (this.#explainedMs ?? busyMs) - this.#turnCheckMs;
     if (ms > STALL_MS)
       this.#tell(this.#listeners, { ...this.#cause(manySteps), ...durations(ms, workedMs) });
-    this.#explainedMs = busyMs;
+    const isIdle = busyMs - this.#busyAtTurnCheck < TURN_CHECK.idleShare * this.#turnCheckMs;
+    this.#explainedMs = this.#busyAtTurnCheck = busyMs;
     this.#workedAtTurnCheck += workedMs;
     this.#departures = 0;
+    this.#turnCheckMs = isIdle ? TURN_CHECK.idleMs : TURN_CHECK.busyMs;
+    return this.#turnCheckMs;
   }
 
   /** Records that a connection, call or request has ended. */

@@ -1,7 +1,7 @@
 /** Logs the work that holds the thread for too long, and keeps it for the server's status. */
 import type { Clock } from "../ports/clock.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
-import { STALL_MS, TURN_CHECK_MS } from "../ports/stall-detector.ts";
+import { STALL_MS } from "../ports/stall-detector.ts";
 import type { Stall } from "../ports/stall-detector.ts";
 
 const KEPT_MS = 10 * 60_000;
@@ -52,8 +52,7 @@ function watchGaps(clock: Clock): () => void {
   let timer = clock.after(0, check);
   function check(): void {
     ignore ??= stalls.watchGaps();
-    stalls.checkTurn();
-    timer = clock.after(TURN_CHECK_MS, check);
+    timer = clock.after(stalls.checkTurn(), check);
   }
   return () => {
     timer.cancel();
