@@ -81,5 +81,7 @@ test("the prepare, decision and finish of a commit are named with its client", a
     }),
   );
   const names = name.mock.calls.map((call) => call.arguments.join(" "));
-  assert.deepEqual(names, Array(3).fill("commit 10.0.0.1:5"));
+  // The other names are those of the calls between the shards.
+  const commits = names.filter((each) => each.startsWith("commit "));
+  assert.deepEqual(commits, Array(3).fill("commit 10.0.0.1:5"));
 });
