@@ -37,7 +37,7 @@ import { createResumableStream } from "./resumable-stream.ts";
 export function createRemoteSeriesSource(calls: RpcClient): SeriesBackend {
   return {
     write: async (given) => {
-      const request = await given;
+      const request = given instanceof Promise ? await given : given;
       const answer = await calls.call<WriteSeriesResponse>("DataService", "WriteSeries", request);
       return { ...answer, message: answer.message === "" ? undefined : answer.message };
     },

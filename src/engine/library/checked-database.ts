@@ -35,6 +35,7 @@ import {
   textShape,
 } from "../common/shape.ts";
 import { withTransactionArgumentChecks } from "./checked-scope.ts";
+import { SeriesCallOrder } from "./series-call-order.ts";
 import type {
   DatabaseWithoutJobs,
   NamespaceWithoutJobs,
@@ -111,9 +112,19 @@ export function withDatabaseArgumentChecks(
     withKeysArgumentChecks(keys, db.commandItemsMax),
   );
   const namespacesOf = memoized(withNamespacesArgumentChecks);
-  const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db, db.commandItemsMax);
+  const seriesOrder = new SeriesCallOrder();
+  const functions: Functions = {
+    namespace: (name) => db.namespace(name),
+    bucket: (name) => db.bucket(name),
+    zmap: (name) => db.zmap(name),
+    series: (name) => seriesOrder.wrap(db.series(name), name),
+  };
+  const checked = checkedFunctions(functions, db.commandItemsMax);
+  const { namespace, bucket: bucketOf, zmap, series } = checked;
   const close = async (options?: unknown): Promise<void> => {
-    return db.close({ timeoutMs: parseCloseTimeoutMs(options) });
+    return seriesOrder.closeInTurn(parseCloseTimeoutMs(options), (timeoutMs) =>
+      db.close({ timeoutMs }),
+    );
   };
   return {
     clock: db.clock,

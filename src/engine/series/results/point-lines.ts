@@ -36,12 +36,17 @@ export function pointsToLineProtocol(points: readonly Point[]): string {
   return points.map(lineOf).join("\n");
 }
 
+/** Whether the points are so many that encodeLineProtocol() yields to the event loop. */
+export function needsSlicedEncoding(points: readonly Point[]): boolean {
+  return points.length > sliceMax;
+}
+
 /**
  * Like pointsToLineProtocol(), but returns bytes, and yields to the event loop while it encodes
  * many points.
  */
 export async function encodeLineProtocol(points: readonly Point[]): Promise<Uint8Array> {
-  if (points.length <= sliceMax) return Buffer.from(pointsToLineProtocol(points));
+  if (!needsSlicedEncoding(points)) return Buffer.from(pointsToLineProtocol(points));
   // Copy the array, because a caller that does not await the write may reuse it.
   const all = [...points];
   const pieces: Buffer[] = [];

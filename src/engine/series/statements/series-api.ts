@@ -18,7 +18,11 @@ import type {
   PromqlResult,
 } from "../promql/promql-api.ts";
 import type { Point } from "../results/point-lines.ts";
-import { encodeLineProtocol, pointsToLineProtocol } from "../results/point-lines.ts";
+import {
+  encodeLineProtocol,
+  needsSlicedEncoding,
+  pointsToLineProtocol,
+} from "../results/point-lines.ts";
 import type { QueryResultItem, ResultSeries } from "../results/query-result.ts";
 import {
   RowObjectConverter,
@@ -210,8 +214,9 @@ export function createSeriesApi(source: SeriesBackend, database: string): Series
   };
   return {
     write: async (input, options) => {
-      const isGiven = isBytes(input) || typeof input === "string";
-      const request = isGiven
+      // A write starts at once if it can, so that the caller's next call does not overtake it.
+      const isQuick = isBytes(input) || typeof input === "string" || !needsSlicedEncoding(input);
+      const request = isQuick
         ? buildLineWriteRequest(database, input, options)
         : encodeLineProtocol(input).then((lines) => {
             return buildLineWriteRequest(database, lines, { ...options, precision: "n" });
