@@ -130,6 +130,18 @@ test("maxTimeMs ends the preparation of a filter", async (t) => {
   await assert.rejects(async () => documents.find(session.context, request), hasMongoCode(50));
 });
 
+test("the preparation of a filter counts toward the call's maxTimeMs", async (t) => {
+  const { engine, documents, session, clock } = await fixture();
+  t.after(() => engine.close());
+  const deadlineOf = t.mock.method(documents.shardParts.parts.buckets.locks, "deadlineOf");
+  const request = { bucket: "b", filter: documentOf(filters.patterns), maxTimeMs: 1e9 };
+  const start = clock.monotonic();
+  await documents.delete(session.context, { ...request, isMulti: true, pausesIfLarge: true });
+  const deadlines = deadlineOf.mock.calls.flatMap(({ result }) => result ?? []);
+  const spread = Math.max(...deadlines) - Math.min(...deadlines);
+  assert.ok(deadlines.length > 1 && spread < (clock.monotonic() - start) / 10, `${spread} ms`);
+});
+
 test("a write holds the client's gate while its filter is prepared", async (t) => {
   const { engine, documents, session, clock, find } = await fixture();
   t.after(() => engine.close());

@@ -35,8 +35,13 @@ export function withFilterPreparation<Request extends FilteredRequest, T>(
     const deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
     const steps = prepareRequest(deps, context, request);
     const prepared = runSyncOrInTimeSlices(steps, deps, { context, deadline });
-    const run = () => call(context, request);
-    if (prepared === undefined) return run();
+    if (prepared === undefined) return call(context, request);
+    const run = () => {
+      if (deadline === undefined) return call(context, request);
+      // A limit of 0 would mean no limit.
+      const maxTimeMs = Math.max(1, Math.ceil(deadline - deps.clock.monotonic()));
+      return call(context, { ...request, maxTimeMs });
+    };
     const gate = request.pausesIfLarge;
     if (isOrdered) return writeWhenPrepared(deps, context, { prepared, gate, write: run });
     // A read has no view yet, so the client's later writes must wait too.
