@@ -3,6 +3,9 @@ import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { Tags } from "../../../influxql/select-data-source.ts";
+import { isTagReference } from "../../../influxql/select/plan/predicate.ts";
+import { childExpressions } from "../../../influxql/walk.ts";
+import { splitIds } from "../../../models/series/index/series-ids.ts";
 import { filterIdsInSteps } from "../../../models/series/index/series-id-steps.ts";
 import { splitBatchByShard } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
@@ -14,6 +17,8 @@ import type { KeyedOutboxEntry } from "./point-calls.ts";
 
 /** The maximum number of points that one outbox entry removes. */
 const REMOVED_POINTS_MAX = 20_000;
+/** Encoding or decoding a tag of this many series takes about 10 ms. */
+export const TAGGED_SERIES_MAX = 8_192;
 
 /** Splits outbox entries by shard, keeping their order. */
 export function splitOutboxByShard(
@@ -60,6 +65,12 @@ function splitEntryByShard(entry: OutboxEntry, map: SlotMap): (readonly [number,
   });
 }
 
+/** Divides a delete whose condition reads tags, so that no message has the tags of too many series. */
+export function* limitDeleteSize(what: PointDeleteRequest): Iterable<PointDeleteRequest> {
+  if (what.where === undefined || tagNamesOf(what.where).size === 0) return yield what;
+  for (const seriesIds of splitIds(what.seriesIds, TAGGED_SERIES_MAX)) yield { ...what, seriesIds };
+}
+
 /** Splits a delete by shard, into plain data that can be sent to other processes. */
 export function* splitDeleteByShard(
   what: PointDeleteRequest,
@@ -74,13 +85,28 @@ export function* splitDeleteByShard(
   return parts;
 }
 
-function* copyTags({ tags }: FieldCondition, seriesIds: Uint32Array): Steps<Map<number, Tags>> {
+/** Copies the tags that the condition reads. */
+function* copyTags(where: FieldCondition, seriesIds: Uint32Array): Steps<Map<number, Tags>> {
   const copy = new Map<number, Tags>();
+  const names = tagNamesOf(where);
+  if (names.size === 0) return copy;
   yield* forEachInSteps(seriesIds, (id) => {
-    copy.set(id, tags.get(id) ?? []);
+    copy.set(id, where.tags.get(id)?.filter(([name]) => names.has(name)) ?? []);
     return 0;
   });
   return copy;
+}
+
+function tagNamesOf({ condition, fields }: FieldCondition): Set<string> {
+  const fieldNames = new Set(fields.map(({ name }) => name));
+  const names = new Set<string>();
+  const parts = [condition];
+  for (const part of parts) {
+    parts.push(...childExpressions(part));
+    if (part.kind === "reference" && isTagReference(part, (name) => fieldNames.has(name)))
+      names.add(part.name);
+  }
+  return names;
 }
 
 /** Groups the points to remove by time, in lists that each fit into one outbox entry. */

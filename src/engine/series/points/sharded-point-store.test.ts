@@ -9,6 +9,7 @@ import {
 import { until } from "../../../../test/support/until.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import { prepareDroppedSeries } from "../../../models/series/points/drop-markers.ts";
+import { TAGGED_SERIES_MAX } from "./divide-changes.ts";
 
 test("ShardedPointStore passes late points to a continuous query, and retracts its results", async (t) => {
   const results = await assertSameAsSingleShard(t, async (series) => {
@@ -91,6 +92,17 @@ test("ShardedPointStore drops a field and changes a tag's value on all shards", 
     return [String(totals), String(await series.ask("SHOW SERIES CARDINALITY"))];
   });
   assert.deepEqual(results, [`0 9 8 ${2n ** 64n - 1n}`, "9"]);
+});
+
+test("ShardedPointStore deletes by fields and tags from more series than one message has", async (t) => {
+  const count = TAGGED_SERIES_MAX + 8;
+  const results = await assertSameAsSingleShard(t, async (series) => {
+    const lines = Array.from({ length: count }, (_, i) => `m,k=${i},dc=${i % 2} v=${i % 4}`);
+    await series.write(lines.join("\n"));
+    await series.ask("DELETE FROM m WHERE v > 1 AND dc = '1'");
+    return [String(await series.ask("SELECT count(v), max(v) FROM m"))];
+  });
+  assert.deepEqual(results, [`0 ${(count * 3) / 4} 2`]);
 });
 
 test("a continuous query with time_weighted_mean() fills a gap when it has ended", async (t) => {

@@ -7,7 +7,7 @@
 import { rejectOnAbort } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
-import { awaitAllWrites } from "../../../base/outcome.ts";
+import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import { shardDownError } from "../../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
@@ -31,7 +31,12 @@ import { decodeSlotMap, pointsSlotMapKey } from "../../layout/rows.ts";
 import type { FindEmptySeriesRequest, PointDeleteRequest, PointStore } from "./point-store.ts";
 import { callOwningShards, findStoredPoints } from "./point-views.ts";
 import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
-import { splitDeleteByShard, splitOutboxByShard, batchPointRemovals } from "./divide-changes.ts";
+import {
+  limitDeleteSize,
+  splitDeleteByShard,
+  splitOutboxByShard,
+  batchPointRemovals,
+} from "./divide-changes.ts";
 import { PointOutbox } from "./outbox.ts";
 import { shardToReadSeries } from "./point-calls.ts";
 import type { KeyedOutboxEntry, PointShardRpcMethods, PointShardRpcLinks } from "./point-calls.ts";
@@ -177,25 +182,35 @@ export class ShardedPointStore implements PointStore {
   }
 
   delete(what: PointDeleteRequest): Promise<void> {
-    const { where, seriesIds } = what;
     return this.deleteAndCopyQueue.run(async () => {
-      let calls: Promise<void>[] | undefined;
-      while (calls === undefined) {
-        const service = await this.whenReachable();
-        const map = this.#map;
-        // Copy moving series to their new owner first: it needs all fields of a point to evaluate
-        // the delete's condition.
-        if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
-        const parts = await runInSlices(splitDeleteByShard(what, map), this.#clock);
-        // Send the delete between two outbox delivery rounds, so that the old and the new owner of
-        // a moving series delete the same points.
-        calls = await this.outbox.betweenRounds(() => {
-          if (map !== this.#map) return undefined;
-          return parts.map(([shard, part]) => service.call(shard, "delete", part));
+      let isFirst = true;
+      for (const part of limitDeleteSize(what)) {
+        await this.#deletePart(part).catch((error: unknown) => {
+          throw isFirst ? error : partlyAppliedError(error);
         });
+        isFirst = false;
       }
-      await awaitAllWrites(calls);
     });
+  }
+
+  async #deletePart(what: PointDeleteRequest): Promise<void> {
+    const { where, seriesIds } = what;
+    let calls: Promise<void>[] | undefined;
+    while (calls === undefined) {
+      const service = await this.whenReachable();
+      const map = this.#map;
+      // Copy moving series to their new owner first: it needs all fields of a point to evaluate
+      // the delete's condition.
+      if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
+      const parts = await runInSlices(splitDeleteByShard(what, map), this.#clock);
+      // Send the delete between two outbox delivery rounds, so that the old and the new owner of
+      // a moving series delete the same points.
+      calls = await this.outbox.betweenRounds(() => {
+        if (map !== this.#map) return undefined;
+        return parts.map(([shard, part]) => service.call(shard, "delete", part));
+      });
+    }
+    await awaitAllWrites(calls);
   }
 
   async windows(policyId?: number): Promise<readonly TimeWindowId[]> {
