@@ -26,6 +26,30 @@ export function finishSteps<T>(steps: Steps<T>): T {
   }
 }
 
+/** A value that is computed once, in steps or on demand. Each caller continues the same work. */
+export class SharedSteps<T> {
+  readonly #steps: Steps<T>;
+  #done: IteratorReturnResult<T> | undefined;
+
+  /** The steps must not throw. */
+  constructor(steps: Steps<T>) {
+    this.#steps = steps;
+  }
+
+  finish(): T {
+    return this.#done === undefined ? finishSteps(this.inSteps()) : this.#done.value;
+  }
+
+  *inSteps(): Steps<T> {
+    while (this.#done === undefined) {
+      const step = this.#steps.next();
+      if (step.done === true) this.#done = step;
+      else yield;
+    }
+    return this.#done.value;
+  }
+}
+
 /** Calls `run` as the only step. */
 export function* asOneStep<T>(run: () => T): Steps<T> {
   yield* [];
@@ -107,8 +131,10 @@ export function* sortInSteps<T>(items: T[], compare: Comparison<T>): Steps<T[]> 
   const left = yield* sortInSteps(items.slice(0, half), compare);
   yield;
   const right = yield* sortInSteps(items.slice(half), compare);
+  const isOrdered = compare(left[half - 1] as T, right[0] as T) <= 0;
   for (let at = 0, l = 0, r = 0; at < items.length; at++) {
-    const isLeft = r === right.length || (l < half && compare(left[l] as T, right[r] as T) <= 0);
+    const isLeft =
+      r === right.length || (l < half && (isOrdered || compare(left[l] as T, right[r] as T) <= 0));
     items[at] = (isLeft ? left[l++] : right[r++]) as T;
     if (at % MERGE_STEP_ITEMS === 0) yield;
   }

@@ -1,4 +1,6 @@
 /** Lists the Unicode characters from which the collation tables are built. */
+import { SharedSteps, sortInSteps } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 
 /**
  * A control character that every collation ignores. Between two characters it prevents a
@@ -11,23 +13,49 @@ const CODES_END = 0x30000;
 const hangul = { first: 0xac00, last: 0xd7a3 };
 const isLeftOut = /^[\p{Cn}\p{Co}\p{Cs}]$/u;
 
-let all: readonly string[] | undefined;
+/** The number of characters that one step of building a table lists or compares. */
+export const STEP_CHARACTERS = 4_096;
 
 /**
- * Returns all characters in English sort order. Other locales have nearly the same order, so
+ * All characters in English sort order. Other locales have nearly the same order, so
  * sorting the list again is fast.
  */
-export function allCharactersInEnglishOrder(): readonly string[] {
-  if (all !== undefined) return all;
+export const allCharactersInEnglishOrder = new SharedSteps(sortAllCharacters());
+
+function* sortAllCharacters(): Steps<readonly string[]> {
   const characters: string[] = [];
   for (let code = 0; code < CODES_END; code++) {
+    if (code % STEP_CHARACTERS === 0) yield;
     // Hangul syllables are skipped: each syllable is equal to its letters, which are in the table.
     if (code === hangul.first) code = hangul.last + 1;
     const character = String.fromCodePoint(code);
     if (!isLeftOut.test(character)) characters.push(character);
   }
-  all = characters.sort(new Intl.Collator("en", { sensitivity: "base" }).compare);
-  return all;
+  return yield* sortCharacters(
+    characters,
+    new Intl.Collator("en", { sensitivity: "base" }).compare,
+  );
+}
+
+/** Whether the caller of the running steps cannot pause. */
+let isUrgent = false;
+
+/** Returns a table at once, and builds what is missing of it. */
+export function finishTable<T>(table: SharedSteps<T>): T {
+  isUrgent = true;
+  try {
+    return table.finish();
+  } finally {
+    isUrgent = false;
+  }
+}
+
+/** The built-in sort gives the same stable order in half the time, but cannot pause. */
+export function* sortCharacters(
+  characters: string[],
+  compare: (a: string, b: string) => number,
+): Steps<readonly string[]> {
+  return isUrgent ? characters.sort(compare) : yield* sortInSteps(characters, compare);
 }
 
 /**

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finishSteps } from "../base/steps.ts";
 import {
   possibleContractionsOf,
   localeContractions,
@@ -9,8 +10,8 @@ import {
 const compareOf = (locale: string) => new Intl.Collator(locale).compare;
 
 test("localeContractions() returns only the contractions of the given locale", () => {
-  const czech = localeContractions(compareOf("cs"));
-  const breton = localeContractions(compareOf("br"));
+  const czech = finishSteps(localeContractions(compareOf("cs")));
+  const breton = finishSteps(localeContractions(compareOf("br")));
   assert.deepEqual(
     ["ch", "aa", "c'h"].map((each) => czech.includes(each)),
     [true, false, false],

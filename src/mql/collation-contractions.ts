@@ -2,8 +2,13 @@
  * Finds contractions: sequences of characters that collate as one unit, such as "aa" in Danish.
  * Intl does not list them, so candidates are tested with the collator.
  */
+import type { Steps } from "../base/steps.ts";
 import type { StringComparator } from "../bson/compare.ts";
-import { compareByLengthThenCode, IGNORABLE_SEPARATOR } from "./collation-characters.ts";
+import {
+  compareByLengthThenCode,
+  IGNORABLE_SEPARATOR,
+  STEP_CHARACTERS,
+} from "./collation-characters.ts";
 
 /** The maximum number of characters in an ICU contraction. */
 export const CONTRACTION_LENGTH_MAX = 8;
@@ -92,10 +97,16 @@ function shapes(): readonly Shape[] {
 }
 
 /** Returns the contractions of a locale that match a pattern from shapes(). */
-export function localeContractions(compare: StringComparator): readonly string[] {
+export function* localeContractions(compare: StringComparator): Steps<readonly string[]> {
   const append = (starts: readonly string[], ends: readonly string[]): readonly string[] => {
     return starts.flatMap((start) => ends.map((end) => start + end));
   };
-  const candidates = shapes().flatMap((shape) => shape.reduce(append));
-  return candidates.filter((each) => isContraction([...each], compare));
+  const found: string[] = [];
+  for (const shape of shapes()) {
+    for (const [at, candidate] of shape.reduce(append).entries()) {
+      if (at % STEP_CHARACTERS === 0) yield;
+      if (isContraction([...candidate], compare)) found.push(candidate);
+    }
+  }
+  return found;
 }

@@ -8,11 +8,12 @@
  * strings are consistently different in filters, sorts, groups and indexes.
  */
 import { memoize } from "../base/maps.ts";
+import { SharedSteps } from "../base/steps.ts";
 import { countCpuWork } from "../base/work-meter.ts";
 import { compareUtf8 } from "../bson/compare.ts";
 import type { StringComparator } from "../bson/compare.ts";
 import { CollationAlphabet } from "./collation-alphabet.ts";
-import { localeContractions } from "./collation-contractions.ts";
+import { finishTable } from "./collation-characters.ts";
 import { CollationKeyBuilder } from "./collation-fold.ts";
 import {
   checkCollationLimit,
@@ -36,7 +37,7 @@ import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
 type Fold = (text: string) => string;
-type Equality = Pick<Collation, "compareText" | "foldText" | "foldInSteps">;
+type Equality = Pick<Collation, "compareText" | "foldText" | "foldInSteps" | "prepare">;
 
 export function createCollationFunctions(
   levels: readonly CollationLevel[],
@@ -80,7 +81,8 @@ export function createCollationFunctions(
     if (order !== 0 || only?.areSameAscii(a, b) === true) return order;
     return compareUtf8(yield* foldInSteps(a), yield* foldInSteps(b));
   }
-  return { compareText: compareTextOf(atOnce, inSteps), foldText, foldInSteps };
+  const prepare = (): Pausable<void> => buildAlphabets(levels);
+  return { compareText: compareTextOf(atOnce, inSteps), foldText, foldInSteps, prepare };
 }
 
 /**
@@ -247,17 +249,24 @@ const coarser: Readonly<Record<Sensitivity, Sensitivity | undefined>> = {
   variant: "accent",
 };
 
+function comparatorOf(level: CollationLevel, sensitivity: Sensitivity): StringComparator {
+  const options = { ...level.options, sensitivity };
+  return comparatorForLevel({ ...level, locale: foldingLocaleOf(level), options });
+}
+
+/**
+ * Uses plain French for all French locales. The search for collation units needs accents to be
+ * compared from left to right, unlike in Canadian French, and the direction does not affect equality.
+ */
+function foldingLocaleOf({ locale }: CollationLevel): string {
+  return locale.replace(/^fr\b.*?(?=-u-|$)/, "fr");
+}
+
 function folderOf(level: CollationLevel): CollationKeyBuilder {
-  // Use plain French for all French locales. The search for collation units needs accents to be
-  // compared from left to right, unlike in Canadian French, and the direction does not affect
-  // equality.
-  const locale = level.locale.replace(/^fr\b.*?(?=-u-|$)/, "fr");
-  const compareBy = (sensitivity: Sensitivity): StringComparator => {
-    return comparatorForLevel({ ...level, locale, options: { ...level.options, sensitivity } });
-  };
-  const { sensitivity, numeric = false, ignorePunctuation } = level.options;
-  const name = JSON.stringify([locale, numeric, ignorePunctuation]);
-  const alphabet = (): CollationAlphabet => alphabetOf(name, compareBy);
+  const compareBy = (own: Sensitivity): StringComparator => comparatorOf(level, own);
+  const { sensitivity, numeric = false } = level.options;
+  const name = alphabetNameOf(level);
+  const alphabet = (): CollationAlphabet => finishTable(alphabetOf(name, level));
   const spellerOf = (own: Sensitivity): CollationUnitSplitter => {
     const next = coarser[own];
     return new CollationUnitSplitter({
@@ -278,17 +287,25 @@ function folderOf(level: CollationLevel): CollationKeyBuilder {
 
 /** The maximum number of cached alphabets. Each takes 2 MB, and a tenth of a second to build. */
 const ALPHABETS_MAX = 64;
-const alphabets = new Map<string, CollationAlphabet>();
+const alphabets = new Map<string, SharedSteps<CollationAlphabet>>();
 
-function alphabetOf(
-  name: string,
-  compareBy: (own: Sensitivity) => StringComparator,
-): CollationAlphabet {
+function alphabetNameOf(level: CollationLevel): string {
+  const { numeric = false, ignorePunctuation } = level.options;
+  return JSON.stringify([foldingLocaleOf(level), numeric, ignorePunctuation]);
+}
+
+function alphabetOf(name: string, level: CollationLevel): SharedSteps<CollationAlphabet> {
   let alphabet = alphabets.get(name);
   if (alphabet === undefined) {
-    alphabet = new CollationAlphabet(compareBy("base"), localeContractions(compareBy("variant")));
+    alphabet = new SharedSteps(
+      CollationAlphabet.build(comparatorOf(level, "base"), comparatorOf(level, "variant")),
+    );
     if (alphabets.size >= ALPHABETS_MAX) alphabets.delete(alphabets.keys().next().value as string);
     alphabets.set(name, alphabet);
   }
   return alphabet;
+}
+
+function* buildAlphabets(levels: readonly CollationLevel[]): Pausable<void> {
+  for (const level of levels) yield* alphabetOf(alphabetNameOf(level), level).inSteps();
 }

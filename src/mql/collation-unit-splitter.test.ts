@@ -27,7 +27,7 @@ function checkAgainstIcu(locale: string, texts: readonly string[]): void {
 }
 
 test("composite characters fold as ICU compares them", () => {
-  const composed = allCharactersInEnglishOrder().filter((each) => {
+  const composed = allCharactersInEnglishOrder.finish().filter((each) => {
     return each.length === 1 && each < "\u3400" && each.normalize("NFKD") !== each;
   });
   checkAgainstIcu(

@@ -15,6 +15,8 @@ export interface Collation {
    * omitted if folding is always fast.
    */
   readonly foldInSteps?: (text: string) => Pausable<string>;
+  /** Builds the tables that the first fold of a non-ASCII string would build in one long step. */
+  readonly prepare?: () => Pausable<void>;
   /**
    * All options including defaults, as MongoDB reports them. Equal collations have equal options.
    */

@@ -16,6 +16,7 @@ import {
 } from "../../models/documents/placement.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
+import type { DefinitionListener } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { BucketWriter, idFieldName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
@@ -58,7 +59,7 @@ export interface BucketManagerDependencies {
   readonly sampler: DocumentSampler;
   readonly use: QueryResourceTracker;
   /** Called when a definition was created or changed. */
-  readonly onChanged: (definitionKey: Key) => void;
+  readonly onChanged: DefinitionListener;
   /** Called when a bucket was dropped or renamed. */
   readonly onRemoved?: () => void;
   /** Called when document writes have become durable. Deletes are not counted. */

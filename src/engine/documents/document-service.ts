@@ -94,6 +94,7 @@ import {
   countAsAggregation,
   isNotSupportedOnView,
 } from "./views.ts";
+import { CollationPreparer } from "./collation-preparer.ts";
 import { RetryableWriteStore } from "./write-receipts.ts";
 import type { ReadSpooler } from "../common/read-spooler.ts";
 import { dropUnfinishedOutBuckets } from "./write-results.ts";
@@ -133,6 +134,7 @@ export class DocumentService extends BucketDefinitionService {
     const sampler = new DocumentSampler(given);
     const use = new QueryResourceTracker(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
+    const collations = new CollationPreparer(given.clock);
     const buckets = new BucketManager({
       ...given,
       changes,
@@ -140,7 +142,8 @@ export class DocumentService extends BucketDefinitionService {
       sampler,
       use,
       isDiskFull,
-      onChanged: (definitionKey) => {
+      onChanged: (definitionKey, bucket) => {
+        if (bucket !== undefined) collations.add(bucket);
         this.#maintenance.defined(definitionKey);
         this.#rebuilds.defined(definitionKey);
       },
@@ -158,6 +161,7 @@ export class DocumentService extends BucketDefinitionService {
       images,
       sampler,
       receipts,
+      collations,
       use,
       isDiskFull,
     };
@@ -216,6 +220,8 @@ export class DocumentService extends BucketDefinitionService {
     this.#parts.images.start();
     this.#parts.sampler.start();
     dropUnfinishedOutBuckets(this.#parts);
+    const { buckets, shard, collations } = this.#parts;
+    for (const bucket of buckets.catalog.list(shard.tip)) collations.add(bucket);
     this.#rebuilds.start();
     this.#parts.builder.resume();
     this.#maintenance.start();
@@ -224,6 +230,7 @@ export class DocumentService extends BucketDefinitionService {
   async close(): Promise<void> {
     this.#parts.signal.close();
     this.#rebuilds.close();
+    this.#parts.collations.close();
     await this.#maintenance.close();
     await this.#parts.builder.close();
     await this.#parts.images.close();

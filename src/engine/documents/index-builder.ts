@@ -45,6 +45,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
+import type { CollationPreparer } from "./collation-preparer.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { WriteThrottle } from "./write-throttle.ts";
@@ -68,6 +69,7 @@ export interface IndexBuilderDependencies extends DocumentWriteDependencies {
   readonly namespaceName: (id: number) => string | undefined;
   readonly capabilities?: ClusterCapabilities | undefined;
   readonly warn: (message: string) => void;
+  readonly collations: Pick<CollationPreparer, "finished">;
 }
 
 interface Build {
@@ -173,6 +175,8 @@ export class IndexBuilder {
       try {
         const isReading = this.#fills.get(indexId)?.isWriting === false;
         await (locked.pop()?.rerun(async () => {}) ?? (isReading ? pace.nextTick() : pace.next()));
+        const { finished } = this.#deps.collations;
+        if (finished !== undefined) await finished;
         if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
         if (!isBuiltElsewhere) await this.#buildOnOtherShards(indexId, name);
         isBuiltElsewhere = true;

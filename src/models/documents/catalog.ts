@@ -54,11 +54,14 @@ interface CachedDefinition {
   readonly bucket: Bucket;
 }
 
+/** It gets the bucket unless only the flags of its indexes have changed. */
+export type DefinitionListener = (definitionKey: Key, bucket?: Bucket) => void;
+
 export class BucketCatalog {
   /** Grows whenever a definition has been saved. */
   revision = 0;
   readonly #cache = new Map<Key, CachedDefinition>();
-  readonly #onChanged: (definitionKey: Key) => void;
+  readonly #onChanged: DefinitionListener;
   readonly onRemoved: () => void;
   /** Unlike the stored counter, this is also past the ids of uncommitted transactions. */
   #nextId = FIRST_ID;
@@ -67,7 +70,7 @@ export class BucketCatalog {
    * `onChanged` is called when a definition was created or changed, and `onRemoved` when a bucket was
    * dropped or renamed.
    */
-  constructor(onChanged: (definitionKey: Key) => void = () => {}, onRemoved = (): void => {}) {
+  constructor(onChanged: DefinitionListener = () => {}, onRemoved = (): void => {}) {
     this.onRemoved = onRemoved;
     this.#onChanged = onChanged;
   }
@@ -146,7 +149,7 @@ export class BucketCatalog {
     tx.put(key, encodeBucket(bucket));
     tx.onApplied(() => {
       this.revision++;
-      this.#onChanged(key);
+      this.#onChanged(key, bucket);
     });
   }
 
