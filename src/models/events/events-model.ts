@@ -12,6 +12,7 @@ import { assert } from "../../base/assert.ts";
 import { allCapabilities } from "../../base/capabilities.ts";
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { SIP_KEY_BYTES } from "../../base/sip-hash.ts";
+import { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
@@ -27,7 +28,7 @@ import { ConsumerManager } from "./deliveries/consumers.ts";
 import { DeliveryResponseHandler } from "./deliveries/delivery-responses.ts";
 import { DedupIndexMaintainer } from "./dedup/dedup-index-maintainer.ts";
 import type { DispatchListener } from "./deliveries/dispatcher.ts";
-import { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
+import { DeliveryDispatcher, FAILED_EVENTS_PER_SLICE } from "./deliveries/dispatcher.ts";
 import { CancelRescheduleService } from "./changes/event-changes.ts";
 import { EventList } from "./messages/event-list.ts";
 import type { ListedEvent } from "./messages/event-list.ts";
@@ -38,7 +39,6 @@ import { CrashMarkerFile } from "./deliveries/crash-marker-file.ts";
 import { DueEventScheduler } from "./publish/firing.ts";
 import type { Group } from "./groups/group.ts";
 import { GroupRegistry } from "./groups/groups.ts";
-import { UnansweredDeliveries } from "./deliveries/unanswered-deliveries.ts";
 import { LeaseStore } from "./deliveries/leases.ts";
 import { LongReadRunner } from "./topics/long-reads.ts";
 import type { EventMetricsListener } from "./topics/listener.ts";
@@ -173,7 +173,8 @@ export class EventsModel implements DerivedState {
   readonly #publisher: Publisher;
   readonly #firing: DueEventScheduler;
   readonly #outcomeWriter: DeliveryOutcomeWriter;
-  readonly #unanswered: UnansweredDeliveries;
+  /** Fails the deliveries that have timed out or lost their consumer. */
+  readonly #unanswered: CleanupQueue;
   readonly #successors: WaitingReplacementTracker;
   readonly #unflushedBytesMax: number | undefined;
 
@@ -220,7 +221,13 @@ export class EventsModel implements DerivedState {
       onFired: (partition, spans) => this.#becameFired(partition, spans),
     });
     this.reads = new LongReadRunner(shard, clock);
+    this.#unanswered = new CleanupQueue(clock, {
+      operation: "failing unanswered deliveries",
+      costMax: FAILED_EVENTS_PER_SLICE,
+      afterSlice: () => this.#outcomeWriter.storeNow(),
+    });
     this.dispatcher = new DeliveryDispatcher({
+      unanswered: this.#unanswered,
       shard,
       clock,
       alarm: this.#alarm,
@@ -240,7 +247,6 @@ export class EventsModel implements DerivedState {
     });
     const results = (this.results = this.#openResults(options));
     this.#outcomeWriter = new DeliveryOutcomeWriter({ ...options, ...parts, history, results });
-    this.#unanswered = new UnansweredDeliveries(clock, this.#outcomeWriter);
     this.leases = new LeaseStore(parts);
     this.inWork = new CrashMarkerFile(options);
     this.responses = new DeliveryResponseHandler({
@@ -406,7 +412,8 @@ export class EventsModel implements DerivedState {
         const error = isExpected
           ? noResponseErrorMessages.tooLate(delivery.ackTimeoutMs)
           : noResponseErrorMessages.notBack;
-        this.#unanswered.fail(delivery, { ok: false, error });
+        // If the write fails, the delivery times out again.
+        this.#outcomeWriter.settle(delivery, { ok: false, error }).catch(() => undefined);
       },
       done: (delivery) => {
         this.#outcomeWriter.settle(delivery, { ok: true }).then(

@@ -11,6 +11,7 @@
  *   the database closes          are requeued                         are requeued
  */
 import { CronosError } from "../../../base/errors.ts";
+import { CleanupQueue } from "../../../ports/cleanup-queue.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -27,7 +28,6 @@ import { randomName } from "../groups/random-name.ts";
 import type { DeliveryResponseHandler } from "./delivery-responses.ts";
 import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { reclaimDeliveriesOnReconnect } from "./returning-member.ts";
-import type { UnansweredDeliveries } from "./unanswered-deliveries.ts";
 import type { DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicMovedError } from "../topics/topic.ts";
@@ -92,7 +92,7 @@ export interface ConsumerManagerOptions {
   readonly groups: GroupRegistry;
   readonly dispatcher: DeliveryDispatcher;
   readonly settler: DeliveryOutcomeWriter;
-  readonly unanswered: UnansweredDeliveries;
+  readonly unanswered: CleanupQueue;
   readonly responses: DeliveryResponseHandler;
   readonly results: EventResultStore;
   /** The maximum number of unacknowledged events that any subscription may have. */
@@ -432,7 +432,9 @@ export class ConsumerManager {
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;
       const outcome = isAtFault ? ({ ok: false, error } as const) : notAtFault;
-      this.#options.unanswered.fail(delivery, outcome);
+      // The delivery may end before its turn. If the write fails, it times out.
+      const fail = () => void this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
+      this.#options.unanswered.add(fail, delivery.events.length);
     }
   }
 

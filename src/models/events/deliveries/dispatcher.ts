@@ -7,6 +7,7 @@
  * handler, are in progress, and so is everything sent before an acknowledged delivery. A consumer
  * that takes an urgent event out of order does report that; see priority-overtaking.ts.
  */
+import type { CleanupQueue } from "../../../ports/cleanup-queue.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -31,9 +32,12 @@ import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
 import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";
 import { topicHasWakeUps } from "../groups/wake-ups.ts";
-import { TimeoutWave } from "./timeout-wave.ts";
 
 const SLICED_COMMIT_EXTENSION_MS = 1000;
+/** Relieving a member visits all of its deliveries, which may time out together. */
+const RELIEF_INTERVAL_MS = 10;
+/** A worker that crashes or hangs can leave tens of thousands of events at once. */
+export const FAILED_EVENTS_PER_SLICE = 64;
 
 /** Receives the dispatcher's notifications about deliveries. */
 export interface DispatchListener {
@@ -65,7 +69,7 @@ export class DeliveryDispatcher {
    * The alarm for acknowledgement timeouts. It uses elapsed time, so clock steps do not affect it.
    */
   readonly #timeouts: Alarm;
-  readonly #timeoutWave = new TimeoutWave();
+  readonly #unanswered: CleanupQueue;
   readonly #listener: DispatchListener;
   readonly #hooks: DeliveryHooks;
   readonly #pump: DeliveryPump;
@@ -76,12 +80,14 @@ export class DeliveryDispatcher {
     readonly clock: Clock;
     readonly alarm: Alarm;
     readonly timeouts: Alarm;
+    readonly unanswered: CleanupQueue;
     readonly listener: DispatchListener;
     readonly open: OpenDeliveryRegistry;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
     this.#timeouts = options.timeouts;
+    this.#unanswered = options.unanswered;
     this.#listener = options.listener;
     this.open = options.open;
     this.cancelledWork = new CancelledDeliveryTracker(options);
@@ -89,7 +95,7 @@ export class DeliveryDispatcher {
     this.#hooks = {
       nameOf: (delivery) => this.open.assignId(delivery),
       read: (delivery, event) => readDeliveredEventBytes(this.#shard.tip, delivery, event),
-      timedOut: (delivery) => this.#timedOut(delivery),
+      timedOut: (delivery) => this.#queueTimeout(delivery),
     };
   }
 
@@ -542,6 +548,15 @@ export class DeliveryDispatcher {
     }
   }
 
+  /** The delivery stays open until its turn, so a late response or extension still counts. */
+  #queueTimeout(delivery: Delivery): void {
+    const { startedAt, endsAt, events } = delivery;
+    this.#unanswered.add(() => {
+      const isUnchanged = delivery.startedAt === startedAt && delivery.endsAt === endsAt;
+      if (delivery.isOpen && isUnchanged) this.#timedOut(delivery);
+    }, events.length);
+  }
+
   /**
    * Handles an acknowledgement timeout. The member either is stuck or has lost the delivery. The
    * buffered events of a stuck member are requeued for other members.
@@ -549,8 +564,6 @@ export class DeliveryDispatcher {
   #timedOut(delivery: Delivery): void {
     // The consumer has answered in time, so the pauses of its commit must not make that fail.
     if (delivery.slicedCommits > 0) return this.extend(delivery, SLICED_COMMIT_EXTENSION_MS);
-    const delayMs = this.#timeoutWave.delayOfNext(this.#clock.monotonic());
-    if (delayMs > 0) return this.extend(delivery, delayMs);
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
       // No handler may have the event, for example if its lease was written before sending. Requeue
@@ -563,8 +576,11 @@ export class DeliveryDispatcher {
     if (member !== undefined && member.respondedAt <= (delivery.startedAt ?? 0)) {
       member.isStuck = true;
       member.pace.failed();
-      // This visits all of the member's deliveries, which may time out together.
-      if (this.#timeoutWave.isFirstOf(member)) this.relieveStuckMember(member);
+      const now = this.#clock.monotonic();
+      if (now - member.relievedAt >= RELIEF_INTERVAL_MS) {
+        member.relievedAt = now;
+        this.relieveStuckMember(member);
+      }
       this.#suspectHang(member);
     }
     this.#listener.timedOut(delivery);

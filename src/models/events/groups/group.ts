@@ -163,6 +163,8 @@ export class GroupMember {
   readonly hangSuspicion = new SuspectedHangTracker();
   /** The monotonic time of the member's last response to a delivery. */
   respondedAt = Number.NEGATIVE_INFINITY;
+  /** The monotonic time at which a timeout last made the member give up its buffered events. */
+  relievedAt = Number.NEGATIVE_INFINITY;
   /** The shard time of the member's last acknowledgement. */
   acknowledgedAt: number | undefined;
   /** The start time and the priority of the delivery that the member acknowledged last. */
