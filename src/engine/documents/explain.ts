@@ -180,7 +180,7 @@ function readStages(
   if (read.kind !== "race") return only(sourceStages(read));
   // The planner chooses among these sources while the query runs, so report the likely winner.
   const { sources, inOrder } = read;
-  const all = inOrder === undefined ? sources : [...sources, sourceOfAccessPath(inOrder)];
+  const all = [...sources, ...inOrder.map(sourceOfAccessPath)];
   const best = selection.shortestSource(plan, view) ?? all.find(isInSortOrder) ?? onlyOf(all);
   if (best === undefined) {
     const inputStages = sources.map(sourceStages).map((each) => each.get("inputStage") ?? each);

@@ -22,7 +22,7 @@ function shown(read: ReadPlan): string {
   if (read.kind === "merge") return `merge(${read.paths.map(shownPath).join(", ")})`;
   if ("parts" in read) return `${read.kind}(${read.parts.map(shown).join(", ")})`;
   if (read.kind !== "race") return read.kind;
-  const inOrder = read.inOrder === undefined ? [] : [shownPath(read.inOrder)];
+  const inOrder = read.inOrder.map(shownPath);
   return `race(${[...read.sources.map(shown), ...inOrder].join(", ")})`;
 }
 

@@ -3,6 +3,7 @@
  * index definitions. There are no statistics: if several sources remain, competing-sources.ts finds
  * the best source while the query runs.
  */
+import { must } from "../../../base/assert.ts";
 import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -29,6 +30,8 @@ import type { CandidateSource } from "./source.ts";
  * can save.
  */
 const SOURCES_MAX = 8;
+/** The maximum number of competing paths that read all documents in sort order. */
+const ORDERED_PATHS_MAX = 2;
 
 export interface PlanRequest {
   readonly bucket: Bucket;
@@ -83,15 +86,17 @@ export function choosePlan(request: PlanRequest): ChosenQueryPlan {
   const sources = sourcesOf(wanted);
   const best = sources.find((source) => isBest(source, wanted, request));
   if (best !== undefined) return planOf(best);
-  const ordered = sort && !sources.some(isInSortOrder) ? orderedPath(request, wanted) : undefined;
+  const ordered = sort && !sources.some(isInSortOrder) ? orderedPaths(request, wanted) : [];
   const [first] = sources;
-  if (first === undefined) return planOf(sourceOfAccessPath(ordered ?? idOrderAccessPath(wanted)));
   const hasLimit = request.limit !== undefined;
-  const inOrder = hasLimit ? ordered : undefined;
+  const inOrder = hasLimit ? ordered : [];
+  if (first === undefined && inOrder.length < 2) {
+    return planOf(sourceOfAccessPath(ordered[0] ?? idOrderAccessPath(wanted)));
+  }
   const sortsEntries =
     hasLimit && sources.some((each) => !isInSortOrder(each) && hasSortKeys(each));
-  if (sources.length === 1 && inOrder === undefined && !sortsEntries) return planOf(first);
-  const isSorted = inOrder !== undefined || sortsEntries || sources.some(isInSortOrder);
+  if (sources.length === 1 && inOrder.length === 0 && !sortsEntries) return planOf(must(first));
+  const isSorted = inOrder.length > 0 || sortsEntries || sources.some(isInSortOrder);
   return { read: { kind: "race", sources, inOrder, isSorted, hasLimit }, isSorted };
 }
 
@@ -160,16 +165,24 @@ function isBest(
   return allCandidatesMatchFilter(source) && (sort === undefined || isInSortOrder(source));
 }
 
-/** Returns an access path that yields all documents in sort order, if one is worth using. */
-function orderedPath(request: PlanRequest, wanted: QueryRequirements): AccessPath | undefined {
+/**
+ * Returns the access paths that yield all documents in sort order and are worth using. They differ
+ * in the order of ties, which can put all documents that do not match first.
+ */
+function orderedPaths(request: PlanRequest, wanted: QueryRequirements): readonly AccessPath[] {
   const primary = idOrderAccessPath(wanted);
-  if (primary.order !== undefined) return primary;
+  if (primary.order !== undefined) return [primary];
   // Without a limit, a full scan rejects non-matching documents faster than an index scan.
-  if (request.limit === undefined && request.filter.kind !== "always") return undefined;
+  if (request.limit === undefined && request.filter.kind !== "always") return [];
   const [first] = wanted.sort ?? [];
-  return compiledRulesOfBucket(request.bucket)
+  const paths = compiledRulesOfBucket(request.bucket)
     .indexes.filter(({ index }) => index.fields[0]?.path === first?.path)
     .flatMap((rules) => indexAccessPaths(rules, wanted))
     .filter(({ order }) => order !== undefined)
-    .sort(compareAccessPaths)[0];
+    .sort(compareAccessPaths);
+  const [best] = paths;
+  if (best === undefined) return [];
+  // A path is always better than those that check fewer conditions on their entries.
+  const rivals = paths.filter(({ checked }) => checked.length >= best.checked.length);
+  return rivals.slice(0, best.isCovered ? 1 : ORDERED_PATHS_MAX);
 }

@@ -83,3 +83,48 @@ test("a source that can sort its entries is read ahead faster than others", asyn
   assert.ok(documentsExamined < 130, `read ${documentsExamined}`);
   await engine.close();
 });
+
+async function explained(keys: readonly object[], fieldsOf: (id: number) => object) {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  const indexes = keys.map((key) => ({ key: documentOf({ ...key }) }));
+  await documents.createIndexes(session.context, "b", indexes);
+  await insert(...numberedDocuments(400, (id) => ({ ...fieldsOf(id) })));
+  await session.settled();
+  const explain = async (filter: object, sort: object = {}, limit?: number) => {
+    const request = { filter: documentOf({ ...filter }), sort: documentOf({ ...sort }), limit };
+    return documents.explain(session.context, { bucket: "b", ...request, isRun: true });
+  };
+  return { engine, explain };
+}
+
+test("a source without candidates is read further if those of the shortest do not match", async () => {
+  const { engine, explain } = await explained([{ a: 1 }, { b: 1, c: 1, a: 1 }], (id) => ({
+    a: id < 8 ? -1 : id,
+    b: id,
+    c: id,
+  }));
+  assert.equal((await explain({ a: -1, b: { $gte: 100 } })).documentsExamined, 3);
+  // While documents match, the short source is good enough.
+  const { documentsReturned, keysExamined = 400 } = await explain({ a: -1, b: { $ne: 5 } });
+  assert.equal(documentsReturned, 7);
+  assert.ok(keysExamined < 100, `read ${keysExamined} entries`);
+  await engine.close();
+});
+
+test("a query leaves an index in sort order whose ties begin with documents that do not match", async () => {
+  const keys = [
+    { flag: 1, late: 1 },
+    { flag: 1, other: 1 },
+  ];
+  const { engine, explain } = await explained(keys, (id) => ({
+    flag: id % 2,
+    late: id < 100 ? 1 : 2,
+    other: -id,
+  }));
+  const result = await explain({ $or: [{ late: 2 }, { missing: 1 }] }, { flag: 1 }, 10);
+  assert.equal(result.documentsReturned, 10);
+  assert.equal(result.documentsExamined, 11);
+  const all = await explain({ $or: [{ late: 2 }, { missing: 1 }] }, { flag: 1 }, 1000);
+  assert.equal(all.documentsReturned, 300);
+  await engine.close();
+});

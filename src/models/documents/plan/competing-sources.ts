@@ -39,6 +39,12 @@ export const ROWS_PER_YIELD = 128;
 const FIRST_ENTRIES = 16;
 /** Read-ahead continues until a source has read this many times the rows of the shortest source. */
 const LONGER_MAX = 3;
+/**
+ * If this many documents have not matched, and none of the shortest source has, a source that has no
+ * candidate yet may prove that there is no match. It gets this many rows, which cost about as much
+ * as a few documents that are not in memory.
+ */
+const POOR_SOURCE = { misses: 3, rows: 512 };
 /** After this many documents, the query stops switching sources and need not remember more ids. */
 const REMEMBERED_MAX = 200_000;
 
@@ -46,8 +52,8 @@ export interface CompetingSourcesPlan extends CandidateSourceReaderOptions {
   readonly kind: "race";
   /** The competing sources, the most promising first. */
   readonly sources: readonly CandidateSource[];
-  /** A fallback access path that yields all documents of the bucket in sort order. */
-  readonly inOrder: AccessPath | undefined;
+  /** Fallback access paths that yield all documents of the bucket in sort order. */
+  readonly inOrder: readonly AccessPath[];
 }
 
 export interface CompetingSourcesContext extends BucketReadContext {
@@ -64,10 +70,10 @@ export class CompetingSourcesScan {
   readonly #context: CompetingSourcesContext;
   readonly #readers: readonly CandidateSourceReader[];
   /**
-   * The reader of the fallback source, which is in sort order. It is never read ahead, because it
-   * has all documents.
+   * The readers of the fallback sources, which are in sort order. They are never read ahead, because
+   * they have all documents.
    */
-  readonly #inOrder: CandidateSourceReader | undefined;
+  readonly #inOrder: readonly CandidateSourceReader[];
   /** The source readers whose read-ahead has reached the end, shortest first. */
   readonly #ended: CandidateSourceReader[] = [];
   /** The documents that were examined, and whether they matched. */
@@ -82,8 +88,9 @@ export class CompetingSourcesScan {
     this.#plan = plan;
     this.#context = host;
     this.#readers = plan.sources.map((source) => new CandidateSourceReader(source, host, plan));
-    this.#inOrder =
-      plan.inOrder && new CandidateSourceReader({ kind: "path", path: plan.inOrder }, host, plan);
+    this.#inOrder = plan.inOrder.map(
+      (path) => new CandidateSourceReader({ kind: "path", path }, host, plan),
+    );
   }
 
   *documents(): PausableIterable<Buffer> {
@@ -183,16 +190,11 @@ export class CompetingSourcesScan {
   #bestReader(needsOrder: boolean): CandidateSourceReader | undefined {
     const isUsable = (sourceReader: CandidateSourceReader): boolean =>
       sourceReader.isInOrder || !needsOrder;
-    let best = this.#ended.find(isUsable);
-    if (best !== undefined) return best;
-    for (const sourceReader of this.#readers) {
-      if (
-        isUsable(sourceReader) &&
-        (best === undefined || sourceReader.matchRatio > best.matchRatio)
-      )
-        best = sourceReader;
-    }
-    return best ?? (needsOrder ? this.#inOrder : undefined);
+    return (
+      this.#ended.find(isUsable) ??
+      mostOftenMatching(this.#readers, isUsable) ??
+      (needsOrder ? mostOftenMatching(this.#inOrder, isUsable) : undefined)
+    );
   }
 
   #mayFindOrder(sourceReader: CandidateSourceReader | undefined): boolean {
@@ -225,6 +227,8 @@ export class CompetingSourcesScan {
     if (sourceReader.rows <= LONGER_MAX * shortest.rows + FIRST_ENTRIES) return true;
     // Keep reading a source that yields few candidates, because the source with the fewest rows
     // need not have the fewest candidates.
+    const isPoor = shortest.matched === 0 && this.#misses >= POOR_SOURCE.misses;
+    if (isPoor && sourceReader.found === 0 && sourceReader.rows < POOR_SOURCE.rows) return true;
     return isSourceWorthReadingFurther(sourceReader, shortest);
   }
 
@@ -237,6 +241,18 @@ export class CompetingSourcesScan {
 
   #close(): void {
     for (const sourceReader of this.#readers) sourceReader.close();
-    this.#inOrder?.close();
+    for (const sourceReader of this.#inOrder) sourceReader.close();
   }
+}
+
+function mostOftenMatching(
+  readers: readonly CandidateSourceReader[],
+  isUsable: (reader: CandidateSourceReader) => boolean,
+): CandidateSourceReader | undefined {
+  let best: CandidateSourceReader | undefined;
+  for (const reader of readers) {
+    if (isUsable(reader) && (best === undefined || reader.matchRatio > best.matchRatio))
+      best = reader;
+  }
+  return best;
 }
