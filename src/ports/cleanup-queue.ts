@@ -29,6 +29,7 @@ export class CleanupQueue {
   readonly #options: CleanupQueueOptions;
   readonly #waiting = new Fifo<Job>();
   #costInTurn = 0;
+  #msInTurn = 0;
   #isDraining = false;
   #isClosed = false;
 
@@ -41,14 +42,16 @@ export class CleanupQueue {
   add(run: () => void, cost = 1): void {
     if (this.#isClosed) return run();
     const job = { run, cost: Math.max(1, cost) };
-    if (this.#costInTurn >= this.#options.costMax) {
+    if (this.#costInTurn >= this.#options.costMax || this.#msInTurn >= TIME_SLICE_MS) {
       this.#waiting.push(job);
       if (!this.#isDraining) void this.#drain();
       return;
     }
-    if (this.#costInTurn === 0) this.#clock.soon(() => (this.#costInTurn = 0));
+    if (this.#costInTurn === 0) this.#clock.soon(() => (this.#costInTurn = this.#msInTurn = 0));
     this.#costInTurn += job.cost;
+    const since = this.#clock.monotonic();
     run();
+    this.#msInTurn += this.#clock.monotonic() - since;
   }
 
   /** Runs the waiting jobs now, and all later ones at once. */

@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import type { Clock } from "../ports/clock.ts";
 import { openPort } from "./open-port.ts";
 import type { ClientSocket, PortOpener, PortAddress } from "./open-port.ts";
+import { paceClose } from "./paced-close.ts";
 import { TlsDetectingPort } from "./tls-detecting-port.ts";
 import type { ListenerTlsSettings } from "./tls-detecting-port.ts";
 
@@ -60,6 +61,7 @@ export async function acceptConnections<
       return;
     }
     socket.setKeepAlive(true, KEEPALIVE_MS);
+    paceClose(socket, clock);
     const connection = protocol.connect(socket);
     connections.add(connection);
     void connection.closed.then(() => connections.delete(connection));

@@ -6,6 +6,7 @@
 import type { SuspendedClient } from "../cluster/inter-node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { SuspendedConnectionStore, ClientSocket, RelayedConnection } from "./open-port.ts";
+import { PEER_GONE } from "./paced-close.ts";
 
 /** How long a client may keep its end open after the leader has closed the other. */
 const LINGER_MS = 5_000;
@@ -13,6 +14,7 @@ const LINGER_MS = 5_000;
 export interface SocketEventHandlers {
   readonly data: (chunk: Buffer) => void;
   readonly end: () => void;
+  /** It may be called twice. */
   readonly close: () => void;
   /**
    * Called on a socket error, which is always followed by `close` for the same
@@ -40,6 +42,7 @@ export class SuspendableSocket {
     this.#suspendedStore = suspendedStore;
     socket.off("error", ignore).on("error", ignore);
     for (const [name, listener] of Object.entries(events)) socket.on(name, listener);
+    socket.on(PEER_GONE, this.#onPeerGone);
     if (socket.clientState === undefined) return;
     // The client may have closed its side while no listener was serving the socket.
     if (socket.readableEnded) socket.destroySoon();
@@ -72,10 +75,12 @@ export class SuspendableSocket {
     const closeLeader = (): void => void leader.destroy();
     this.#release();
     if (this.#suspendedStore !== undefined) leader.allowReturn?.();
+    const closeIfReset = (): void => (socket.destroyed ? closeLeader() : undefined);
+    socket.on(PEER_GONE, closeIfReset);
     socket.once("close", closeLeader).pipe(leader).pipe(socket, { end: false });
     leader.once("end", () => leader.returned ?? socket.end());
     leader.once("close", () => {
-      socket.off("close", closeLeader);
+      socket.off("close", closeLeader).off(PEER_GONE, closeIfReset);
       if (!leader.readableEnded) return void socket.destroy();
       if (leader.returned !== undefined) return void this.#handOver(leader.returned);
       const linger = clock.after(LINGER_MS, () => socket.destroy());
@@ -90,7 +95,13 @@ export class SuspendableSocket {
     return this.#suspendedStore?.keep(restoreSuspendedClient(socket.pause(), client));
   }
 
+  /** A client that was reset must take nothing more while its socket waits to be closed. */
+  readonly #onPeerGone = (): void => {
+    if (this.#socket.destroyed) this.#events.close();
+  };
+
   #release(): void {
+    this.#socket.off(PEER_GONE, this.#onPeerGone);
     for (const [name, listener] of Object.entries(this.#events)) this.#socket.off(name, listener);
   }
 }

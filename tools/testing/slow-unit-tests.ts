@@ -136,6 +136,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/http/routes.test.ts",
   "src/protocols/http/routes/session-routes.test.ts",
   "src/protocols/mongo/relay.test.ts",
+  "src/protocols/paced-close.test.ts",
   "src/protocols/resp/commands/acl.test.ts",
   "src/protocols/resp/commands/databases.test.ts",
   "src/protocols/resp/commands/scripts.test.ts",

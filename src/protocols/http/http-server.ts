@@ -14,6 +14,7 @@ import { runInSlices } from "../../ports/run-slice.ts";
 import { ClientRegistry } from "../clients.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
+import { paceClose } from "../paced-close.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { admitRequest, chargeBodyBytes } from "./admit-request.ts";
 import type { RouteCompressionConfig } from "./compress-responses.ts";
@@ -252,6 +253,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   const { influx, onFault } = options;
   if (influx !== undefined) serveInflux(server, { ...influx, onFault, endless });
   endOnClose(server, endless);
+  server.server.on("connection", (socket) => paceClose(socket, clock));
   server.addHook("preClose", async () => options.backend.documents?.close());
   server.setErrorHandler(answer);
   server.setNotFoundHandler(notFoundHandler(options.routes, answer));

@@ -14,6 +14,7 @@ import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { isWritingQuery } from "../../engine/operations/series-operations.ts";
+import { isPeerGone, PEER_GONE } from "../paced-close.ts";
 import type { MetaShardConnector } from "../leader-connector.ts";
 import { readOnlyHeader } from "./console/browser-checks.ts";
 import { stripUrlPrefix } from "./console/web-settings.ts";
@@ -83,7 +84,8 @@ function agentOf(client: IncomingMessage["socket"], route: MetaShardConnector): 
     );
     return undefined;
   };
-  client.once("close", () => agent.destroy());
+  // The upstream server must not go on delivering events while the socket waits to be closed.
+  client.once("close", () => agent.destroy()).once(PEER_GONE, () => agent.destroy());
   return agent;
 }
 
@@ -127,7 +129,8 @@ function forward(exchange: Exchange, isAgain = false): void {
     // Ignore an upstream error after a complete response, which is still being relayed to the
     // client.
     if (received?.complete === true) return;
-    if (response.headersSent || response.destroyed) return void response.destroy();
+    const isAbandoned = response.destroyed || isPeerGone(request.socket);
+    if (response.headersSent || isAbandoned) return void response.destroy();
     // The other server may have closed an idle connection just then, or died after it ran the
     // request. The two cannot be told apart, so only a read is repeated.
     const mayRepeat = forwarded.reusedSocket && !hasBody && !isAgain && onlyReads(method, path);

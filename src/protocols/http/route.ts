@@ -183,6 +183,8 @@ export interface RouteResult {
   readonly headers?: Readonly<Record<string, string | string[]>>;
   /** Ends a long-lived stream. It is called when the server closes. */
   readonly finish?: () => void;
+  /** Called if the client has disconnected, but the stream will only be closed later. */
+  readonly abandon?: () => void;
 }
 
 /** One possible response, as described in the OpenAPI document. */

@@ -3,6 +3,7 @@ import type { FastifyReply } from "fastify";
 import type { OutgoingHttpHeaders } from "node:http";
 import { Socket } from "node:net";
 import { Readable } from "node:stream";
+import { isPeerGone, PEER_GONE } from "../paced-close.ts";
 import type { RouteResult } from "./route.ts";
 import { BufferReusingResponseBody } from "./buffer-reusing-response-body.ts";
 
@@ -19,7 +20,7 @@ export function sendResponse(
   reply: FastifyReply,
   endless: Set<() => void>,
 ): FastifyReply {
-  const { status, body, contentType, headers, finish } = answer;
+  const { status, body, contentType, headers, finish, abandon } = answer;
   reply.code(status);
   if (headers !== undefined) reply.headers(headers);
   if (contentType !== undefined) reply.header("content-type", contentType);
@@ -45,6 +46,12 @@ export function sendResponse(
       if (socket instanceof Socket) socket.setKeepAlive(true, keepaliveMs);
       endless.add(finish);
       body.once("close", () => endless.delete(finish));
+    }
+    if (abandon !== undefined) {
+      const { socket } = reply.request;
+      if (isPeerGone(socket)) abandon();
+      socket.once(PEER_GONE, abandon);
+      body.once("close", () => socket.off(PEER_GONE, abandon));
     }
   }
   return reply.send(body);

@@ -72,6 +72,11 @@ export class SubscriptionStream implements EncodedEventSubscriber {
     this.#end({});
   }
 
+  /** Ends the subscription of a client that has disconnected. Its events in progress fail. */
+  abandon(): void {
+    void this.#subscription?.close().catch(() => {});
+  }
+
   deliver(delivery: EncodedDelivery): boolean {
     if (this.#subscription !== undefined) return this.#write(this.#deliveryText(delivery));
     this.#early = delivery;
@@ -93,7 +98,7 @@ export class SubscriptionStream implements EncodedEventSubscriber {
     body.on("drain", () => subscription.resume());
     body.once("close", () => {
       heart.cancel();
-      void subscription.close().catch(() => {});
+      this.abandon();
     });
     // Write something now, so that the client sees the stream open before the first delivery.
     this.#write(": subscribed\n\n");

@@ -497,7 +497,12 @@ export class RespServerConnection implements ClientConnection {
       this.#waiting = false;
       this.#timer.resume(this.#blocked);
       this.#blocked = this.#delaysPushes = false;
-      if (this.#isClosed) return this.#spans?.end();
+      if (this.#isClosed) {
+        this.#spans?.end();
+        // Return the shared buffer, or each of many departed clients would allocate another.
+        this.#reply.take();
+        return;
+      }
       if (this.#pushes.length > 0) this.#writePushes();
       // Without this, QUIT would close the socket, and a push would be sent, before the reply.
       this.#executing = true;
@@ -570,7 +575,7 @@ export class RespServerConnection implements ClientConnection {
     this.#linger.cancel();
     this.#allowance.close();
     this.#output.ended();
-    this.#server.remove(this.client);
+    if (!this.#isUnregistered) this.#server.remove(this.client);
     this.#resolveClosed();
   }
 }

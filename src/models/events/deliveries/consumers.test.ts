@@ -6,6 +6,7 @@ import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import type { TopicSettings } from "../topics/topic.ts";
+import { REMOVALS_PER_SLICE } from "./consumers.ts";
 
 const ok = { ok: true } as const;
 const failed = { ok: false, error: "hurt" } as const;
@@ -206,3 +207,24 @@ test("removeGroup() ends both the members and the subscriptions that are joining
   ]);
   assert.deepEqual(inbox.reasons, ["Group g was deleted"]);
 });
+
+for (const isClosing of [false, true]) {
+  const when = isClosing ? "when the database closes" : "in slices";
+  test(`the groups of many subscriptions that end together are removed ${when}`, async (t) => {
+    const { model, consumers, publish } = await opened(t);
+    await publish("a");
+    const members = [];
+    for (let count = 0; count < 3 * REMOVALS_PER_SLICE; count++) {
+      members.push((await subscribeInbox(model, { group: undefined })).member);
+    }
+    const groups = () => Array.from(model.allGroups());
+
+    const left = Promise.all(members.map((member) => consumers.leave(member, gone)));
+    assert.equal(groups().length, 2 * REMOVALS_PER_SLICE);
+    assert.ok(groups().every((group) => group.members.size === 0));
+    if (isClosing) model.close();
+    else await left;
+    assert.equal(groups().length, 0);
+    await left;
+  });
+}

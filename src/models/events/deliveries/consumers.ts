@@ -38,6 +38,8 @@ import type { Topic } from "../topics/topic.ts";
  * share its events with others.
  */
 const PRIVATE_CREDITS = 1000;
+/** Removing a group deletes ten ranges of rows. */
+export const REMOVALS_PER_SLICE = 32;
 const CLAIM_MS = 100;
 const CLAIM_TRIES = 100;
 
@@ -122,6 +124,7 @@ export class ConsumerManager {
   readonly #outcomeWriter: DeliveryOutcomeWriter;
   /** Ephemeral groups whose subscription ended, and that are to be removed. */
   readonly #endedGroups = new Set<Group>();
+  readonly #removals: CleanupQueue;
   /**
    * The maximum number of unacknowledged events that any subscription may have. A change affects
    * only new subscriptions.
@@ -133,6 +136,10 @@ export class ConsumerManager {
     this.creditsMax = options.creditsMax;
     this.#dispatcher = options.dispatcher;
     this.#outcomeWriter = options.settler;
+    this.#removals = new CleanupQueue(options.clock, {
+      operation: "removing the groups of ended subscriptions",
+      costMax: REMOVALS_PER_SLICE,
+    });
   }
 
   /** Opens a subscription; resolves when its group and positions are durable. */
@@ -182,11 +189,16 @@ export class ConsumerManager {
 
   /**
    * Removes the group if it is ephemeral, and its topic if that was created only by subscribing,
-   * unless a subscription still uses them.
+   * unless a subscription still uses them. Thousands of subscriptions can end together, so this may
+   * wait for a slice.
    */
   async #removeIfUnused(group: Group): Promise<void> {
+    if (!group.ephemeral && group.topic.awaited !== "forget") return;
+    await new Promise<void>((resolve) => this.#removals.add(() => resolve(this.#removeNow(group))));
+  }
+
+  async #removeNow(group: Group): Promise<void> {
     if (group.ephemeral) this.#endedGroups.add(group);
-    else if (group.topic.awaited !== "forget") return;
     // If the shard accepts no writes now, the next consumer that leaves tries again.
     await this.#options.shard
       .execute((tx) => {
@@ -256,6 +268,7 @@ export class ConsumerManager {
    * reconnect keep running.
    */
   close(): void {
+    this.#removals.close();
     for (const topic of this.#options.catalog.topics()) {
       for (const group of this.#options.groups.of(topic).values()) {
         this.#endMembers(group, "Database is closing");
@@ -293,8 +306,7 @@ export class ConsumerManager {
     const { catalog, groups } = this.#options;
     for (const topic of topics) {
       if (topic.awaited !== "forget" || catalog.find(topic.ref) !== topic) continue;
-      const all = Array.from(groups.of(topic).values());
-      if (!all.some(({ isInUse }) => isInUse)) catalog.remove(tx, topic.ref);
+      if (!isAnyInUse(groups.of(topic).values())) catalog.remove(tx, topic.ref);
     }
   }
 
@@ -453,4 +465,9 @@ export class ConsumerManager {
     if (topic !== undefined && topic !== group.topic) throw topicMovedError(topic.name);
     throw new CronosError("NOT_FOUND", `Group ${group.name} was deleted`);
   }
+}
+
+function isAnyInUse(groups: Iterable<Group>): boolean {
+  for (const group of groups) if (group.isInUse) return true;
+  return false;
 }

@@ -121,6 +121,7 @@ const subscribe = defineRoute({
       body: stream.body,
       contentType: "text/event-stream",
       finish: () => stream.finish(),
+      abandon: () => stream.abandon(),
     };
   },
 });
