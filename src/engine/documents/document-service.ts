@@ -342,11 +342,10 @@ export class DocumentService extends BucketDefinitionService {
     bucket: string,
     work: SlicedAtomicCallback<T>,
   ): MaybePromise<T> {
-    const { buckets, shard } = this.#parts;
+    const { buckets } = this.#parts;
     const atOnce = () => this.atomically(context, bucket, (own) => work(own, false));
     const sliced: AtomicCallback<T> = (own) => work(own, true);
-    const isBlocked = context.isAutocommit && shard.retryPriorities.exclusive !== undefined;
-    if (context.isAtomic || isBlocked) return atOnce();
+    if (context.isAtomic) return atOnce();
     if (!buckets.router && !context.isAutocommit) return context.asOneStatement(sliced);
     const tried = buckets.router
       ? buckets.router.tryInSlices(context, bucket, sliced)

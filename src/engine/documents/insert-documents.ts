@@ -173,7 +173,8 @@ function insertInOwnTransaction(
   context: SessionCallContext,
   request: InsertRequest,
 ): Promise<{ readonly value: InsertResult } | undefined> {
-  return tryInOwnTransaction(deps, context, async (transaction, pause) => {
+  const own = { shard: deps.shard, clock: deps.clock, holdsGate: request.gate !== undefined };
+  return tryInOwnTransaction(own, context, async (transaction, pause) => {
     const inside = context.inTransaction(transaction);
     // A write would create a namespace that has been removed meanwhile.
     void inside.namespace;

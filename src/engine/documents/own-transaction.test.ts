@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { until } from "../../../test/support/until.ts";
 import { allKeysReadWriteSet, KeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { Engine } from "../engine.ts";
 import { withCallOrder } from "../library/ordered-database.ts";
@@ -31,7 +32,7 @@ for (const conflicts of [0, 1, 3]) {
         documents.createBucket(context, `new${added++}`);
     }
     await dropped;
-    assert.equal(begun.mock.callCount(), Math.min(conflicts + 1, 3));
+    assert.equal(begun.mock.callCount(), conflicts + 1);
     assert.deepEqual(await documents.listBucketsInSlices(context), []);
     assert.equal((await changes.next()).value?.kind, "drop");
     await changes.return?.();
@@ -66,10 +67,11 @@ async function startCounter(t: TestContext) {
   const bucket = engine.bucket("b");
   await bucket.insert({ _id: 1, n: 0 });
   const { shard } = engine.shardParts;
-  const increment = async (act: () => unknown = () => {}): Promise<number | undefined> => {
+  const increment = async (act: () => unknown = () => {}, holdsGate = false) => {
     const { context } = engine.openSession();
     let attempts = 0;
-    const done = await tryInOwnTransaction(engine.shardParts, context, async (own, pause) => {
+    const deps = { ...engine.shardParts, holdsGate };
+    const done = await tryInOwnTransaction(deps, context, async (own, pause) => {
       const update = new Map([["$inc", new Map([["n", 1]])]]);
       const request = { bucket: "b", filter: new Map([["_id", 1]]), update };
       await engine.documents.findAndModify(context.inTransaction(own), request);
@@ -153,4 +155,58 @@ test("a further attempt does not queue behind a client's retry either", async (t
   retry?.end();
   await written;
   await assertCount(2);
+});
+
+/** Changes the counter like a writer that ignores reservations, such as the definition of an index. */
+function changeUnreserved(engine: Engine): Promise<unknown> {
+  const { context } = engine.openSession();
+  const update = new Map([["$inc", new Map([["n", 1]])]]);
+  const request = { bucket: "b", filter: new Map([["_id", 1]]), update };
+  return engine.shardParts.shard.execute((tx) =>
+    context.within(tx, () => engine.documents.findAndModify(context, request)),
+  );
+}
+
+test("the last attempt delays the writers that ignore reservations", async (t) => {
+  const { engine, increment, assertCount } = await startCounter(t);
+  const writes: Promise<unknown>[] = [];
+  assert.equal(await increment(() => writes.push(changeUnreserved(engine))), 4);
+  await Promise.all(writes);
+  await assertCount(5);
+});
+
+test("a write that holds its client's gate is never exclusive", async (t) => {
+  const { engine, increment, assertCount } = await startCounter(t);
+  const writes: Promise<unknown>[] = [];
+  assert.equal(await increment(() => writes.push(changeUnreserved(engine)), true), undefined);
+  await Promise.all(writes);
+  await assertCount(3);
+});
+
+test("close() ends an exclusive attempt and the writes that wait for it", async (t) => {
+  const { engine, increment } = await startCounter(t);
+  const ends: Promise<unknown>[] = [];
+  let closed: Promise<void> | undefined;
+  const act = (): void => {
+    if (ends.push(changeUnreserved(engine).catch(() => {})) === 4) closed = engine.close();
+  };
+  assert.equal(await increment(act), undefined);
+  await Promise.all([closed, ...ends]);
+  assert.equal(engine.shardParts.shard.retryPriorities.hasExclusive, false);
+});
+
+test("the third attempt takes its turn behind a client's retry", async (t) => {
+  const { engine, increment, assertCount } = await startCounter(t);
+  const { retryPriorities } = engine.shardParts.shard;
+  const everything = { reads: allKeysReadWriteSet.reads, writes: allKeysReadWriteSet.writes };
+  const retry = retryPriorities.take(everything);
+  const writes: Promise<unknown>[] = [];
+  const disturb = () => writes.push(engine.bucket("b").updateOne({ _id: 1 }, change));
+  const attempts = increment(disturb);
+  await until(() => retryPriorities.overlapping(everything).length === 2);
+  assert.equal(writes.length, 2);
+  retry?.end();
+  assert.equal(await attempts, 3);
+  await Promise.all(writes);
+  await assertCount(4);
 });
