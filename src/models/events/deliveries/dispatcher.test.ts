@@ -188,6 +188,19 @@ test("a stuck member still gets the events that no other member can take", async
   assert.ok(inbox.take().length > 0);
 });
 
+test("many reports of busy handlers in one turn visit the deliveries only twice", async (t) => {
+  const { model, publish, pass } = await openEvents(t, {});
+  const { member } = await subscribeInbox(model, { handlers: 10, credits: 10 });
+  await publish("abcdefghij");
+  const visits = t.mock.method(model.dispatcher, "buffer");
+  for (let busy = 1; busy <= 8; busy++) model.dispatcher.occupy(member, busy);
+  await pass(0);
+  assert.equal(member.inProgress, 2);
+  for (let busy = 7; busy >= 0; busy--) model.dispatcher.occupy(member, busy);
+  assert.equal(member.inProgress, 10);
+  assert.equal(visits.mock.callCount(), 2);
+});
+
 test("a handler that is busy with a revoked event is not assumed to start another", async (t) => {
   const settings = { ackTimeoutMs: 500, retryBackoffMs: 10_000 };
   const { model, publish, pass } = await openEvents(t, settings);

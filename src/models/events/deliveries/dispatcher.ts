@@ -70,6 +70,7 @@ export class DeliveryDispatcher {
    */
   readonly #timeouts: Alarm;
   readonly #unanswered: CleanupQueue;
+  readonly #bufferedInTurn = new Set<GroupMember>();
   readonly #listener: DispatchListener;
   readonly #hooks: DeliveryHooks;
   readonly #pump: DeliveryPump;
@@ -128,10 +129,26 @@ export class DeliveryDispatcher {
   occupy(member: GroupMember, occupied: number): void {
     if (member.handlers === undefined || occupied === member.occupied) return;
     member.occupied = occupied;
-    this.buffer(member);
+    this.#applyOccupied(member);
     if (!member.group.isLimited) return;
     member.updateAvailability();
     this.requestPump(member.group);
+  }
+
+  /**
+   * A worker that resumes after its timeouts reports each of thousands of revoked events, and
+   * buffer() visits all of its deliveries. So further reports of a turn are applied together.
+   */
+  #applyOccupied(member: GroupMember): void {
+    const { inProgress, occupied, handlers = Infinity, group } = member;
+    if (inProgress <= Math.max(0, handlers - occupied)) return this.#startNext(member);
+    if (this.#bufferedInTurn.has(member)) return;
+    this.#bufferedInTurn.add(member);
+    this.buffer(member);
+    this.#clock.soon(() => {
+      this.#bufferedInTurn.delete(member);
+      if (group.members.get(member.id) === member) this.#applyOccupied(member);
+    });
   }
 
   /** Marks started deliveries as buffered again if the member has too few handlers to run them. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { fakeDelivery } from "../../../../test/support/fake-encoded-events.ts";
@@ -7,6 +8,7 @@ import { nextStreamMessage } from "../../../../test/support/grpc-caller.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { must } from "../../../base/assert.ts";
+import { limitRequestsPerTurn, REQUESTS_PER_TURN_MAX } from "./subscribe.ts";
 
 test("Subscribe continues after the client half-closes, until it cancels", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
@@ -85,4 +87,16 @@ test("Subscribe refuses a stream that ends without a request", async (t) => {
   stream.end();
   const [error] = await once(stream, "error");
   assert.equal(error.code, status.INVALID_ARGUMENT);
+});
+
+test("limitRequestsPerTurn() spreads a burst of requests over turns", async () => {
+  const requests = new PassThrough({ objectMode: true });
+  let count = 0;
+  const pausedAt: number[] = [];
+  requests.on("data", () => count++).on("pause", () => pausedAt.push(count));
+  limitRequestsPerTurn(requests);
+  for (let sent = 0; sent <= 2 * REQUESTS_PER_TURN_MAX; sent++) requests.write({});
+  await once(requests.end(), "end");
+  assert.deepEqual(pausedAt, [REQUESTS_PER_TURN_MAX, 2 * REQUESTS_PER_TURN_MAX]);
+  assert.equal(count, 2 * REQUESTS_PER_TURN_MAX + 1);
 });

@@ -8,6 +8,7 @@
  * A subscription is full when `bufferedBytesMax` are queued for the client's socket. The engine
  * then delivers nothing until half of that is sent, so a slow client costs disk, not memory.
  */
+import type { Readable } from "node:stream";
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type {
@@ -18,6 +19,7 @@ import type {
   EncodedEventSubscription,
 } from "../../../engine/events/encoded-events.ts";
 import type { StartPosition } from "../../../engine/events/events-api.ts";
+import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
 import { encodeDelivery, encodeResumeId } from "../messages/encode-delivery.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
@@ -37,6 +39,9 @@ const bufferedBytesMax = 2 * 1024 * 1024;
 /** The default message size limit of gRPC clients, which end a call that exceeds it. */
 const clientBytesMax = 4 * 1024 * 1024;
 
+/** A worker that resumes after its timeouts sends a request for each of thousands of events. */
+export const REQUESTS_PER_TURN_MAX = 256;
+
 type SubscribeCall = ServerDuplexStream<SubscribeRequest, Buffer>;
 
 /** Serves EventService.Subscribe. */
@@ -48,7 +53,21 @@ export function subscribeHandler(
     const subscriber = new CallSubscriber(call, live);
     call.on("data", (request: SubscribeRequest) => subscriber.requested(events, request));
     call.once("end", () => subscriber.requestsEnded());
+    limitRequestsPerTurn(call);
   };
+}
+
+/** Pauses the stream for the rest of a turn of the event loop in which it has had many requests. */
+export function limitRequestsPerTurn(requests: Readable): void {
+  let count = 0;
+  const beginTurn = (): void => {
+    if (count >= REQUESTS_PER_TURN_MAX) requests.resume();
+    count = 0;
+  };
+  requests.on("data", () => {
+    if (count++ === 0) runOnNextLoopTick(beginTurn);
+    if (count === REQUESTS_PER_TURN_MAX) requests.pause();
+  });
 }
 
 /** Converts a SubscribeRequest to the engine's options. */
