@@ -99,6 +99,8 @@ export class InteractiveTransaction implements Transaction {
    * other shards keep it alive.
    */
   onProgress: (() => void) | undefined;
+  /** The namespaces that its calls have used, through any session. A retry may reserve them. */
+  readonly namespaceIds = new Set<number>();
   readonly #stagedWritesMin: number;
   /** Who has begun the transaction, for the report of a long commit. */
   clientAddress: string | undefined;

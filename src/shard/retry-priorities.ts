@@ -155,6 +155,8 @@ export class RetryPriority {
   hasBegun = false;
   /** Whether its transaction has yet to take a snapshot. */
   isStarting = false;
+  /** Whether it reserves namespaces once it has begun (row-reservations.ts). */
+  reservesNamespaces = false;
   /** The number of waits that keep it from expiring. Only the registry may change it. */
   suspensions = 0;
   /** Called when the priority expires, with the time for which it was held. */
@@ -279,6 +281,13 @@ export class RetryPriorityRegistry {
   markUsed(priority: RetryPriority): void {
     const state = this.#priorities.get(priority);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
+  }
+
+  /** Returns a promise if priorities reserve namespaces, or will when they have begun. */
+  whenNoneReservesNamespaces(): Promise<void> | undefined {
+    const reserving = [...this.#priorities.keys()].filter((it) => it.reservesNamespaces);
+    if (reserving.length === 0) return undefined;
+    return Promise.all(reserving.map(({ ended }) => ended)).then(() => {});
   }
 
   endAll(): void {

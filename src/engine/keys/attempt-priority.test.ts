@@ -43,6 +43,19 @@ for (const count of [1, 2]) {
   }
 }
 
+test("a sliced write on 2 shards ends in slices beside exclusive transactions", async (t) => {
+  const { all, client, other, call, assertClean } = await startLargeKeyWorld(t, 2);
+  await call(["ZADD", "a", ...pairs]);
+  const attempts = t.mock.method(KeyChangeDetector.prototype, "close");
+  const stored = client.call("ZUNIONSTORE to 1 a");
+  const write = (n: number) => other.pipeline("BEGIN EXCLUSIVE", `ZADD a -1 late${n}`, "COMMIT");
+  const written = await all.until(repeatDuring(stored, write));
+  assert.equal(attempts.mock.callCount(), 3);
+  assert.equal(await call("ZCARD a"), String(SIZE + written));
+  assert.equal(await stored, await call("ZCARD to"));
+  assertClean();
+});
+
 test("a write in a transaction of its own reserves the keys that it cannot name", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());

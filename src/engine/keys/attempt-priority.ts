@@ -32,9 +32,10 @@ export async function takeAttemptPriority(
 ): Promise<RetryPriority | undefined> {
   const priority = shard.retryPriorities.take({ reads: rows, writes });
   if (priority === undefined) return undefined;
+  priority.reservesNamespaces = attempts >= ATTEMPTS_BEFORE_RESERVING_NAMESPACES;
   onTaken?.(priority);
   await priority.begun;
-  const reserved = attempts >= ATTEMPTS_BEFORE_RESERVING_NAMESPACES ? spaces : [];
+  const reserved = priority.reservesNamespaces ? spaces : [];
   shard.reservations.add(
     priority,
     reserved.map((space) => space.namespaceId),

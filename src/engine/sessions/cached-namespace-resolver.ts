@@ -40,7 +40,9 @@ export class CachedNamespaceResolver {
   /** Throws NOT_FOUND if the namespace does not exist, or was moved or removed. */
   resolve(transaction: InteractiveTransaction | undefined): SessionNamespace {
     const found = this.#find(transaction);
-    if (transaction !== undefined) this.#state.namespaceNames.set(found.id, found.name);
+    if (transaction === undefined) return found;
+    this.#state.namespaceNames.set(found.id, found.name);
+    transaction.namespaceIds.add(found.id);
     return found;
   }
 

@@ -107,6 +107,8 @@ export class SessionTransactionManager {
   async #beginWithPriority(priority: RetryPriority): Promise<void> {
     const { context } = this.#session;
     priority.isStarting = true;
+    priority.reservesNamespaces =
+      this.#conflicts >= CONFLICTS_BEFORE_RESERVING_NAMESPACES && !this.#hasOverrun;
     await priority.begun;
     // Yield to the event loop, so that writers that were delayed by backpressure run first.
     await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
@@ -118,8 +120,8 @@ export class SessionTransactionManager {
       this.#session.useTransaction(shard.begin({ turn: priority, onTimeout: this.#reportTimeout }));
       if (this.#conflicts < CONFLICTS_BEFORE_RESERVING || this.#hasOverrun) return;
       priority.onOverdue = () => (this.#hasOverrun = true);
-      const needsNamespaces = this.#conflicts >= CONFLICTS_BEFORE_RESERVING_NAMESPACES;
-      shard.reservations.add(priority, needsNamespaces ? this.#conflictedNamespaces : []);
+      const namespaces = priority.reservesNamespaces ? this.#conflictedNamespaces : [];
+      shard.reservations.add(priority, namespaces);
     } catch (error) {
       priority.end();
       throw error;
@@ -149,7 +151,7 @@ export class SessionTransactionManager {
       if (!isCronosError(error, "CONFLICT")) throw error;
       this.#deps.metrics.count("transactionConflicts");
       this.#conflictedReadWriteSet = transaction.failed;
-      this.#conflictedNamespaces = [...this.#state.namespaceNames.keys()];
+      this.#conflictedNamespaces = [...transaction.namespaceIds];
       this.#state.visibility.reveal();
       throw this.#described(error, transaction.hasReadConflict);
     }

@@ -146,9 +146,11 @@ export async function tryInCrossShardTransaction<T>(
   const coordinator = new CrossShardCoordinator(host, session, conflicts);
   let scope: SnapshotScope = "none";
   try {
-    for (let attempt = 0; attempt < OWN_TRANSACTION_ATTEMPTS_MAX; attempt++) {
+    // A commit stops at its first conflict, so each attempt may protect only one more shard.
+    const last = OWN_TRANSACTION_ATTEMPTS_MAX + coordinator.map.shards.length - 1;
+    for (let attempt = 0; attempt <= last; attempt++) {
       try {
-        await coordinator.begin(false, scope);
+        await coordinator.begin(attempt === last, scope);
         const value = await work(session.context);
         await coordinator.end();
         return { value };

@@ -10,8 +10,8 @@ const small = ["BUCKET.UPDATE", "b", '{"_id":1}', '{"$inc":{"small":1}}'];
 /** Changes the small document and the large one in a transaction of its own. */
 const large = ["BUCKET.UPDATE", "b", "{}", '{"$inc":{"large":1}}'];
 
-async function start(t: TestContext) {
-  const all = await SimulatedShards.start(t, { count: 2, spread: 1 });
+async function start(t: TestContext, spread = 1) {
+  const all = await SimulatedShards.start(t, { count: 2, spread });
   const call = (...command: string[]) => all.until(all.connect(0).call(command));
   const text = "x".repeat(OWN_TRANSACTION_BYTES_MIN);
   await call("BUCKET.INSERT", "b", "DOCS", '{"_id":1}', JSON.stringify({ _id: 2, text }));
@@ -30,7 +30,7 @@ async function start(t: TestContext) {
   }
   t.mock.method(DocumentService.prototype, "atomicallyInSlices", record);
   const count = (filter: object) => call("BUCKET.COUNT", "b", JSON.stringify(filter));
-  return { all, attempts, count };
+  return { all, call, attempts, count };
 }
 
 /** Each writer returns whether it has written, and comes with the attempts that are needed beside it. */
@@ -90,4 +90,40 @@ for (const shard of [0, 1]) {
     await all.until(Promise.all(Array.from({ length: 5 }, () => all.connect(shard).call(large))));
     assert.deepEqual([attempts.includes(false), await count({ large: 5 })], [false, "2"]);
   });
+}
+
+type Client = ReturnType<SimulatedShards["connect"]>;
+
+/** Writers that lock whole shards. Each returns whether it has written. */
+const lockingWriters: Record<string, (client: Client, command: string[]) => Promise<boolean>> = {
+  EXEC: async (client, command) =>
+    Array.isArray((await client.pipeline("MULTI", command, "EXEC")).at(-1)),
+  scripts: (client, command) =>
+    client.call(["EVAL", "redis.call(unpack(ARGV))", "0", ...command]).then(() => true),
+  "exclusive transactions": async (client, command) =>
+    (await client.pipeline("BEGIN EXCLUSIVE", command, "COMMIT")).at(-1) === "OK",
+};
+
+for (const shard of [0, 1]) {
+  for (const [name, write] of Object.entries(lockingWriters)) {
+    test(`a large update of a divided bucket through shard ${shard} ends in slices beside ${name}`, async (t) => {
+      const { all, call, attempts, count } = await start(t, 2);
+      const ids = [3, 4, 5, 6, 7, 8];
+      await call("BUCKET.INSERT", "b", "DOCS", ...ids.map((_id) => JSON.stringify({ _id })));
+      assert.equal(await call("BUCKET.DIVIDE", "b"), "OK");
+      const state = { isDone: false, written: 0 };
+      const repeat = async (client: Client): Promise<void> => {
+        const command = ["BUCKET.UPDATE", "b", '{"_id":{"$gt":2}}', '{"$inc":{"small":1}}'];
+        while (!state.isDone) if (await write(client, command)) state.written++;
+      };
+      const writing = [0, 1].map((each) => repeat(all.connect(each)));
+      const updated = all.connect(shard).call(large);
+      await all.until(Promise.all([updated.finally(() => (state.isDone = true)), ...writing]));
+      assert.deepEqual(attempts, [true, true, true]);
+      assert.deepEqual(
+        [await count({ large: 1 }), await count({ small: state.written })],
+        ["8", "6"],
+      );
+    });
+  }
 }

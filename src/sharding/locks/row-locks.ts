@@ -141,7 +141,7 @@ export class RowLockTable {
    * immediately.
    */
   whenFree<T>(footprint: ReadWriteSet, run: () => T): T | Promise<Awaited<T>> {
-    return this.isFree(footprint) ? run() : this.#withClaim(footprint, run);
+    return this.isFree(footprint) ? run() : this.withClaim(footprint, run);
   }
 
   /** Throws RowsLockedError if the operation writes rows that another transaction has locked. */
@@ -157,8 +157,7 @@ export class RowLockTable {
    * wait; the error lets the caller rerun them once the rows are free.
    */
   require(footprint: ReadWriteSet): void {
-    if (!this.isFree(footprint))
-      throw new RowsLockedError((run) => this.#withClaim(footprint, run));
+    if (!this.isFree(footprint)) throw new RowsLockedError((run) => this.withClaim(footprint, run));
   }
 
   /**
@@ -171,7 +170,8 @@ export class RowLockTable {
     this.#claims.clear();
   }
 
-  async #withClaim<T>(footprint: ReadWriteSet, run: () => T): Promise<Awaited<T>> {
+  /** Works like whenFree(), and also waits for earlier claims, whose transactions may write the rows. */
+  async withClaim<T>(footprint: ReadWriteSet, run: () => T): Promise<Awaited<T>> {
     const { granted, release } = this.claim(footprint);
     await granted;
     // Release the rows in a later tick, because `run` may only signal the end of the wait to a

@@ -16,8 +16,13 @@ export interface BranchBeginRequest {
   /** For the report of a long commit. */
   readonly clientAddress?: string | undefined;
   readonly lock?: KeyLockRequest | undefined;
-  /** Whether to abort if a transaction has reserved a key of `lock` (row-reservations.ts). */
+  /**
+   * Whether to abort if a transaction has reserved a key of `lock` (row-reservations.ts). An
+   * exclusive transaction aborts for any reserved namespace.
+   */
   readonly respectsReservations?: boolean;
+  /** The namespace whose documents the transaction may write. They are reserved with it. */
+  readonly documentsOf?: number | undefined;
   readonly isExclusive?: boolean;
   /** For a retry with priority on this shard, its conflicts on all shards (conflict-history.ts). */
   readonly conflicts?: number;
@@ -78,3 +83,6 @@ export interface CommitResult {
   /** The replies of the commands that ran at commit. */
   readonly results: readonly Buffer[];
 }
+
+/** What decides, besides its lock, for which reservations a transaction waits. */
+export type ReservationWaiter = Pick<BranchBeginRequest, "isExclusive" | "documentsOf">;

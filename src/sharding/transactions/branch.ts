@@ -164,7 +164,7 @@ export class TransactionBranch {
     this.#stillOpen(open);
     if (
       request.respectsReservations === true &&
-      whenLocksUnreserved(shard.reservations, wanted?.names) !== undefined
+      whenLocksUnreserved(shard.reservations, wanted?.names, request.documentsOf) !== undefined
     )
       throw transactionAbortedError(abortReasonKeysReserved);
     open.lock = wanted && locks.take(wanted, nameSet);
@@ -273,8 +273,7 @@ export class TransactionBranch {
   async #beginInteractive(open: OpenTransaction): Promise<void> {
     const { shard } = this.#host;
     this.#beforeSnapshot(open);
-    // Earlier retries cannot commit while this transaction has all locks, so it must not wait for them.
-    if (open.isExclusive === true) shard.retryPriorities.endAll();
+    if (open.isExclusive === true) this.#endRetries(open);
     await this.session.beginBranch(open.isExclusive, open.conflicts);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
@@ -285,6 +284,18 @@ export class TransactionBranch {
     if (open.isExclusive !== true) return this.#awaitPredecessor(open);
     // An exclusive transaction that times out loses its lock, and continues optimistically.
     void shard.retryPriorities.exclusive?.ended.then(() => open.isEnding || this.#unlock(open));
+  }
+
+  /**
+   * Earlier retries cannot commit while an exclusive transaction has all locks, so it must not wait
+   * for them here. It ends their priorities, or aborts and waits without its locks for those that
+   * reserve namespaces. Otherwise a series of exclusive transactions would starve them.
+   */
+  #endRetries({ respectsReservations }: OpenTransaction): void {
+    const { retryPriorities } = this.#host.shard;
+    if (respectsReservations === true && retryPriorities.whenNoneReservesNamespaces() !== undefined)
+      throw transactionAbortedError(abortReasonKeysReserved);
+    retryPriorities.endAll();
   }
 
   /** The other shards receive no message during a long call, and would consider the client idle. */
@@ -310,14 +321,19 @@ export class TransactionBranch {
   /**
    * If this transaction retries one that had a conflict, waits for prepared transactions on the
    * same rows, and then renews the snapshot. Retries take turns, but the one ahead ends its turn
-   * when it prepares, before its writes are visible.
+   * when it prepares, before its writes are visible. A reserved namespace holds back only later
+   * scripts and EXECs, so such a retry also waits for those that have claimed the documents.
    */
   async #awaitPredecessor(open: OpenTransaction): Promise<void> {
     const rows = this.#failedRows;
     const { held } = this.#host;
     this.#failedRows = undefined;
-    if (rows === undefined || held.isFree(rows)) return;
-    await held.whenFree(rows, () => this.#open === open && this.renewSnapshot());
+    const priority = this.session.transaction?.priority;
+    const renew = () => this.#open === open && this.renewSnapshot();
+    if (priority?.reservesNamespaces === true)
+      await held.withClaim(rows ?? priority.footprint, renew);
+    else if (rows === undefined || held.isFree(rows)) return;
+    else await held.whenFree(rows, renew);
     this.#stillOpen(open);
   }
 

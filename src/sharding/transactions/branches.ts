@@ -16,6 +16,7 @@ import type { TransactionBranchDependencies } from "./branch.ts";
 import type { CommandKeyUsage } from "./command-admission.ts";
 import type {
   BranchBeginRequest,
+  ReservationWaiter,
   PrepareResult,
   BranchCommitRequest,
   CommitResult,
@@ -64,7 +65,7 @@ export interface TransactionBranchCalls {
   join(client: number, request: BranchBeginRequest): void;
   validate(client: number): void;
   /** Returns when the reservation that has aborted a begin() with these lock names has ended. */
-  whenUnreserved(names: readonly Key[], isAllKeys?: boolean): void;
+  whenUnreserved(names: readonly Key[], isAllKeys?: boolean, waiter?: ReservationWaiter): void;
   keepAlive(client: number, isLong?: boolean): void;
   operate(client: number, request: KeyOperationRequest): unknown;
   resultPage(client: number, id: number, from: number): unknown[];
@@ -126,8 +127,7 @@ export class TransactionBranchServer {
       begin: (from, client, request) => this.of(from, client).begin(request),
       join: (from, client, request) => this.of(from, client).join(request),
       validate: (from, client) => this.of(from, client).validate(),
-      whenUnreserved: (_from, names, isAllKeys) =>
-        whenLocksUnreserved(host.shard.reservations, isAllKeys === true ? undefined : names),
+      whenUnreserved: (_from, ...request) => whenUnreserved(host, request),
       keepAlive: (from, client, isLong) => {
         const branch = this.find(from, client);
         return isLong === true ? branch?.prolong() : branch?.keepAlive();
@@ -311,4 +311,13 @@ async function watch(
   await branch.admission.admit(need, () => shard.tipDurable());
   const { changed, cancel } = branch.session.watchZMap(key);
   await Promise.race([changed, closed]).finally(cancel);
+}
+
+function whenUnreserved(
+  { shard }: Pick<TransactionBranchDependencies, "shard">,
+  [names, isAllKeys, waiter]: Parameters<TransactionBranchCalls["whenUnreserved"]>,
+): Promise<void> | undefined {
+  if (waiter?.isExclusive === true) return shard.retryPriorities.whenNoneReservesNamespaces();
+  const locked = isAllKeys === true ? undefined : names;
+  return whenLocksUnreserved(shard.reservations, locked, waiter?.documentsOf);
 }

@@ -15,7 +15,6 @@ import { nextSlice } from "../../ports/scheduler.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
@@ -23,7 +22,7 @@ import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-nam
 import { runSlice } from "../../ports/run-slice.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { TransactionBranch } from "./branch.ts";
-import type { BranchBeginRequest, CommitResult } from "./branch-messages.ts";
+import type { BranchBeginRequest, CommitResult, ReservationWaiter } from "./branch-messages.ts";
 import type { TransactionBranchCalls, TransactionBranchServer } from "./branches.ts";
 import type { CrossShardSnapshotService } from "./consistent-snapshots.ts";
 import type { CommitOutcomeService } from "./commit-outcomes.ts";
@@ -38,7 +37,6 @@ import type {
 } from "./key-operations.ts";
 import type { OrderedMapEntryKeys } from "../locks/lock-names.ts";
 import {
-  abortReasonKeysReserved,
   abortReasonBucketMoved,
   abortReasonLocksNeeded,
   convertUnknownOutcomeToAbort,
@@ -52,6 +50,7 @@ import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { TransactionPauser } from "../placement/transaction-pauser.ts";
 import { DryRunExecutor } from "./prepared-writes.ts";
+import { respectingReservations } from "./reserved-locks.ts";
 import { fetchPagedResult, isPagedResult } from "./result-pages.ts";
 
 const trials = new DryRunExecutor();
@@ -370,6 +369,21 @@ export class CrossShardCoordinator implements TransactionControl {
 
   /** Works like begin(), for a caller that is inside of TransactionPauser.admit(). */
   beginAdmitted(wantsExclusive: boolean, scope: SnapshotScope | undefined): Promise<void> {
+    if (!wantsExclusive) return this.#begin(false, scope, false);
+    return respectingReservations(
+      (mayWait) => this.#begin(true, scope, mayWait),
+      () =>
+        this.map.shards.map((shard) =>
+          this.#whenUnreserved(shard, undefined, { isExclusive: true }),
+        ),
+    );
+  }
+
+  #begin(
+    wantsExclusive: boolean,
+    scope: SnapshotScope | undefined,
+    mayWait: boolean,
+  ): Promise<void> {
     const { links, routes, snapshots, feed } = this.#host;
     return routes.runRouted(async () => {
       this.rollback();
@@ -391,8 +405,9 @@ export class CrossShardCoordinator implements TransactionControl {
       const isExclusive = wantsExclusive && !open.map.isMoving;
       const first = isExclusive ? shards : shards.filter((shard) => retry.shards.has(shard));
       const { conflicts } = retry;
+      const how = { isExclusive, conflicts, respectsReservations: isExclusive && mayWait };
       await this.#orRollBack(open, async () => {
-        for (const shard of first) await this.#beginOn(open, shard, { isExclusive, conflicts });
+        for (const shard of first) await this.#beginOn(open, shard, how);
         const others = shards.filter((shard) => !first.includes(shard));
         await Promise.all(others.map((shard) => this.#beginOn(open, shard, {})));
         if (isExclusive || (expected.length === 0 && !retry.needsOneSnapshot)) return;
@@ -420,26 +435,37 @@ export class CrossShardCoordinator implements TransactionControl {
    *
    * It waits for a reservation without its locks, which the reserving transaction may need.
    */
-  async lock(locks: ReadonlyMap<number, KeyLockRequest>, options: LockOptions): Promise<boolean> {
-    for (let waits = options.purpose === "move" ? 0 : RETRY_PRIORITY_WAITS_MAX; ; waits--) {
-      try {
-        return await this.#lock(locks, options, waits > 0);
-      } catch (error) {
-        if (!isCronosError(error) || error.details["why"] !== abortReasonKeysReserved) throw error;
-      }
-      const waiting = Array.from(locks, ([shard, { names }]) => {
-        return this.#service.call(shard, "whenUnreserved", names ?? [], names === undefined);
-      });
-      // The next attempt reports a shard that cannot be reached.
-      await Promise.allSettled(waiting);
-    }
+  lock(locks: ReadonlyMap<number, KeyLockRequest>, options: LockOptions): Promise<boolean> {
+    if (options.purpose === "move") return this.#lock(locks, options, false);
+    return respectingReservations(
+      (mayWait) => this.#lock(locks, options, mayWait),
+      () =>
+        Array.from(locks, ([shard, { names }]) =>
+          this.#whenUnreserved(shard, names, this.#waiterOn(shard, options)),
+        ),
+    );
+  }
+
+  #whenUnreserved(
+    shard: number,
+    names: KeyLockRequest["names"],
+    waiter: ReservationWaiter,
+  ): Promise<void> {
+    return this.#service.call(shard, "whenUnreserved", names ?? [], names === undefined, waiter);
+  }
+
+  #waiterOn(shard: number, { holdsMeta = false, claimed = [] }: LockOptions): ReservationWaiter {
+    if (!claimed.includes(shard)) return { isExclusive: holdsMeta && shard === META_SHARD };
+    const documentsOf = this.namespaceIdOf(this.branch.session.namespaceName);
+    return { isExclusive: holdsMeta, documentsOf };
   }
 
   async #lock(
     locks: ReadonlyMap<number, KeyLockRequest>,
-    { map, purpose, holdsMeta = false, claimed = [], names }: LockOptions,
+    options: LockOptions,
     mayWait: boolean,
   ): Promise<boolean> {
+    const { map, purpose, claimed = [], names } = options;
     const open = this.#start(map, true);
     this.#claimed = claimed;
     open.hasWriteLocks = [...locks.values()].some(({ isWrite }) => isWrite);
@@ -449,9 +475,10 @@ export class CrossShardCoordinator implements TransactionControl {
       for (const shard of shards) await this.#host.links.whenUp(shard);
       for (const shard of shards) {
         const claimsAll = shard !== META_SHARD && claimed.includes(shard);
-        const isExclusive = holdsMeta && (shard === META_SHARD || claimsAll);
-        const how = { lock: locks.get(shard), purpose, isExclusive, names: names?.get(shard) };
-        const respectsReservations = mayWait && !isExclusive && how.lock?.isWrite === true;
+        const waiter = this.#waiterOn(shard, options);
+        const how = { lock: locks.get(shard), purpose, ...waiter, names: names?.get(shard) };
+        const respectsReservations =
+          mayWait && (waiter.isExclusive === true || how.lock?.isWrite === true);
         hasChanged ||= await this.#beginOn(open, shard, {
           ...how,
           claimsAll,
