@@ -51,6 +51,21 @@ for (const [name, [isValid, write]] of Object.entries(writes)) {
       assert.deepEqual([isApplied, shard.tip.get(row(0)) !== undefined], [isValid, isValid]);
     }
   });
+
+  test(`many drafts share one pass over a write of ${name}`, async (t) => {
+    const shard = await openShard(t);
+    for (const others of [0, 100]) {
+      const drafts = await Promise.all(Array.from({ length: 10 }, () => draftOf(shard, 2)));
+      const puts = drafts.map(({ observer }) => t.mock.method(observer, "put").mock);
+      await shard.execute((tx) => {
+        for (let n = 0; n < others; n++) tx.put(row(`other ${n}`), value);
+        write(tx);
+      });
+      assert.ok(drafts.every((draft) => draft.isValid === isValid));
+      assert.ok(puts.every((put) => put.callCount() === 0));
+      for (const draft of drafts) draft.release();
+    }
+  });
 }
 
 test("a staged draft can be applied after an operation with it was undone", async (t) => {

@@ -16,6 +16,7 @@ import { runSlice } from "../ports/run-slice.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
 import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
+import type { KeyRange } from "./commit-history.ts";
 import type { LongWriteTracker } from "./long-writes.ts";
 import { invalidWriteSizeError, isInternalError, OperationTransaction } from "./operation.ts";
 import { STAGED_WRITES_MIN } from "./staged-commits.ts";
@@ -32,6 +33,8 @@ const ATTEMPTS_MAX = 3;
 const BUILDING_MAX = 2;
 /** If a deleted range has more rows of a draft, a new draft is cheaper than dropping their parts. */
 const RANGE_ROWS_MAX = 16_384;
+/** With more drafts, an operation's writes are collected once. A transaction may have one for each call. */
+const DIRECT_OBSERVERS_MAX = 4;
 
 export interface DraftDependencies {
   readonly clock: Clock;
@@ -51,6 +54,12 @@ export interface Drafted<T> {
 /** Rows that can be left out of a draft, because its other rows do not depend on them. */
 export interface DraftPart {
   readonly isDropped: boolean;
+}
+
+/** What an operation has written. */
+interface WrittenRows {
+  readonly keys: ReadonlySet<Key>;
+  readonly ranges: readonly KeyRange[];
 }
 
 interface Part {
@@ -221,6 +230,13 @@ export class WriteDraft implements ReadView {
     return this.isValid;
   }
 
+  /** Works like `observer`, in a time that does not grow with the writes beyond the draft's own size. */
+  observeAll({ keys, ranges }: WrittenRows): void {
+    if (keys.size <= this.#keys.size) for (const key of keys) this.#written(key);
+    else for (const key of this.#keys.keys()) if (keys.has(key)) this.#written(key);
+    for (const { start, end } of ranges) this.#rangeDeleted(start, end);
+  }
+
   /** Ends the draft. Its owner must call this, whether or not it was applied. */
   release(): void {
     this.#valid.delete(this);
@@ -298,7 +314,12 @@ export class DraftRegistry {
   /** Must be called for each operation that has succeeded, before it finishes. */
   observe(operation: OperationTransaction): void {
     if (this.#valid.size === 0) return;
-    for (const draft of this.#valid) operation.peek(draft.observer);
+    if (this.#valid.size <= DIRECT_OBSERVERS_MAX) {
+      for (const draft of this.#valid) operation.peek(draft.observer);
+      return;
+    }
+    const written = writtenRowsOf(operation);
+    for (const draft of this.#valid) draft.observeAll(written);
   }
 
   /** Must be called when the tip rolls back. */
@@ -340,4 +361,16 @@ export class DraftRegistry {
     }
     return undefined;
   }
+}
+
+function writtenRowsOf(operation: OperationTransaction): WrittenRows {
+  const keys = new Set<Key>();
+  const ranges: KeyRange[] = [];
+  const put = (key: Key): void => void keys.add(key);
+  operation.peek({
+    put,
+    delete: put,
+    deleteRange: (start, end) => void ranges.push({ start, end }),
+  });
+  return { keys, ranges };
 }
