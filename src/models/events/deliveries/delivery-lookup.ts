@@ -7,6 +7,7 @@
 import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
+import type { OpenEventIndex } from "./open-event-index.ts";
 import { DELIVERY_ID_ATTEMPT_MAX, NO_SEQUENCE, ROW_STAMP_END } from "../groups/delivery-id.ts";
 import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
@@ -22,7 +23,7 @@ export interface DeliveryLookupDependencies {
   readonly catalog: TopicCatalog;
   readonly groups: GroupRegistry;
   /** The deliveries that consumers currently hold. */
-  readonly open: Iterable<Delivery>;
+  readonly open: Pick<OpenEventIndex, "withOffset">;
   readonly views: { readonly tip: ReadView; readonly durable: ReadView };
   /**
    * Creates a delivery that is assigned to no consumer, so that an outcome can be stored for its
@@ -129,7 +130,7 @@ export function readDeliveredEventBytes(
 
 /** Returns the group's outstanding delivery that contains this event, alone or in a batch. */
 export function findOpenDelivery(
-  open: Iterable<Delivery>,
+  open: DeliveryLookupDependencies["open"],
   group: Group,
   idFields: Pick<DeliveryIdFields, "partition" | "offset">,
 ): Delivery | undefined {
@@ -141,7 +142,7 @@ export function findOpenDelivery(
   }: Pick<LocatedEventBytes, "partition" | "offset">): boolean => {
     return offset === idFields.offset && partition === idFields.partition;
   };
-  for (const delivery of open) {
+  for (const delivery of open.withOffset(idFields.offset)) {
     if (delivery.group === group && delivery.events.some(isIt)) return delivery;
   }
   return undefined;

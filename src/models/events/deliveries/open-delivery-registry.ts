@@ -14,6 +14,7 @@ import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Partition } from "../topics/partition.ts";
 import { rowStampOf } from "./delivery-lookup.ts";
+import { OpenEventIndex } from "./open-event-index.ts";
 
 export class OpenDeliveryRegistry {
   /** The secret key that signs delivery ids. It is set when the model starts. */
@@ -21,6 +22,7 @@ export class OpenDeliveryRegistry {
   readonly #random: Random;
   readonly #all = new Set<Delivery>();
   readonly #byId = new Map<string, Delivery>();
+  readonly #events = new OpenEventIndex(this.#all);
   #serial: number;
 
   constructor(random: Random) {
@@ -34,15 +36,22 @@ export class OpenDeliveryRegistry {
 
   add(delivery: Delivery): void {
     this.#all.add(delivery);
+    this.#events.changed(delivery);
   }
 
   remove(delivery: Delivery): void {
     this.#all.delete(delivery);
+    this.#events.changed(delivery);
     if (delivery.knownId !== undefined) this.#byId.delete(delivery.knownId);
   }
 
   find(id: string): Delivery | undefined {
     return this.#byId.get(id);
+  }
+
+  /** Returns the deliveries that may have an event with this offset. */
+  withOffset(offset: number): readonly Delivery[] {
+    return this.#events.withOffset(offset);
   }
 
   /** Verifies and decodes a delivery id, even if its delivery has ended. */
