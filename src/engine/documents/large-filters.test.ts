@@ -86,6 +86,59 @@ for (const [name, fields] of Object.entries(filters)) {
   });
 }
 
+/** Returns new objects, because a prepared pattern stays prepared. */
+const patterns = (from: number, count: number) => ({
+  s: { $in: list(count, (n) => new BsonRegex(`^S${2 * (from + n)}$`, "i")) },
+});
+const pipelines = {
+  $lookup: [
+    { $limit: 1 },
+    { $lookup: { from: "b", pipeline: [{ $match: patterns(0, 500) }], as: "x" } },
+    { $unwind: "$x" },
+  ],
+  $unionWith: [
+    { $match: { a: -1 } },
+    { $unionWith: { coll: "b", pipeline: [{ $match: patterns(0, 500) }] } },
+  ],
+  $facet: [{ $facet: { x: [{ $match: patterns(0, 500) }] } }, { $unwind: "$x" }],
+  $graphLookup: [
+    { $limit: 1 },
+    {
+      $graphLookup: {
+        from: "b",
+        startWith: list(10, (n) => n),
+        connectFromField: "a",
+        connectToField: "a",
+        restrictSearchWithMatch: patterns(0, 500),
+        as: "x",
+      },
+    },
+    { $unwind: "$x" },
+  ],
+  "many small filters": list(5, (n) => ({ $match: { $nor: [patterns(100 * n, 100)] } })),
+};
+
+for (const [name, stages] of Object.entries(pipelines)) {
+  test(`the filters of a pipeline are compiled in steps: ${name}`, async (t) => {
+    const { engine, documents, session, clock } = await fixture();
+    t.after(() => engine.close());
+    const request = { bucket: "b", pipeline: bson(stages) as BsonArray };
+    clock.reset();
+    const found = await drainCursor(await documents.aggregate(session.context, request));
+    assert.equal(found.length, 5);
+    assert.ok(clock.longestStep < 1_200_000, `${clock.longestStep} units`);
+  });
+}
+
+test("explain() compiles a large filter in steps", async (t) => {
+  const { engine, documents, session, clock } = await fixture();
+  t.after(() => engine.close());
+  const request = { bucket: "b", filter: documentOf(patterns(0, 500)), isRun: true };
+  clock.reset();
+  assert.equal((await documents.explain(session.context, request)).documentsReturned, 5);
+  assert.ok(clock.longestStep < 1_200_000, `${clock.longestStep} units`);
+});
+
 test("a large filter finds the same documents in the same order where it cannot pause", async (t) => {
   const { engine, documents, session, find } = await fixture();
   t.after(() => engine.close());
@@ -165,12 +218,16 @@ test("a read with a large filter does not see the client's next write", async (t
   t.after(() => engine.close());
   const bucket = withCallOrder(engine).bucket("c");
   const filter = { s: { $in: list(35_000, (n) => `s${n}`) } };
+  const nearest = async () =>
+    (await bucket.searchVectors("v", [1, 0], { filter })).map(({ document }) => document["s"]);
+  await bucket.createIndex({ v: "vector" }, { dimensions: 2 });
   for (const [read, expected] of [
+    [nearest, ["s1"]],
     [() => bucket.count(filter), 1],
     [() => bucket.distinct("s", filter), ["s1"]],
-    [() => bucket.findOne(filter), { _id: 1, s: "s1" }],
+    [() => bucket.findOne(filter), { _id: 1, s: "s1", v: [1, 0] }],
   ] as const) {
-    await bucket.insert({ _id: 1, s: "s1" });
+    await bucket.insert({ _id: 1, s: "s1", v: [1, 0] });
     const [found] = await Promise.all([read(), bucket.deleteOne({ _id: 1 })]);
     assert.deepEqual(found, expected);
   }

@@ -3,37 +3,54 @@
  * anything. Compiling and planning cannot pause, but then find their slow parts in caches.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { prepareAccessPaths } from "../../models/documents/plan/access-path.ts";
 import { collectFilterConditions } from "../../models/documents/plan/conditions.ts";
-import { isLargeFilter, prepareFilter } from "../../mql/filter/prepare-filter.ts";
+import type { FilterNode } from "../../mql/filter/filter-node.ts";
+import {
+  areLargeFilters,
+  isLargeFilterNode,
+  prepareFilter,
+} from "../../mql/filter/prepare-filter.ts";
+import { filtersInPipeline } from "../../mql/pipeline/pipeline-filters.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import type { ScanRequest } from "./document-calls.ts";
 import { collationOf } from "./document-query-executor.ts";
 import type { AggregateRequest, FindRequest, MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { andThen } from "./maybe-promise.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 
-type FilteredRequest = FindRequest & Partial<Pick<AggregateRequest, "pipeline">>;
+type FilteredRequest = FindRequest &
+  Partial<Pick<AggregateRequest, "pipeline"> & Pick<ScanRequest, "node">>;
 type Call<Request, T> = (context: SessionCallContext, request: Request) => MaybePromise<T>;
 
-/** Wraps a call so that its large filters are prepared first. */
+interface RequestFilter {
+  readonly filter: BsonDocument | FilterNode;
+  /** The bucket whose indexes the filter may use. */
+  readonly collection: string | undefined;
+}
+
+/**
+ * Wraps a call so that its large filters are prepared first. A "route" is a read that compiles its
+ * filters, but leaves planning them to other shards.
+ */
 export function withFilterPreparation<Request extends FilteredRequest, T>(
   deps: DocumentWriteDependencies,
-  access: "read" | "write",
+  access: "read" | "write" | "route",
   call: Call<Request, T>,
 ): Call<Request, T> {
   return (context, request) => {
-    if (!filtersOf(request).some(isLargeFilter) || context.isAtomic) return call(context, request);
+    const filters = largeFiltersOf(request);
+    if (filters === undefined || context.isAtomic) return call(context, request);
     const isOrdered = access === "write" && context.isAutocommit;
     if (access === "write" && !request.pausesIfLarge) return call(context, request);
     // The function of an exclusive transaction may be waiting for a call behind the gate.
     if (isOrdered && deps.shard.retryPriorities.hasExclusive) return call(context, request);
     const deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
-    const steps = prepareRequest(deps, context, request);
+    const steps = prepareRequest(deps, context, { request, filters, plans: access !== "route" });
     const prepared = runSyncOrInTimeSlices(steps, deps, { context, deadline });
     if (prepared === undefined) return call(context, request);
     const run = () => {
@@ -47,6 +64,15 @@ export function withFilterPreparation<Request extends FilteredRequest, T>(
     // A read has no view yet, so the client's later writes must wait too.
     return typeof gate === "object" ? gate.after(prepared, async () => run()) : prepared.then(run);
   };
+}
+
+/** Runs the part of a read that compiles its filters in order to route it to other shards. */
+export function routeWithPreparedFilters<Request extends FilteredRequest, T>(
+  { deps, context }: { deps: DocumentWriteDependencies; context: SessionCallContext },
+  request: Request,
+  route: (request: Request) => MaybePromise<T>,
+): MaybePromise<T> {
+  return withFilterPreparation(deps, "route", (_, own: Request) => route(own))(context, request);
 }
 
 interface PausedWrite<T> {
@@ -73,28 +99,41 @@ function writeWhenPrepared<T>(
   );
 }
 
-function filtersOf({ filter, pipeline }: FilteredRequest): readonly BsonDocument[] {
-  if (pipeline === undefined) return filter === undefined ? [] : [filter];
-  return pipeline
-    .map((stage) => (isDocument(stage) ? stage.get("$match") : undefined))
-    .filter(isDocument);
+/** Returns all filters of a request if they are large together. */
+function largeFiltersOf(request: FilteredRequest): readonly RequestFilter[] | undefined {
+  const { bucket: collection, filter, node, pipeline } = request;
+  if (pipeline !== undefined) {
+    const filters = filtersInPipeline(pipeline, collection);
+    return areLargeFilters(filters.map((each) => each.filter)) ? filters : undefined;
+  }
+  if (node !== undefined)
+    return isLargeFilterNode(node) ? [{ filter: node, collection }] : undefined;
+  return filter !== undefined && areLargeFilters([filter]) ? [{ filter, collection }] : undefined;
+}
+
+interface Preparation {
+  readonly request: FilteredRequest;
+  readonly filters: readonly RequestFilter[];
+  readonly plans: boolean;
 }
 
 function* prepareRequest(
   { buckets }: DocumentWriteDependencies,
   context: SessionCallContext,
-  request: FilteredRequest,
+  { request, filters, plans }: Preparation,
 ): Pausable<void> {
   try {
     const namespace = buckets.namespaceOf(context);
-    const bucket = namespace && buckets.findAny(context.view(), namespace, request.bucket);
-    const spec = request.collation ?? bucket?.settings.collation;
+    const find = (name: string) => namespace && buckets.findAny(context.view(), namespace, name);
+    const own = find(request.bucket);
+    const spec = request.collation ?? own?.settings.collation;
     const collation = spec && collationOf(spec);
-    for (const filter of filtersOf(request).filter(isLargeFilter)) {
-      const node = yield* prepareFilter(
-        filter,
-        bucket !== undefined || request.pipeline !== undefined,
-      );
+    const checksShapes = own !== undefined || request.pipeline !== undefined;
+    const planned = filters.map(({ filter, collection }) => {
+      return { filter, bucket: plans && collection !== undefined ? find(collection) : undefined };
+    });
+    for (const { filter, bucket } of planned) {
+      const node = yield* prepareFilter(filter, checksShapes);
       if (bucket === undefined) continue;
       const conditions = collectFilterConditions(node);
       yield* prepareAccessPaths(compiledRulesOfBucket(bucket).indexes, { conditions, collation });

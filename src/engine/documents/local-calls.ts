@@ -57,7 +57,9 @@ export function createLocalDocumentOperations(
       return rebuilds.guard(context, write, () => insertDocuments(deps, context, request));
     },
     find: withFilterPreparation(deps, "read", withSlowExpressionRetry(deps, findDocuments)),
-    scan: (context, request) => scanDocuments(deps, context, request),
+    scan: withFilterPreparation(deps, "read", (context, request) =>
+      scanDocuments(deps, context, request),
+    ),
     aggregate: withFilterPreparation(deps, "read", withSlowExpressionRetry(deps, runAggregation)),
     count: withFilterPreparation(deps, "read", (context, request) =>
       countDocuments(deps, context, request),
@@ -65,7 +67,11 @@ export function createLocalDocumentOperations(
     distinct: withFilterPreparation(deps, "read", (context, request) =>
       distinctValues(deps, context, request),
     ),
-    distinctResults: withSlowExpressionRetry(deps, distinctValuesOfPipeline),
+    distinctResults: withFilterPreparation(
+      deps,
+      "read",
+      withSlowExpressionRetry(deps, distinctValuesOfPipeline),
+    ),
     update: (context, request) => {
       const { bucket, maxTimeMs, isMulti } = request;
       const write = { bucket, maxTimeMs, isWhole: !isMulti };
@@ -78,8 +84,12 @@ export function createLocalDocumentOperations(
       const write = { bucket, maxTimeMs, isWhole: true };
       return rebuilds.guard(context, write, () => modify(context, single));
     },
-    explain: (context, request) => explainDocumentQuery(deps, context, request),
-    searchVectors: (context, request) => findNearestDocuments(deps, context, request),
+    explain: withFilterPreparation(deps, "read", (context, request) =>
+      explainDocumentQuery(deps, context, request),
+    ),
+    searchVectors: withFilterPreparation(deps, "read", (context, request) =>
+      findNearestDocuments(deps, context, request),
+    ),
     fillIndexes: (context, request) => backfillIndexesOnShard(deps, context, request),
     changeIndex: (context, request) => indexChanges.change(context, request.bucket, request),
   };

@@ -21,8 +21,23 @@ const LARGE_FILTER_VALUES = 8_000;
 /** A pattern counts as this many values. */
 const PATTERN_VALUES = 20;
 
-export function isLargeFilter(filter: BsonDocument): boolean {
-  return remainderAfter(filter, LARGE_FILTER_VALUES) <= 0;
+/** Returns whether the filters are large together. */
+export function areLargeFilters(filters: readonly BsonDocument[]): boolean {
+  let left = LARGE_FILTER_VALUES;
+  for (const filter of filters) if (left > 0) left = remainderAfter(filter, left);
+  return left <= 0;
+}
+
+/** Works like areLargeFilters(), for a filter that is already parsed. */
+export function isLargeFilterNode(root: FilterNode): boolean {
+  let left = LARGE_FILTER_VALUES;
+  for (const node of nodesIn(root)) {
+    if (node.kind === "in") left -= node.values.length + PATTERN_VALUES * node.regexes.length;
+    else if (node.kind === "geo") left = remainderAfter(node.shape, left);
+    else left -= node.kind === "regex" ? PATTERN_VALUES : 1;
+    if (left <= 0) return true;
+  }
+  return false;
 }
 
 /** Subtracts the number of values from `allowed`, and stops counting at zero. */
@@ -41,8 +56,11 @@ function remainderAfter(value: BsonValue, allowed: number): number {
  * Returns the parsed filter, or throws if it is not valid. Shapes are only validated with
  * `checksShapes`, because a query on a bucket that does not exist accepts more of them.
  */
-export function* prepareFilter(filter: BsonDocument, checksShapes: boolean): Pausable<FilterNode> {
-  const root = yield* parseFilterInSteps(filter);
+export function* prepareFilter(
+  filter: BsonDocument | FilterNode,
+  checksShapes: boolean,
+): Pausable<FilterNode> {
+  const root = "kind" in filter ? filter : yield* parseFilterInSteps(filter);
   const shapes: BsonDocument[] = [];
   for (const node of nodesIn(root)) {
     if (node.kind === "geo") shapes.push(node.shape);

@@ -22,6 +22,7 @@ import type {
   DocumentCursor,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
+import { routeWithPreparedFilters } from "../../engine/documents/large-filters.ts";
 import { TimeSlicedReader } from "../../engine/documents/time-sliced-reader.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import { resolveViews, viewDepthError, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
@@ -114,7 +115,9 @@ export function routePipeline(
       return written === undefined ? result : traffic.trackWrite(written.bucket, result);
     }
     if (context.isAtomic) throw bucketMovedError(request.bucket);
-    return new CrossShardPipeline(host, context, request).run();
+    return routeWithPreparedFilters({ deps: routes.host.parts, context }, request, (own) =>
+      new CrossShardPipeline(host, context, own).run(),
+    );
   });
 }
 

@@ -28,6 +28,7 @@ import { placementOf, shardKeyOf, shardOfSlot } from "../../models/documents/pla
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import { mergeShardResults } from "../../mql/divided/merge-shard-results.ts";
 import { ShardKey } from "../../mql/divided/shard-key.ts";
+import { routeWithPreparedFilters } from "../../engine/documents/large-filters.ts";
 import { planShardedFind } from "../../mql/divided/split-find.ts";
 import type { ShardedFindPlan } from "../../mql/divided/split-find.ts";
 import { planShardedPipeline } from "../../mql/divided/split-pipeline.ts";
@@ -97,6 +98,10 @@ export class DividedBucketReader {
     const [first, other] = this.shardsOf(target, request);
     if (other === undefined)
       return this.#routes.runOn(target, must(first), { name: "find", request });
+    return this.#whenPrepared(target, request, (own) => this.#findOnShards(target, own));
+  }
+
+  #findOnShards(target: RoutedBucketContext, request: FindRequest): Promise<DocumentCursor> {
     const environment = createQueryContext(this.#routes.host.parts, target.bucket, request);
     const { part, merge } = planShardedFind(request, environment);
     const call = { name: "find", request: { ...request, ...part, skip: undefined } } as const;
@@ -154,6 +159,14 @@ export class DividedBucketReader {
    * its own plan.
    */
   async explain(target: RoutedBucketContext, request: ExplainRequest): Promise<ExplainResult> {
+    if (!("pipeline" in request)) return this.#explainOnShards(target, request);
+    return this.#whenPrepared(target, request, (own) => this.#explainOnShards(target, own));
+  }
+
+  async #explainOnShards(
+    target: RoutedBucketContext,
+    request: ExplainRequest,
+  ): Promise<ExplainResult> {
     const environment = createQueryContext(this.#routes.host.parts, target.bucket, request);
     const split =
       "pipeline" in request ? planShardedPipeline(request.pipeline, environment) : undefined;
@@ -168,6 +181,14 @@ export class DividedBucketReader {
     const stage = all.length === 1 ? "SINGLE_SHARD" : "SHARD_MERGE";
     const plan = bsonDocumentFromFields({ stage, inputStage: all[0]?.winningPlan, shards });
     return { ...all.reduce(sumStatistics), winningPlan: plan, rejectedPlans: [] };
+  }
+
+  #whenPrepared<Request extends FindRequest, T>(
+    { context }: RoutedBucketContext,
+    request: Request,
+    read: (request: Request) => Promise<T>,
+  ): MaybePromise<T> {
+    return routeWithPreparedFilters({ deps: this.#routes.host.parts, context }, request, read);
   }
 
   #read<Name extends DocumentCallName>(

@@ -81,7 +81,8 @@ const calls: Readonly<Record<Exclude<BucketCallName, "insert" | "insertMany">, R
   findOneAndReplace: (call) => findAndModify(call, call.args.change("document")),
   findOneAndDelete: (call) => findAndModify(call, undefined),
   searchVectors: ({ documents, context, ...call }) => {
-    return runSearchVectorsCall({ documents, context }, call.args, bucketRequest(call));
+    const request = { ...bucketRequest(call), pausesIfLarge: call.pausesIfLarge };
+    return runSearchVectorsCall({ documents, context }, call.args, request);
   },
   createIndex: ({ documents, context, bucket, args }) => {
     const key = args.document("key") ?? nothing;

@@ -1,0 +1,59 @@
+/** Finds the filters in a pipeline that is not validated yet, including those of its sub-pipelines. */
+import { isArray, isDocument } from "../../bson/types.ts";
+import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+
+export interface PipelineFilter {
+  readonly filter: BsonDocument;
+  /** The collection whose indexes the filter may use. */
+  readonly collection: string | undefined;
+}
+
+/** The option of each stage that holds a filter. */
+const filterOptions: ReadonlyMap<string, string> = new Map([
+  ["$geoNear", "query"],
+  ["$graphLookup", "restrictSearchWithMatch"],
+  ["$vectorSearch", "filter"],
+]);
+
+/** The option of each stage that names the collection that it reads. */
+const collectionOptions: ReadonlyMap<string, string> = new Map([
+  ["$graphLookup", "from"],
+  ["$lookup", "from"],
+  ["$unionWith", "coll"],
+]);
+
+export function filtersInPipeline(
+  pipeline: BsonValue | undefined,
+  collection: string | undefined,
+): readonly PipelineFilter[] {
+  if (pipeline === undefined || !isArray(pipeline)) return [];
+  const filters: PipelineFilter[] = [];
+  for (const stage of pipeline) {
+    if (!isDocument(stage)) continue;
+    for (const [name, argument] of stage) {
+      if (!isDocument(argument)) continue;
+      for (const found of filtersInStage(name, argument, collection)) filters.push(found);
+    }
+  }
+  return filters;
+}
+
+function filtersInStage(
+  name: string,
+  argument: BsonDocument,
+  input: string | undefined,
+): readonly PipelineFilter[] {
+  if (name === "$match") return [{ filter: argument, collection: input }];
+  if (name === "$facet")
+    return [...argument.values()].flatMap((facet) => filtersInPipeline(facet, undefined));
+  const collectionOption = collectionOptions.get(name);
+  const source = collectionOption === undefined ? input : argument.get(collectionOption);
+  const collection = typeof source === "string" ? source : undefined;
+  const filterOption = filterOptions.get(name);
+  if (filterOption !== undefined) {
+    const filter = argument.get(filterOption);
+    return filter !== undefined && isDocument(filter) ? [{ filter, collection }] : [];
+  }
+  if (collectionOption === undefined) return [];
+  return filtersInPipeline(argument.get("pipeline"), collection);
+}
