@@ -139,6 +139,26 @@ test("explain() compiles a large filter in steps", async (t) => {
   assert.ok(clock.longestStep < 1_200_000, `${clock.longestStep} units`);
 });
 
+test("a view answers reads with a large filter, which is compiled in steps", async (t) => {
+  const { engine, documents, session, clock } = await fixture();
+  t.after(() => engine.close());
+  const { context } = session;
+  const others = documentOf({ viewOn: "b", pipeline: [{ $match: { a: { $gt: 0 } } }] });
+  documents.createBucket(context, "v", { others });
+  await session.settled();
+  const request = () => ({ bucket: "v", filter: documentOf(patterns(0, 500)) });
+  for (const count of [
+    async () => (await drainCursor(await documents.find(context, request()))).length,
+    async () => documents.count(context, request()),
+    async () => (await documents.distinct(context, { ...request(), path: "s" })).length,
+    async () => (await documents.explain(context, { ...request(), isRun: true })).documentsReturned,
+  ]) {
+    clock.reset();
+    assert.equal(await count(), 4);
+    assert.ok(clock.longestStep < 1_200_000, `${clock.longestStep} units`);
+  }
+});
+
 test("a large filter finds the same documents in the same order where it cannot pause", async (t) => {
   const { engine, documents, session, find } = await fixture();
   t.after(() => engine.close());

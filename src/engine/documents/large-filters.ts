@@ -22,6 +22,7 @@ import type { AggregateRequest, FindRequest, MaybePromise } from "./documents-ap
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { andThen } from "./maybe-promise.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
+import { viewDefinitionOf } from "./view-definition.ts";
 
 type FilteredRequest = FindRequest &
   Partial<Pick<AggregateRequest, "pipeline"> & Pick<ScanRequest, "node">>;
@@ -126,6 +127,8 @@ function* prepareRequest(
     const namespace = buckets.namespaceOf(context);
     const find = (name: string) => namespace && buckets.findAny(context.view(), namespace, name);
     const own = find(request.bucket);
+    // The call must refuse a view without a pause. It is then repeated as a pipeline (views.ts).
+    if (request.pipeline === undefined && own && viewDefinitionOf(own.settings)) return;
     const spec = request.collation ?? own?.settings.collation;
     const collation = spec && collationOf(spec);
     const checksShapes = own !== undefined || request.pipeline !== undefined;
