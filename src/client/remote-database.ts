@@ -103,8 +103,8 @@ class Consumers {
   }
 
   /** Closes all workers and subscriptions. Returns false if the server did not respond in time. */
-  async close(timeoutMs: number): Promise<boolean> {
-    const closed = this.#closeAll(timeoutMs).then(() => true);
+  async close(timeoutMs: number, waitingCalls: Promise<unknown> | undefined): Promise<boolean> {
+    const closed = this.#closeAll(timeoutMs, waitingCalls).then(() => true);
     return (await awaitWithTimeout(this.#clock, timeoutMs + CLOSE_GRACE_MS, closed)) ?? false;
   }
 
@@ -116,9 +116,10 @@ class Consumers {
     return undefined;
   }
 
-  async #closeAll(timeoutMs: number): Promise<void> {
+  async #closeAll(timeoutMs: number, waitingCalls: Promise<unknown> | undefined): Promise<void> {
     await Promise.all(Array.from(this.#workers, (worker) => worker.close({ timeoutMs })));
     await Promise.all(Array.from(this.#subscriptions, (each) => each.close()));
+    await waitingCalls;
     await Promise.all([this.#acks.close(), this.#calls.settled()]);
   }
 }
@@ -157,9 +158,9 @@ export function createRemoteDatabase(calls: RpcClient, clock: Clock, warn: Warn)
     events: eventsOver(calls.inNamespace(name)),
     bucket: bucketsOver(name),
   });
-  const close = async (how?: CloseOptions): Promise<void> => {
+  const close = async (how?: CloseOptions, waitingCalls?: Promise<unknown>): Promise<void> => {
     for (const watch of watches) void watch.return();
-    const isAnswered = await consumers.close(parseCloseTimeoutMs(how));
+    const isAnswered = await consumers.close(parseCloseTimeoutMs(how), waitingCalls);
     streams.close();
     if (isAnswered) return calls.close();
     const lost = "calls in progress fail, and unacknowledged events will be delivered again";

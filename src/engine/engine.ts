@@ -507,11 +507,11 @@ export class Engine implements SliceableDatabase, StatsSource {
     return this.close();
   }
 
-  close(options?: CloseOptions): Promise<void> {
-    return (this.#closing ??= this.#close(parseCloseTimeoutMs(options)));
+  close(options?: CloseOptions, waitingCalls?: Promise<unknown>): Promise<void> {
+    return (this.#closing ??= this.#close(parseCloseTimeoutMs(options), waitingCalls));
   }
 
-  async #close(timeoutMs: number): Promise<void> {
+  async #close(timeoutMs: number, waitingCalls: Promise<unknown> | undefined): Promise<void> {
     // Without its pauses, the transaction would have ended before this call, whatever the timeout.
     const paused = this.#shard.pauses.turn();
     if (paused !== undefined) await paused;
@@ -520,6 +520,7 @@ export class Engine implements SliceableDatabase, StatsSource {
       this.#services.events.stopWorkers(timeoutMs),
       this.#transactions.finished(timeoutMs),
       this.#services.buckets.drained(timeoutMs),
+      waitingCalls,
     ];
     if (busy.some((each) => each !== undefined)) await Promise.all(busy);
     this.stopReports?.();

@@ -95,4 +95,17 @@ for (const mode of ["open()", "connect()"]) {
     const calls = [series.query("DROP SERIES FROM m"), series.write([point(2)]), db.close()];
     await assert.doesNotReject(Promise.all(calls));
   });
+
+  test(`close() stops the workers while it waits for a DELETE, with ${mode}`, async (t) => {
+    const { db, series, values, pauseDeletes } = await start(t, mode);
+    const { paused, resume } = pauseDeletes();
+    const worker = db.events.work({ topic: "t" }, () => {});
+    const calls = Promise.all([series.query("DELETE FROM m WHERE time < 1000s"), values()]);
+    await paused;
+    const closed = db.close();
+    await worker.done;
+    resume();
+    const [[, found]] = await Promise.all([calls, closed]);
+    assert.deepEqual(found, []);
+  });
 }

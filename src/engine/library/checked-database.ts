@@ -37,6 +37,7 @@ import {
 import { withTransactionArgumentChecks } from "./checked-scope.ts";
 import { SeriesCallOrder } from "./series-call-order.ts";
 import type {
+  CloseOptions,
   DatabaseWithoutJobs,
   NamespaceWithoutJobs,
   SyncTransactionWithoutJobs,
@@ -86,6 +87,8 @@ export interface EmbeddedDatabase extends DatabaseWithoutJobs, CommandItemLimitO
   readonly transactAsync: AsyncTransact;
   readonly transactAtomic: AtomicTransact;
   nextSlice(): Promise<void>;
+  /** Workers stop at once. All services remain usable until `waitingCalls` has resolved. */
+  close(options?: CloseOptions, waitingCalls?: Promise<unknown>): Promise<void>;
 }
 
 export interface TransactionFormsWithoutJobs extends SyncAndAsyncTransact<
@@ -105,7 +108,7 @@ export function createArgumentCheckedTransact(db: EmbeddedDatabase): Transaction
 }
 
 export function withDatabaseArgumentChecks(
-  db: DatabaseWithoutTransact & CommandItemLimitOptions,
+  db: DatabaseWithoutTransact & CommandItemLimitOptions & Pick<EmbeddedDatabase, "close">,
 ): DatabaseWithoutTransact {
   const eventsOf = memoized(withEventsArgumentChecks);
   const keysOf = memoized((keys: DatabaseWithoutTransact["keys"]) =>
@@ -122,9 +125,8 @@ export function withDatabaseArgumentChecks(
   const checked = checkedFunctions(functions, db.commandItemsMax);
   const { namespace, bucket: bucketOf, zmap, series } = checked;
   const close = async (options?: unknown): Promise<void> => {
-    return seriesOrder.closeInTurn(parseCloseTimeoutMs(options), (timeoutMs) =>
-      db.close({ timeoutMs }),
-    );
+    const timeoutMs = parseCloseTimeoutMs(options);
+    return db.close({ timeoutMs }, seriesOrder.drained(timeoutMs));
   };
   return {
     clock: db.clock,

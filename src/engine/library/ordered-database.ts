@@ -161,7 +161,8 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
   const keysOf = memoized(() => {
     return orderedKeys({ gate, api: db.namespace(globalNamespace.name, gate).keys });
   });
-  const close = (options?: CloseOptions): Promise<void> => gate.pass(() => db.close(options));
+  const close = (options?: CloseOptions, waitingCalls?: Promise<unknown>): Promise<void> =>
+    gate.pass(() => db.close(options, waitingCalls));
   return {
     clock: db.clock,
     get commandItemsMax() {

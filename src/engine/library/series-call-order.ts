@@ -69,20 +69,17 @@ export class SeriesCallOrder {
   }
 
   /**
-   * Calls `close` after the waiting calls and the changes of its own sequence, with what is left of
-   * the timeout.
+   * Returns a promise if close() must wait, for the waiting calls or the changes of its own sequence.
+   * It resolves after `timeoutMs` at the latest.
    */
-  closeInTurn(timeoutMs: number, close: (timeoutMs: number) => Promise<void>): Promise<void> {
+  drained(timeoutMs: number): Promise<unknown> | undefined {
     const own = sequenceOfClient("");
     const ends = [...this.#sequences.values()].flatMap(({ gate, sequence }) => {
       const isAwaited = gate !== undefined && (gate.hasWaitingCalls || sequence === own);
       return isAwaited ? [gate.pass(async () => {})] : [];
     });
-    if (ends.length === 0) return close(timeoutMs);
-    const deadline = machineClock.monotonic() + timeoutMs;
-    return awaitWithTimeout(new RealClock(), timeoutMs, Promise.all(ends)).then(() => {
-      return close(Math.max(0, Math.ceil(deadline - machineClock.monotonic())));
-    });
+    if (ends.length === 0) return undefined;
+    return awaitWithTimeout(new RealClock(), timeoutMs, Promise.all(ends));
   }
 
   #gateOf(database: string): CallGate | undefined {
