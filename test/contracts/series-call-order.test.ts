@@ -66,6 +66,25 @@ for (const mode of ["open()", "connect()"]) {
     }
   });
 
+  test(`a write that waits copies the array of many points, but not each, with ${mode}`, async (t) => {
+    const { series, values } = await start(t, mode);
+    const last = point(2);
+    const reads = t.mock.fn(() => 2);
+    Object.defineProperty(last.fields, "v", { get: reads });
+    const readsAtOnce = async (before?: Promise<unknown>): Promise<number> => {
+      const reused = [...manyPoints, last];
+      reads.mock.resetCalls();
+      const written = series.write(reused);
+      const count = reads.mock.callCount();
+      reused.length = 0;
+      await Promise.all([before, written]);
+      return count;
+    };
+    const expected = await readsAtOnce();
+    assert.equal(await readsAtOnce(series.query("DROP MEASUREMENT m")), expected);
+    assert.equal((await values()).length, manyPoints.length);
+  });
+
   test(`a write of point objects is not overtaken, with ${mode}`, async (t) => {
     const { series, values } = await start(t, mode);
     await Promise.all([series.write([point(2)]), series.write("m v=3 1000000")]);

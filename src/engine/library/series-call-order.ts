@@ -8,6 +8,7 @@ import { machineClock, RealClock } from "../../ports/real-clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { CallGate, gatedIterator } from "../common/call-gate.ts";
 import { isWritingQuery } from "../operations/series-operations.ts";
+import { needsSlicedEncoding } from "../series/results/point-lines.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import { copyArguments } from "./copy-arguments.ts";
 import { sequenceOfClient } from "./library-call-gate.ts";
@@ -127,9 +128,20 @@ function startWrite<Args extends readonly unknown[], T>(
   call: Call<Args, T>,
   args: Args,
 ): Promise<T> {
-  const result = passGate(gate, call, args);
+  const given = gate === undefined || gate.isOpen ? args : copyWriteArguments(args);
+  const result = gate?.pass(() => call(...given)) ?? call(...given);
   writes.push(result);
   return result;
+}
+
+/**
+ * Copying many points would hold the thread. A write that does not wait also copies only their array
+ * (encodeLineProtocol()).
+ */
+function copyWriteArguments<Args extends readonly unknown[]>(args: Args): Args {
+  const [input, ...rest] = args;
+  if (!Array.isArray(input) || !needsSlicedEncoding(input)) return copyArguments(args);
+  return [[...input], ...copyArguments(rest)] as readonly unknown[] as Args;
 }
 
 function startChange<Args extends readonly unknown[], T>(
