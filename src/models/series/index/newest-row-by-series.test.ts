@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runCountingSteps } from "../../../../test/support/count-steps.ts";
 import { NO_ROW, NewestRowBySeries } from "./newest-row-by-series.ts";
 
 test("NewestRowBySeries.exchange() returns the previous row, even with very many series", () => {
@@ -17,4 +18,15 @@ test("NewestRowBySeries.sortedIds() lists the series that have a row", () => {
   for (const id of [9, 0xffffffff, 0, 4]) table.exchange(id, 1);
   table.exchange(4, NO_ROW);
   assert.deepEqual([...table.sortedIds()], [0, 9, 0xffffffff]);
+});
+
+test("NewestRowBySeries.presort() sorts many ids in steps, until the next change", () => {
+  const table = new NewestRowBySeries();
+  const ids = Uint32Array.from({ length: 200_000 }, (_, n) => 3 * n);
+  for (const id of ids) table.exchange(id, 1);
+  assert.ok(runCountingSteps(table.presort()).steps > 10);
+  assert.equal(table.sortedIds(), table.sortedIds());
+  assert.deepEqual(table.sortedIds(), ids);
+  table.exchange(0, NO_ROW);
+  assert.deepEqual(table.sortedIds(), ids.subarray(1));
 });

@@ -3,7 +3,9 @@
  * bytes per slot, at most two thirds full), so it allocates no object per series.
  */
 
-import { sortAndDeduplicateIds } from "./series-id-union.ts";
+import type { Steps } from "../../../base/steps.ts";
+import { sortAndDeduplicateIds, unionIdsInSteps } from "./series-id-union.ts";
+import { IDS_PER_STEP } from "./series-ids.ts";
 
 /** The row number of a series that has no row. */
 export const NO_ROW = -1;
@@ -11,12 +13,15 @@ export const NO_ROW = -1;
 const FIRST_SLOTS = 16;
 /** The multiplier for Fibonacci hashing, which scatters consecutive ids. */
 const MULTIPLIER = 0x9e3779b1;
+/** Fewer ids are sorted within a few milliseconds. */
+const PRESORTED_IDS_MIN = 65_536;
 
 export class NewestRowBySeries {
   #ids = new Uint32Array(FIRST_SLOTS);
   /** Each slot holds a row plus 1, 0 if its series no longer has a row, or NO_ROW if it is free. */
   #rows = new Int32Array(FIRST_SLOTS).fill(NO_ROW);
   #size = 0;
+  #presorted: Uint32Array | undefined;
 
   /** The number of series that have ever had a row. */
   get size(): number {
@@ -37,6 +42,7 @@ export class NewestRowBySeries {
     const slot = this.#slotOf(seriesId);
     const before = this.#rows[slot] as number;
     this.#rows[slot] = row + 1;
+    this.#presorted = undefined;
     if (before > 0) return before - 1;
     if (before === NO_ROW) {
       this.#ids[slot] = seriesId;
@@ -47,9 +53,25 @@ export class NewestRowBySeries {
 
   /** Returns the ids of the series that have a row, in ascending order. */
   sortedIds(): Uint32Array {
-    const ids = new Uint32Array(this.#size);
+    return this.#presorted ?? this.#sortedIdsOfSlots(0, this.#ids.length);
+  }
+
+  /** Does the work of sortedIds() ahead, if it is long. The table must not change between the steps. */
+  *presort(): Steps<void> {
+    if (this.#size >= PRESORTED_IDS_MIN)
+      this.#presorted = yield* unionIdsInSteps(this.#sortedParts());
+  }
+
+  *#sortedParts(): Iterable<Uint32Array> {
+    const slots = this.#ids.length;
+    for (let slot = 0; slot < slots; slot += IDS_PER_STEP)
+      yield this.#sortedIdsOfSlots(slot, Math.min(slots, slot + IDS_PER_STEP));
+  }
+
+  #sortedIdsOfSlots(start: number, end: number): Uint32Array {
+    const ids = new Uint32Array(Math.min(this.#size, end - start));
     let count = 0;
-    for (let slot = 0; slot < this.#ids.length; slot++) {
+    for (let slot = start; slot < end; slot++) {
       if ((this.#rows[slot] as number) > 0) ids[count++] = this.#ids[slot] as number;
     }
     return sortAndDeduplicateIds(ids.subarray(0, count));

@@ -215,6 +215,10 @@ export class StorageMaintenance {
     // durable once that operation is.
     await this.step(() => undefined);
     await this.#allDurable();
+    for (const { series } of head.windows()) {
+      const sorting = series.presort();
+      while (sorting.next().done !== true) await this.step(() => undefined);
+    }
     const sealer = new HeadBufferSealer(head, shard.tip, drops);
     for (let isDone = false; !isDone && heads.all.includes(head);) {
       isDone = await this.freeingStep((tx) => {
