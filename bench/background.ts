@@ -52,9 +52,11 @@ export function benchIdle({ count, waitMs, checkout }: BackgroundOptions): Promi
       await db.bucket(topic).createIndex({ at: 1 }, { expireAfterSeconds: DAY_MS / 1000 });
       await db.bucket(topic).insert({ at: new Date() });
     });
-    // The flushes and garbage collections that the preparation causes take up to a minute.
+    // Retention visits each new topic once, within a minute.
     await sleep(3 * waitMs);
-    return { cpuPercent: await cpuPercent(pid, 3 * waitMs) };
+    // V8 compacts the heap once, one to three minutes later. A short measurement would depend on
+    // whether it includes that.
+    return { cpuPercent: await cpuPercent(pid, 15 * waitMs) };
   });
 }
 
