@@ -183,11 +183,12 @@ async function main(): Promise<void> {
     const both = { ...options, other: checkoutAt(values.beside), runs: Number(values.runs) };
     printRow("work (times in ms)", ["this", "other", "ratio"]);
     for (const work of chosen.filter(({ name }) => name !== "nothing")) {
-      const figures = Object.values(await compareWork(work, both));
-      printRow(
-        work.name,
-        figures.map((each) => formatMeasurement(each)),
+      const cells = await compareWork(work, both).then(
+        (figures) => Object.values(figures).map((each) => formatMeasurement(each)),
+        // An earlier release lacks some kinds of work, such as PromQL.
+        (error: unknown) => [`failed: ${String(error)}`],
       );
+      printRow(work.name, cells);
     }
     return;
   }
