@@ -85,6 +85,7 @@ export const slowUnitTests: readonly string[] = [
   "src/log/jetstream/jetstream-log.fuzz.test.ts",
   "src/log/segments/log-end.fuzz.test.ts",
   "src/models/documents/capped.fuzz.test.ts",
+  "src/models/documents/plan/find-sources.test.ts",
   "src/models/events/deliveries/held-topics.test.ts",
   "src/models/events/changes/stepped-change.fuzz.test.ts",
   "src/models/events/dedup/dedup-index-maintainer.test.ts",

@@ -16,6 +16,7 @@ import type { CompiledIndexRules } from "../bucket-rules.ts";
 import type { IndexField } from "../bucket.ts";
 import { INDEX_KEY_KEPT_PREFIX_BYTES, ID_KEY_KEPT_PREFIX_BYTES } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
+import { commonConditionsOf } from "./common-conditions.ts";
 import type { FieldPathCondition, FilterConditions } from "./conditions.ts";
 import { scanDirectionForSort, locateSortFields } from "./entry-order.ts";
 import type { ScanDirection, SortFieldPosition } from "./entry-order.ts";
@@ -118,10 +119,11 @@ export function* prepareAccessPaths(
   indexes: readonly CompiledIndexRules[],
   { conditions, collation }: Pick<QueryRequirements, "conditions" | "collation">,
 ): Pausable<void> {
-  yield* prepareIndexBounds([idField], conditions.all, textRulesOf(undefined, collation));
+  const all = [...conditions.all, ...conditions.choices.flatMap(commonConditionsOf)];
+  yield* prepareIndexBounds([idField], all, textRulesOf(undefined, collation));
   for (const rules of indexes) {
     const text = textRulesOf(rules.collation, collation);
-    yield* prepareIndexBounds(rules.index.fields, conditions.all, text);
+    yield* prepareIndexBounds(rules.index.fields, all, text);
   }
 }
 

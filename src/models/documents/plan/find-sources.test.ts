@@ -24,6 +24,26 @@ test("each branch of an $or is planned with the enclosing conditions", async (t)
   assert.deepEqual([many.returned, many.documents], [20, 20]);
 });
 
+test("an $or with too many branches to plan uses an index on a path that all compare", async (t) => {
+  const rows = numberedDocuments(45, (id) => ({ a: id % 2 === 0 ? id : [id, -1], b: id % 3 }));
+  const { cost, ids } = await openPlannerFixture(t, [{ a: 1 }], rows);
+  for (const length of [6_000, 7_000]) {
+    const branches = Array.from({ length }, (_, n) => ({ b: 0, a: 15 + n }));
+    const found = await cost({ $or: branches });
+    assert.deepEqual([found.returned, found.documents], [10, 30]);
+    // Only the array of document 3 has an element for each comparison.
+    const more = await ids({ $or: [...branches, { a: { $lte: -1, $eq: 3 }, b: 0 }] });
+    assert.deepEqual([more.length, more.includes(3)], [11, true]);
+  }
+});
+
+test("a long $or finds the documents of a branch that lacks the indexed path", async (t) => {
+  const rows = numberedDocuments(10, (id) => ({ a: id, b: id }));
+  const { ids } = await openPlannerFixture(t, [{ a: 1 }], rows);
+  const branches = Array.from({ length: 7_000 }, (_, n) => ({ a: 9 + n, b: 9 }));
+  assert.deepEqual(await ids({ $or: [...branches, { b: 2, a: { $ne: 7 } }] }), [2, 9]);
+});
+
 test("planning a huge filter takes bounded work, and the result is still correct", async (t) => {
   const rows = numberedDocuments(3, (id) => ({ a: id, b: id }));
   const { ids, bucket } = await openPlannerFixture(t, [{ a: 1, b: 1 }, { b: 1 }], rows);

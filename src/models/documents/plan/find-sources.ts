@@ -8,6 +8,7 @@ import type { CompiledIndexRules } from "../bucket-rules.ts";
 import type { Bucket } from "../bucket.ts";
 import { indexAccessPaths, idOrderAccessPath, PATH_WORK } from "./access-path.ts";
 import type { AccessPath, QueryRequirements } from "./access-path.ts";
+import { commonConditionsOf } from "./common-conditions.ts";
 import { collectFilterConditions } from "./conditions.ts";
 import type { Disjunction, FieldPathCondition, FilterConditions } from "./conditions.ts";
 import { textAndGeoAccessPaths } from "./search-paths.ts";
@@ -53,7 +54,11 @@ export class CandidateSourceFinder {
     for (const path of paths.sort(compareAccessPaths)) {
       if (!kept.some((other) => supersedes(other, path))) kept.push(path);
     }
-    const unions = conditions.choices.flatMap((choice) => this.#unionsOf(choice, wanted));
+    const unions = conditions.choices.flatMap((choice) => {
+      // These come first, so that they count toward the limit on work.
+      const common = this.#commonSourcesOf(choice, wanted);
+      return this.#unionsOf(choice, wanted) ?? common;
+    });
     return [
       ...textAndGeoAccessPaths(this.#searches, wanted).map(sourceOfAccessPath),
       ...unions,
@@ -80,16 +85,19 @@ export class CandidateSourceFinder {
 
   /**
    * Plans each branch of an $or together with the enclosing conditions. Returns no sources if any
-   * branch has no source.
+   * branch has no source, and undefined if the work runs out.
    */
-  #unionsOf(choice: Disjunction, wanted: QueryRequirements): readonly CandidateSource[] {
+  #unionsOf(
+    choice: Disjunction,
+    wanted: QueryRequirements,
+  ): readonly CandidateSource[] | undefined {
     const { branches, element } = choice;
     // Each branch needs an access path, so a long list is certain to run out of work.
-    if (branches.length * PATH_WORK > WORK_MAX) return [];
+    if (branches.length * PATH_WORK > WORK_MAX) return undefined;
     const outer = wanted.conditions;
     const found: (readonly CandidateSource[])[] = [];
     for (const branch of branches) {
-      if (++cpuWorkMeter.done > this.#stopAt) return [];
+      if (++cpuWorkMeter.done > this.#stopAt) return undefined;
       const own = collectFilterConditions(branch, { context: this.#context, element });
       const conditions: FilterConditions = {
         all: [...own.all, ...outer.all],
@@ -103,6 +111,15 @@ export class CandidateSourceFinder {
       if (sources[0] !== nothing) found.push(sources);
     }
     return unionsOf(found);
+  }
+
+  /** Returns the sources for the conditions that all branches of an $or have in common. */
+  #commonSourcesOf(choice: Disjunction, wanted: QueryRequirements): readonly CandidateSource[] {
+    const common = commonConditionsOf(choice);
+    if (common.length === 0) return [];
+    const all = [...common, ...wanted.conditions.all];
+    const conditions = { all, choices: [], searches: [], areAll: false, isImpossible: false };
+    return this.sourcesOf({ ...wanted, conditions }, common);
   }
 }
 
