@@ -10,7 +10,8 @@
  * server without events writes nothing. Beyond RATE_POINTS_PER_INTERVAL_MAX, the remaining topics
  * of each namespace are summed into points without topic and group tags.
  *
- * A topic without points is not visited again until it changes.
+ * A topic without points is not visited again until it changes. If it only has pending events, it
+ * is *resting*, and only their number is read.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Group } from "../../models/events/groups/group.ts";
@@ -56,6 +57,8 @@ export class EventRateRecorder {
   readonly #totals = new WeakMap<Topic | Group, Totals>();
   /** The ids of the topics that may have points. Undefined stands for all topics. */
   #active: Set<number> | undefined;
+  /** The number of pending events of each resting topic, by id. */
+  readonly #resting = new Map<number, number>();
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #lastTime = 0;
@@ -63,6 +66,7 @@ export class EventRateRecorder {
   constructor(deps: EventRateRecorderDependencies) {
     this.#deps = deps;
     deps.model.lifecycle.onChanged = (topicId) => {
+      this.#resting.delete(topicId);
       // If points are no longer requested, the ids of deleted topics must not accumulate.
       if ((this.#active?.add(topicId).size ?? 0) > TOPICS_MAX) this.#active = undefined;
     };
@@ -73,6 +77,7 @@ export class EventRateRecorder {
     this.#timer?.cancel();
     this.intervalMs = intervalMs;
     this.#active = undefined;
+    this.#resting.clear();
     if (intervalMs === 0) return;
     for (const topic of model.catalog.topics()) {
       this.#totals.set(topic, totalsOf(topic));
@@ -109,22 +114,43 @@ export class EventRateRecorder {
    * Returns the local topics' points for the interval that started at `time` and has just ended.
    */
   async pointsAt(time: number): Promise<StatisticsPoint[]> {
-    const { clock, model } = this.#deps;
+    const { clock, model, namespaceName } = this.#deps;
     const pacer = new UpkeepPacer(clock, "recording of rates");
     const points: StatisticsPoint[] = [];
     const rests = new PointSums();
+    const restingByNamespace = new Map<number, number>();
     const active = (this.#active ??= new Set(Array.from(model.catalog.topics(), ({ id }) => id)));
     for (const id of Uint32Array.from(active).toSorted()) {
       const topic = model.catalog.byId(id);
-      const own = topic === undefined ? [] : this.#pointsOf(topic, time);
-      if (own.length === 0) active.delete(id);
-      if (points.length < RATE_POINTS_PER_INTERVAL_MAX) points.push(...own);
-      else for (const each of own) rests.add(each, { namespace: each.tags.namespace });
+      const hasRoom = points.length < RATE_POINTS_PER_INTERVAL_MAX;
+      if (!hasRoom && topic !== undefined && this.#resting.get(id) === topic.pending) {
+        const { namespaceId, pending } = topic;
+        restingByNamespace.set(namespaceId, (restingByNamespace.get(namespaceId) ?? 0) + pending);
+      } else {
+        const own = topic === undefined ? [] : this.#pointsOf(topic, time);
+        this.#noteIfResting(id, own);
+        if (own.length === 0) active.delete(id);
+        if (hasRoom) points.push(...own);
+        else for (const each of own) rests.add(each, { namespace: each.tags.namespace });
+      }
       if (!pacer.isSliceOver()) continue;
       await pacer.nextSlice();
       model.reads.checkOpen();
     }
+    for (const [namespaceId, pending] of restingByNamespace) {
+      const tags = { namespace: namespaceName(namespaceId) ?? "" };
+      rests.add(
+        { measurement: "topics", tags, fields: { published: 0, fired: 0, pending }, time },
+        tags,
+      );
+    }
     return [...points, ...rests.points];
+  }
+
+  #noteIfResting(id: number, points: readonly StatisticsPoint[]): void {
+    const { published, fired, pending } = (points.length === 1 && points[0]?.fields) || {};
+    if (published === 0 && fired === 0 && pending !== undefined) this.#resting.set(id, pending);
+    else this.#resting.delete(id);
   }
 
   async #write(time: number): Promise<void> {
