@@ -4,7 +4,7 @@ import { BucketClient, bucketScenario } from "../../../../test/support/bucket-cl
 import { manyShapes } from "../../../../test/support/large-shapes.ts";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import { recordWriterLoads } from "../../../../test/support/writer-loads.ts";
-import { tryInOwnTransaction } from "../../../engine/documents/own-transaction.ts";
+import { nextSlice } from "../../../ports/scheduler.ts";
 
 const four = [{ n: 1 }, { n: 2 }, { n: 3 }, { n: 4 }];
 
@@ -135,11 +135,14 @@ test("BUCKET.UPDATE waits for a reserved document, and then finds its element ag
   const update = new Map([["$push", new Map([["items", push]])]]);
   const request = { bucket: "b", filter: new Map([["_id", 1]]), update: update as never };
   const increment = ["BUCKET.UPDATE", "b", '{"items.k":"a"}', '{"$inc":{"items.$.n":1}}'];
+  const client = database.pipe();
   const replies: Promise<unknown>[] = [];
-  await tryInOwnTransaction(engine.shardParts, context, async (own, pause) => {
-    await engine.documents.findAndModify(context.inTransaction(own), request);
-    replies.push(database.pipe().call(increment));
-    for (let slices = 0; slices < 20; slices++) await pause();
+  await engine.documents.atomicallyInSlices(context, "b", async (own) => {
+    await engine.documents.findAndModify(own, request);
+    replies.push(client.call(increment));
+    // The first increment causes a conflict, so the second attempt reserves the document.
+    await replies[0];
+    for (let slices = 0; slices < 20; slices++) await nextSlice(engine.shardParts.clock);
   });
   await Promise.all(replies);
   assert.equal(replies.length, 2);
