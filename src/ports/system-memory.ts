@@ -4,6 +4,7 @@ import { totalmem } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { tryOrUndefined } from "../base/or-undefined.ts";
+import { runtime } from "./runtime.ts";
 
 /** The memory that the garbage collector manages, including garbage. */
 export interface ManagedMemory {
@@ -34,7 +35,7 @@ export function readManagedMemory(): ManagedMemory {
 
 /** Returns a function that runs a full collection. Bun and Deno cannot change V8's flags later. */
 export function garbageCollector(): (() => void) | undefined {
-  if ("bun" in process.versions || "deno" in process.versions) return undefined;
+  if (runtime !== "node") return undefined;
   let collect: (() => void) | undefined;
   return () => (collect ??= exposeCollector())();
 }

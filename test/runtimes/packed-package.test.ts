@@ -50,12 +50,28 @@ const tour = `
   };
 `;
 const expected = "7,1,1,1,true,7,2,2,2,true";
+/** Ends once the server has noticed that its subscriber left. */
+const leavingSubscriber = `
+  import { open } from "cronosdb";
+  const db = await open(":memory:", { clock: "real", listen: { http: ":0" } });
+  const topic = "http://" + db.addresses.http + "/api/v1/topics/t";
+  const headers = { "content-type": "application/json" };
+  const members = async () => (await (await fetch(topic + "/groups/g")).json()).memberCount ?? 0;
+  await fetch(topic + "/events", { method: "POST", headers, body: '{"payload":1}' });
+  const leave = new AbortController();
+  await fetch(topic + "/subscribe?group=g", { signal: leave.signal });
+  console.log(await members());
+  leave.abort();
+  while ((await members()) > 0);
+  await db.close();
+`;
 const files = {
   "package.json": JSON.stringify({
     name: "app",
     dependencies: { cronosdb: `file:../cronosdb-${productVersion}.tgz` },
   }),
   "example.mjs": example,
+  "leaving-subscriber.mjs": leavingSubscriber,
   "tour.cjs": tour,
   "tour.mjs": `import * as cronosdb from "cronosdb"; import tour from "./tour.cjs";
     console.log(await tour(cronosdb, process.argv[2]));`,
@@ -94,6 +110,7 @@ function runPrograms(runtime: readonly string[], project: string): void {
   rmSync(join(project, "data"), { recursive: true });
   const directory = mkdtempSync(join(folder, "data-"));
   assert.equal(run([...runtime, "tour.mjs", directory], project), `${expected}\n`);
+  assert.equal(run([...runtime, "leaving-subscriber.mjs"], project), "1\n");
 }
 
 let registry = "";

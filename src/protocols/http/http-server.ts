@@ -66,6 +66,7 @@ import {
   TlsConnectionAcceptor,
 } from "./tls-connection-acceptor.ts";
 import { drainUnreadBodies } from "./unread-body.ts";
+import { closeAbortedResponses } from "./close-aborted-responses.ts";
 import { longPollSignal } from "./wait-signal.ts";
 import {
   checkDocumentAccess,
@@ -253,6 +254,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   const { influx, onFault } = options;
   if (influx !== undefined) serveInflux(server, { ...influx, onFault, endless });
   endOnClose(server, endless);
+  closeAbortedResponses(server.server);
   server.server.on("connection", (socket) => paceClose(socket, clock));
   server.addHook("preClose", async () => options.backend.documents?.close());
   server.setErrorHandler(answer);
