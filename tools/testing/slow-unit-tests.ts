@@ -39,6 +39,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/documents/document-maintenance.test.ts",
   "src/engine/documents/index-entries.fuzz.test.ts",
   "src/engine/documents/index-rebuild-scheduler.test.ts",
+  "src/engine/documents/inline-index-build.test.ts",
   "src/engine/documents/large-filters.test.ts",
   "src/engine/documents/large-write-preparer.test.ts",
   "src/engine/documents/modify-documents.test.ts",

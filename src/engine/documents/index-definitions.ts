@@ -1,6 +1,8 @@
 /** Creates, lists and drops indexes. */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
+import { finishSteps, wrapEachStep } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -35,6 +37,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
 import type { BackfillIndexesRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
@@ -43,7 +46,7 @@ import type { IndexBuilder } from "./index-builder.ts";
 import {
   addAllEntries,
   buildInline,
-  buildInlineOrFail,
+  buildInSteps,
   hasFewDocuments,
   InlineBuildBudget,
   InlineBuildTooLong,
@@ -51,6 +54,7 @@ import {
 } from "./inline-index-build.ts";
 import { isPerDocumentError } from "./insert-documents.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { andThen } from "./maybe-promise.ts";
 import { explicitIndexesOf } from "../../models/documents/collated-id-index.ts";
 
 export interface IndexDependencies extends DocumentWriteDependencies {
@@ -72,10 +76,11 @@ export function createIndexes(
   context: SessionCallContext,
   { bucket, indexes, maxTimeMs }: CreateIndexesRequest,
 ): MaybePromise<CreateIndexesResult> {
-  const { ids, added, created } = addIndexes(deps, context, { bucket, indexes });
-  if (ids.length === 0) return created;
-  const run = context.transaction === undefined ? build : buildInTransaction;
-  return run(deps, context, { bucket, ids, added, maxTimeMs }).then(() => created);
+  return andThen(addIndexes(deps, context, { bucket, indexes }), ({ ids, added, created }) => {
+    if (ids.length === 0) return created;
+    const run = context.transaction === undefined ? build : buildInTransaction;
+    return run(deps, context, { bucket, ids, added, maxTimeMs }).then(() => created);
+  });
 }
 
 /**
@@ -87,20 +92,18 @@ export function startIndexBuilds(
   context: SessionCallContext,
   { bucket, indexes }: CreateIndexesRequest,
 ): MaybePromise<void> {
-  const { ids, added, isDeferred } = addIndexes(deps, context, {
-    bucket,
-    indexes,
-    keepsFailed: true,
+  const defined = addIndexes(deps, context, { bucket, indexes, keepsFailed: true });
+  return andThen(defined, ({ ids, added, isDeferred }) => {
+    if (ids.length > 0 && context.transaction !== undefined) {
+      return buildInTransaction(deps, context, { bucket, ids, added, keepsFailed: true });
+    }
+    const builds = ids.map((id) => deps.builder.build(id));
+    if (builds.length === 0) return undefined;
+    if (!isDeferred && isOnlyOnShard(deps.buckets.get(context.view(), context, bucket), 0))
+      return undefined;
+    const waitMs = isDeferred ? DEFERRED_BUILD_MS : SMALL_BUILD_MS;
+    return awaitWithTimeout(deps.clock, waitMs, Promise.allSettled(builds)).then(() => {});
   });
-  if (ids.length > 0 && context.transaction !== undefined) {
-    return buildInTransaction(deps, context, { bucket, ids, added, keepsFailed: true });
-  }
-  const builds = ids.map((id) => deps.builder.build(id));
-  if (builds.length === 0) return undefined;
-  if (!isDeferred && isOnlyOnShard(deps.buckets.get(context.view(), context, bucket), 0))
-    return undefined;
-  const waitMs = isDeferred ? DEFERRED_BUILD_MS : SMALL_BUILD_MS;
-  return awaitWithTimeout(deps.clock, waitMs, Promise.allSettled(builds)).then(() => {});
 }
 
 /**
@@ -183,16 +186,16 @@ export function backfillIndexesOnShard(
   deps: DocumentWriteDependencies,
   context: SessionCallContext,
   request: BackfillIndexesRequest,
-): void {
+): MaybePromise<void> {
   const { buckets } = deps;
   const { bucket: name, definition } = request;
   const { namespace } = context;
-  writeChecked(context, (tx) => {
+  return writeCheckedInSlices(deps, context, function* (tx) {
     for (const index of decodeBucket(definition, namespace.id, name).indexes) {
       const bucket = buckets.get(tx, context, name);
       if (!hasFewDocuments(tx, bucket)) throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(bucket, index));
-      addAllEntries(deps, tx, { namespace, name, index });
+      yield* addAllEntries(deps, tx, { namespace, name, index });
       // Shard 0 marks the index as ready only after all shards have succeeded.
       if (buckets.shard !== 0) finishIndexBuild(deps, tx, { namespace, bucket, index });
     }
@@ -220,13 +223,24 @@ function addIndexes(
   deps: IndexDependencies,
   context: SessionCallContext,
   request: CreateIndexesRequest,
-): AddedIndexes {
+): MaybePromise<AddedIndexes> {
   try {
     return defineIndexes(deps, context, { ...request, isDeferred: false });
   } catch (error) {
     if (!(error instanceof InlineBuildTooLong)) throw error;
-    return defineIndexes(deps, context, { ...request, isDeferred: true });
   }
+  const defer = () => defineIndexes(deps, context, { ...request, isDeferred: true });
+  if (context.isAutocommit) return defer();
+  // The background build cannot be part of a transaction.
+  return writeCheckedInSlices(deps, context, function* (tx) {
+    const { bucket: name, keepsFailed } = request;
+    const defined = defer();
+    for (const index of deps.buckets.get(tx, context, name).indexes) {
+      if (!defined.ids.includes(index.id)) continue;
+      yield* buildInSteps(deps, tx, { namespace: context.namespace, name, index, keepsFailed });
+    }
+    return { ...defined, ids: [] };
+  });
 }
 
 function defineIndexes(
@@ -243,8 +257,7 @@ function defineIndexes(
     const isHere = isOnlyOnShard(bucket, buckets.shard);
     const isSmall = isHere && !isDeferred && hasFewDocuments(tx, bucket);
     const isInside = !context.isAutocommit;
-    // The background build cannot be part of a transaction.
-    const budget = isInside || context.isAtomic ? undefined : new InlineBuildBudget();
+    const budget = context.isAtomic ? undefined : new InlineBuildBudget();
     const ids: number[] = [];
     const added: number[] = [];
     let now = withoutReplaced(tx, bucket, indexes);
@@ -260,14 +273,12 @@ function defineIndexes(
         if (there?.state === "building" && !isInside && !isUsable) ids.push(there.id);
         continue;
       }
-      if (!isSmall && (context.isAtomic || (isInside && isHere)))
+      if (!isSmall && !isDeferred && (context.isAtomic || (isInside && isHere)))
         throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(now, index));
       if (searchIndexNameOf(index) === undefined) added.push(index.id);
-      const target = { namespace, name, index, budget };
       if (!isSmall && readsDocuments(index)) ids.push(index.id);
-      else if (keepsFailed) buildInlineOrFail(deps, tx, target);
-      else buildInline(deps, tx, target);
+      else buildInline(deps, tx, { namespace, name, index, keepsFailed, budget });
       now = buckets.findIn(tx, namespace, name) as Bucket;
     }
     const count = (each: Bucket): number => partsOf(each, undefined).length + 1;
@@ -292,6 +303,19 @@ function withoutReplaced(tx: Transaction, bucket: Bucket, added: readonly IndexR
 
 function writeChecked<T>(context: SessionCallContext, operation: (tx: Transaction) => T): T {
   return context.write((tx) => withConflictChecks(tx, () => operation(tx)));
+}
+
+/** Pauses between the steps in an open transaction. All of them are undone if one throws. */
+function writeCheckedInSlices<T>(
+  { clock }: DocumentWriteDependencies,
+  context: SessionCallContext,
+  steps: (tx: Transaction) => Steps<T>,
+): MaybePromise<T> {
+  if (context.isAtomic || context.transaction === undefined)
+    return writeChecked(context, (tx) => finishSteps(steps(tx)));
+  return writeInOpenTransaction(context, clock, (tx) =>
+    wrapEachStep(steps(tx), (step) => withConflictChecks(tx, step)),
+  );
 }
 
 function nameOf({ name, key }: IndexRequest): string {

@@ -1,10 +1,14 @@
 /**
  * Builds an index of a small bucket within the operation that defines it. Few documents can still
  * mean much work, such as covering polygons with cells. The operation is then rolled back, and
- * index-builder.ts builds the index in slices.
+ * index-builder.ts builds the index in slices. A transaction runs the same steps with pauses.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { must } from "../../base/assert.ts";
+import { isCronosError } from "../../base/errors.ts";
+import type { Steps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import {
   INLINE_INDEX_BUILD_BYTES_MAX,
@@ -12,6 +16,7 @@ import {
 } from "../../models/documents/bucket-writer.ts";
 import { indexStoresEntryRows, withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import { dropIndexEntries } from "../../models/documents/catalog.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { vectorIndexDefinitionOf } from "../../models/documents/vector/vector-index.ts";
 import { LARGE_VALUE_BYTES } from "../../mql/large-values.ts";
@@ -26,6 +31,7 @@ import type { DocumentWriteDependencies } from "./insert-documents.ts";
 const WORK_MAX = 100_000;
 /** The cost of a document with a single entry, which the meter does not count otherwise. */
 const DOCUMENT_WORK = 10;
+const STEP_WORK = 3_000;
 
 /** Thrown to roll back an operation that has used up its `InlineBuildBudget`. */
 export class InlineBuildTooLong extends Error {}
@@ -33,8 +39,7 @@ export class InlineBuildTooLong extends Error {}
 export class InlineBuildBudget {
   readonly #stopAt = cpuWorkMeter.done + WORK_MAX;
 
-  spend(units: number): void {
-    cpuWorkMeter.done += units;
+  check(): void {
     if (cpuWorkMeter.done > this.#stopAt) throw new InlineBuildTooLong();
   }
 }
@@ -52,61 +57,70 @@ interface NewIndex {
   readonly namespace: SessionNamespace;
   readonly name: string;
   readonly index: Index;
-  /** If omitted, the build continues however long it takes. */
-  readonly budget?: InlineBuildBudget | undefined;
+  /** Whether a document that cannot be indexed marks the index as failed, instead of throwing. */
+  readonly keepsFailed?: boolean | undefined;
 }
 
-/** Works like buildInline(), but marks the index as failed if a document cannot be indexed. */
-export function buildInlineOrFail(
-  deps: DocumentWriteDependencies,
-  tx: Transaction,
-  target: NewIndex,
-): void {
-  try {
-    tx.savepoint(() => buildInline(deps, tx, target));
-  } catch (error) {
-    if (!isPerDocumentError(error)) throw error;
-    const { buckets } = deps;
-    const bucket = buckets.findIn(tx, target.namespace, target.name) as Bucket;
-    const failed = { ...target.index, state: "failed", error: error.message } as const;
-    buckets.catalog.save(tx, withIndex(bucket, failed));
-  }
-}
-
+/** Builds the index without a pause. Throws InlineBuildTooLong if that exceeds the budget. */
 export function buildInline(
   deps: DocumentWriteDependencies,
   tx: Transaction,
-  target: NewIndex,
+  target: NewIndex & { readonly budget: InlineBuildBudget | undefined },
 ): void {
-  const { namespace, name, index } = target;
-  const bucket = deps.buckets.findIn(tx, namespace, name) as Bucket;
-  if (readsDocuments(index)) addAllEntries(deps, tx, target);
-  finishIndexBuild(deps, tx, { namespace, bucket, index });
+  const steps = buildInSteps(deps, tx, target);
+  while (steps.next().done !== true) target.budget?.check();
 }
 
-export function addAllEntries(
-  { buckets }: DocumentWriteDependencies,
+export function* buildInSteps(
+  deps: DocumentWriteDependencies,
   tx: Transaction,
   target: NewIndex,
-): void {
-  const { namespace, name, index, budget } = target;
-  const bucket = buckets.findIn(tx, namespace, name) as Bucket;
-  buckets.write(tx, { namespace, bucket }, (writer) => {
-    const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));
-    const documents = Array.from(tx.range(start, end), ([, value]) => asBuffer(value));
-    for (const document of documents) {
-      budget?.spend(DOCUMENT_WORK);
-      // A trial run in steps notices a slow document, which addEntries() could not abandon.
-      if (
-        budget !== undefined &&
-        document.length > LARGE_VALUE_BYTES &&
-        indexStoresEntryRows(index)
-      ) {
-        const steps = writer.keysToAddInSteps(index.id, document);
-        while (steps.next().done !== true) budget.spend(0);
-      }
-      writer.addEntries(document, index.id);
-    }
-    writer.checkEntries(index.id);
-  });
+): Steps<void> {
+  const { buckets } = deps;
+  const { namespace, name, index, keepsFailed = false } = target;
+  const findBucket = (): Bucket => must(buckets.findIn(tx, namespace, name));
+  try {
+    if (readsDocuments(index)) yield* addAllEntries(deps, tx, target);
+    finishIndexBuild(deps, tx, { namespace, bucket: findBucket(), index });
+  } catch (error) {
+    if (!keepsFailed || !isPerDocumentError(error)) throw error;
+    dropIndexEntries(tx, index.id);
+    const failed = { ...index, state: "failed", error: error.message } as const;
+    buckets.catalog.save(tx, withIndex(findBucket(), failed));
+  }
+}
+
+export function* addAllEntries(
+  { buckets }: DocumentWriteDependencies,
+  tx: Transaction,
+  { namespace, name, index }: NewIndex,
+): Steps<void> {
+  // An array in a document changes the index's definition.
+  const findBucket = (): Bucket => must(buckets.findIn(tx, namespace, name));
+  const { start, end } = rowRangeOfPrefix(documentRowPrefix(findBucket().id));
+  const documents = Array.from(tx.range(start, end), ([, value]) => asBuffer(value));
+  const isLarge = (at: number): boolean => must(documents[at]).length > LARGE_VALUE_BYTES;
+  for (let at = 0; at < documents.length;) {
+    const bucket = findBucket();
+    if (isLarge(at)) yield* prepareKeys(bucket, index, must(documents[at]));
+    const stopAt = cpuWorkMeter.done + STEP_WORK;
+    buckets.write(tx, { namespace, bucket }, (writer) => {
+      do {
+        cpuWorkMeter.done += DOCUMENT_WORK;
+        writer.addEntries(must(documents[at++]), index.id);
+      } while (at < documents.length && !isLarge(at) && cpuWorkMeter.done < stopAt);
+    });
+    yield;
+  }
+  buckets.write(tx, { namespace, bucket: findBucket() }, (writer) => writer.checkEntries(index.id));
+}
+
+function* prepareKeys(bucket: Bucket, { id }: Index, document: Buffer): Steps<void> {
+  const rules = compiledRulesOfBucket(bucket).withEntries.find(({ index }) => index.id === id);
+  try {
+    if (rules !== undefined) yield* rules.prepare(undefined, document);
+  } catch (error) {
+    // addEntries() reports that the index rejects the document.
+    if (!isCronosError(error)) throw error;
+  }
 }
