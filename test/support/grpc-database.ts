@@ -22,7 +22,7 @@ async function openMemory() {
 
 export async function serveDatabase(
   t: TestContext,
-  options: Pick<GrpcListenOptions, "keepalive"> = {},
+  options: Partial<Pick<GrpcListenOptions, "keepalive" | "clock">> = {},
 ) {
   const database = await openMemory();
   const listener = await listenGrpc({

@@ -46,7 +46,6 @@ import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
 import { topicServiceHandlers } from "./services/topic-service.ts";
-import { schedulerOf } from "../../ports/scheduler.ts";
 import { createDirectService } from "./services/direct-service.ts";
 import type { ServedService } from "./services/direct-service.ts";
 
@@ -117,7 +116,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   const server = new EnvelopeServer(settings, {
     live,
     allowance: clients.allowance,
-    scheduler: schedulerOf(options.clock),
+    clock,
     token: engine.shards?.locator?.token,
   });
   const relayed = options.front && new MetaShardCallRelay(options.front, live);

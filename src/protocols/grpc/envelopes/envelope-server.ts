@@ -15,7 +15,7 @@ import type { ServedSocketOptions } from "./served-socket.ts";
 
 interface EnvelopeServerDependencies extends Pick<
   MultiplexedStreamOptions,
-  "live" | "scheduler" | "token"
+  "live" | "clock" | "token"
 > {
   readonly allowance?: MessageAllowance;
 }

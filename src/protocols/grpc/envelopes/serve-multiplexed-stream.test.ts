@@ -9,6 +9,8 @@ import {
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
+import { GroupAdmin } from "../../../engine/events/group-admin.ts";
+import { RealClock } from "../../../ports/real-clock.ts";
 import { messageCodecByName } from "../messages/proto-file.ts";
 import { FLOW_WINDOW_BYTES } from "./call-flow.ts";
 
@@ -34,6 +36,26 @@ test("an exchange answers each call, and ends when its client does", async (t) =
   });
   assert.ok(ends.every(({ number }) => number === status.OK));
   assert.equal((await database.events.get("t", "e1999"))?.id, "e1999");
+});
+
+test("a burst of slow calls on events lets other work run", async (t) => {
+  const clock = new RealClock();
+  const { remote, database } = await serveDatabase(t, { clock });
+  const state = { addedMs: 0, inTurn: 0, mostInTurn: 0 };
+  const monotonic = clock.monotonic.bind(clock);
+  t.mock.method(clock, "monotonic", () => monotonic() + state.addedMs);
+  const { create } = GroupAdmin.prototype;
+  function createSlowly(this: GroupAdmin, ...args: Parameters<typeof create>) {
+    state.addedMs += 2;
+    if (state.inTurn === 0) setImmediate(() => (state.inTurn = 0));
+    state.mostInTurn = Math.max(state.mostInTurn, ++state.inTurn);
+    return create.apply(this, args);
+  }
+  t.mock.method(GroupAdmin.prototype, "create", createSlowly);
+  const topics = Array.from({ length: 100 }, (_, at) => `t${at}`);
+  await Promise.all(topics.map((topic) => remote.events.createGroup("g", topic)));
+  assert.ok(state.mostInTurn > 0 && state.mostInTurn <= 10, String(state.mostInTurn));
+  assert.equal((await database.events.listGroups("t99")).length, 1);
 });
 
 test("an invalid call fails without affecting other calls", async (t) => {

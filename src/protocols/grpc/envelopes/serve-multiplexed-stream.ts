@@ -28,7 +28,8 @@ import type {
   ParentMultiplexedStream,
   SentStatus,
 } from "./served-call.ts";
-import type { Scheduler } from "../../../ports/scheduler.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import type { Work } from "../../../ports/stall-detector.ts";
 
 /** The number of calls in progress at which the server stops reading envelopes. */
@@ -39,6 +40,8 @@ const OUTBOX_BYTES_MAX = 4 * 1024 * 1024;
 const ENVELOPES_PER_TICK = 3_000;
 /** An envelope counts once more for each so many bytes, as it may hold a batch of events. */
 const BYTES_PER_COUNT = 256;
+/** Reading also yields after this time, because a small call can be slow, like one that creates a group. */
+const READ_MS_PER_TICK = 10;
 const dataServicePath = Buffer.from(".DataService/");
 
 export interface MultiplexedStreamOptions {
@@ -46,7 +49,7 @@ export interface MultiplexedStreamOptions {
   readonly rpcs: ReadonlyMap<string, RegisteredRpc>;
   readonly interceptors: readonly ServerInterceptor[];
   readonly live: LongLivedCallRegistry;
-  readonly scheduler: Scheduler;
+  readonly clock: SchedulerClock;
   readonly meter?: MessageMeter | undefined;
   /**
    * The token of this process on a sharded server, sent as the `servingProcessTokenHeader` header.
@@ -74,6 +77,8 @@ class MultiplexedStream implements ParentMultiplexedStream {
   #reader: EnvelopeReader | undefined;
   /** The envelopes read since the last yield. Many messages can arrive in one tick. */
   #readCount = 0;
+  /** The time that they took. */
+  #readMs = 0;
   /** Whether reading is paused by backpressure. */
   #isPaused = false;
   #state: "open" | "closing" | "ended";
@@ -149,7 +154,9 @@ class MultiplexedStream implements ParentMultiplexedStream {
   }
 
   #read(): void {
-    while (this.#readCount < ENVELOPES_PER_TICK) {
+    const { clock } = this.#options;
+    let last = clock.monotonic();
+    while (this.#readCount < ENVELOPES_PER_TICK && this.#readMs < READ_MS_PER_TICK) {
       if (this.#state === "ended") return;
       if (this.#isFull) return void (this.#isPaused = true);
       let next: Envelope | undefined;
@@ -169,8 +176,11 @@ class MultiplexedStream implements ParentMultiplexedStream {
       // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
       if (next.kind !== envelopeKinds.open) this.#calls.get(next.call)?.receive(next);
       else if (!this.#openInTurn(next)) return;
+      const now = clock.monotonic();
+      this.#readMs += now - last;
+      last = now;
     }
-    this.#readCount = 0;
+    this.#readCount = this.#readMs = 0;
     return runOnNextLoopTick(() => this.#read());
   }
 
@@ -201,7 +211,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
    */
   #openInTurn(envelope: Envelope): boolean {
     const isUrgent = !envelope.bytes.subarray(0, 64).includes(dataServicePath);
-    const turn = isUrgent ? undefined : this.#options.scheduler.admit(this.#work);
+    const turn = isUrgent ? undefined : schedulerOf(this.#options.clock).admit(this.#work);
     if (turn === undefined) this.#open(envelope);
     else void turn.then(() => this.#openAndRead(envelope));
     return turn === undefined;
