@@ -59,6 +59,23 @@ export function partlyAppliedError(error: unknown): unknown {
 }
 
 /**
+ * The suffix for the error message of a partly applied write. It is a suffix because clients match
+ * on the message's beginning.
+ */
+export const PARTLY_APPLIED_ERROR_SUFFIX = " (the request was applied only in part)";
+
+/** Works like partlyAppliedError(), but also marks an error that the request itself has caused. */
+export function afterCommittedSteps(thrown: unknown): unknown {
+  const error = partlyAppliedError(thrown);
+  if (!isCronosError(error) || error.kind !== "request" || isPartlyApplied(error)) return error;
+  const details = { ...error.details, isPartlyApplied: true };
+  return new CronosError(error.code, error.message + PARTLY_APPLIED_ERROR_SUFFIX, {
+    cause: error,
+    details,
+  });
+}
+
+/**
  * Rethrows `error` marked as partly applied. Use it in catch() once an earlier step has committed.
  */
 export function throwPartlyApplied(error: unknown): never {

@@ -1,4 +1,8 @@
-import { testQueryResults } from "../../../../test/support/query-fixture.ts";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
+import { CronosError } from "../../../base/errors.ts";
+import { PointDeleter } from "../../../models/series/points/deleter.ts";
 
 const lines = [
   "m,h=a v=1,w=1i 1000000000",
@@ -22,3 +26,30 @@ testQueryResults("DELETE of points", lines, [
   ["DELETE WHERE time > 0", ""],
   ["SHOW MEASUREMENTS", ""],
 ]);
+
+const diskFull = "Disk is full";
+const partly = `The request was applied only in part: ${diskFull}`;
+const failures = [
+  ["before its first step", "m", 0, diskFull, 1_000],
+  ["within a measurement", "m", 1, partly, "some"],
+  ["in its second measurement", "/l|m/", 1, partly, 1_000],
+] as const;
+
+for (const [when, source, steps, message, left] of failures) {
+  test(`a DELETE that fails ${when} says whether it has removed points`, async (t) => {
+    const many = Array.from({ length: 1_000 }, (_, n) => `m,h=h${n} v=1 1`);
+    const { ask } = await openQueryFixture(["l v=1 1", ...many].join("\n"));
+    const count = async () =>
+      Number(/\[0,(\d+)\]/.exec(await ask("SELECT count(v) FROM m"))?.[1] ?? 0);
+    const step = t.mock.method(PointDeleter.prototype, "step");
+    step.mock.mockImplementationOnce(() => {
+      throw new CronosError("DISK_FULL", diskFull);
+    }, steps);
+    const statement = `DELETE FROM ${source} WHERE v = 1`;
+    assert.ok((await ask(statement)).includes(`"error":"${message}"`));
+    const found = await count();
+    assert.equal(found > 0 && found < 1_000 ? "some" : found, left);
+    assert.doesNotMatch(await ask(statement), /error/);
+    assert.equal(await count(), 0);
+  });
+}

@@ -2,6 +2,7 @@
  * Executes a DELETE with a time range or a field condition, which may delete only some points of a
  * series. Series that become empty are removed from the index.
  */
+import { afterCommittedSteps } from "../../../base/outcome.ts";
 import type { Expression, StatementOf } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import { someSubexpression } from "../../../influxql/walk.ts";
@@ -50,14 +51,20 @@ export async function deletePoints(
   const database = state.models.catalog.requireDatabase(state.database);
   const { range, rest } = extractTimeRange(condition, { now: state.now, zone: undefined });
   const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = range;
-  for (const measurement of matchingMeasurements(state, database, sources)) {
-    const seriesIds = await candidateSeries(measurement, rest, { ...state, shard });
-    for (const { id: policyId } of database.policies) {
-      const span = { policyIds: [policyId], from, to };
-      const where = rest && whereOf(measurement, rest, { ...state, span });
-      await state.models.points.delete({ policyId, seriesIds, from, to, where });
+  let hasApplied = false;
+  try {
+    for (const measurement of matchingMeasurements(state, database, sources)) {
+      const seriesIds = await candidateSeries(measurement, rest, { ...state, shard });
+      for (const { id: policyId } of database.policies) {
+        const span = { policyIds: [policyId], from, to };
+        const where = rest && whereOf(measurement, rest, { ...state, span });
+        await state.models.points.delete({ policyId, seriesIds, from, to, where });
+        hasApplied ||= seriesIds.length > 0;
+      }
+      await removeEmptySeries({ measurement, seriesIds }, state.models);
     }
-    await removeEmptySeries({ measurement, seriesIds }, state.models);
+  } catch (error) {
+    throw hasApplied ? afterCommittedSteps(error) : error;
   }
 }
 

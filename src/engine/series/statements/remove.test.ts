@@ -150,7 +150,10 @@ test("an interrupted DROP SERIES leaves the remaining series complete, and writa
     void Promise.resolve().then(kill);
     return remove(...given);
   });
-  assert.match(await ask("DROP SERIES FROM m WHERE h != 'h4097'"), /error/);
+  assert.match(
+    await ask("DROP SERIES FROM m WHERE h != 'h4097'"),
+    /"error":.*applied only in part/,
+  );
   await write("m,h=h4096 v=2 2");
   await models.points.seal();
   assert.equal(await ask("SHOW SERIES"), keys("m,h=h4096", "m,h=h4097"));

@@ -3,6 +3,7 @@
  * only tag conditions. delete-points.ts handles other DELETE statements.
  */
 import type { CancelSignal } from "../../../base/cancellation.ts";
+import { afterCommittedSteps } from "../../../base/outcome.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import type { Expression, Statement, StatementOf } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
@@ -73,13 +74,19 @@ export async function executeSeriesRemoval(
   extractTimeRange(condition, { now: state.now, zone: undefined });
   const measurements = matchingMeasurements(state, database, sources);
   for (const measurement of measurements) refuseFields(condition, measurement);
-  for (const measurement of measurements) {
-    const found = await readSnapshot(context, (view) => {
-      return seriesToRemove(condition, { index: models.index, view, measurement });
-    });
-    await removeSeries(found, { measurement, database }, { ...context, models, nextSlice });
-    // Without a match, nothing has waited for the disk.
-    if (found.seriesIds.length === 0) await nextSlice();
+  const progress = { hasRemoved: false };
+  const sliced = { ...context, models, nextSlice, progress };
+  try {
+    for (const measurement of measurements) {
+      const found = await readSnapshot(context, (view) => {
+        return seriesToRemove(condition, { index: models.index, view, measurement });
+      });
+      await removeSeries(found, { measurement, database }, sliced);
+      // Without a match, nothing has waited for the disk.
+      if (found.seriesIds.length === 0) await nextSlice();
+    }
+  } catch (error) {
+    throw progress.hasRemoved ? afterCommittedSteps(error) : error;
   }
 }
 
@@ -151,6 +158,7 @@ async function dropMeasurementByName(
 interface SlicedRemovalContext extends SeriesRemovalContext {
   readonly models: SeriesModels;
   readonly nextSlice: () => Promise<void>;
+  readonly progress: { hasRemoved: boolean };
 }
 
 interface MeasurementInDatabase {
@@ -165,7 +173,7 @@ interface MeasurementInDatabase {
 async function removeSeries(
   { seriesIds, isAll }: MatchingSeries,
   { measurement, database }: MeasurementInDatabase,
-  { models, shard, signal, run, nextSlice }: SlicedRemovalContext,
+  { models, shard, signal, run, nextSlice, progress }: SlicedRemovalContext,
 ): Promise<void> {
   const { catalog, index } = models;
   const policyIds = database.policies.map(({ id }) => id);
@@ -195,6 +203,7 @@ async function removeSeries(
       return false;
     });
     const isOver = await removal.finally(() => drafted?.draft.release());
+    progress.hasRemoved = true;
     if (isOver) return;
   }
 }

@@ -10,6 +10,7 @@
  * Background jobs (storage-maintenance.ts) run one at a time, in operations of bounded size, and
  * yield to the event loop between operations.
  */
+import { afterCommittedSteps } from "../../../base/outcome.ts";
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -250,7 +251,8 @@ export class SeriesStorage implements DerivedState {
     this.#heads.freeze();
     const head = this.#heads.active.sequence - 1;
     const seriesIds = toSortedSeriesIds(what.seriesIds);
-    return await this.#background.runDelete(head, async () => {
+    let hasRemoved = false;
+    const deleting = this.#background.runDelete(head, async () => {
       await this.#background.sealFrozen();
       let removed = 0;
       for (const window of readWindowsWithStats(
@@ -268,12 +270,16 @@ export class SeriesStorage implements DerivedState {
             deleter.step(tx);
             what.afterStep?.(tx);
           });
+          hasRemoved ||= deleter.removed > 0;
           await this.#background.sealFrozen();
         }
         removed += deleter.removed;
       }
       if (removed > 0 || what.fieldIds !== undefined) this.#background.scheduleFlush();
       return removed;
+    });
+    return await deleting.catch((error: unknown) => {
+      throw hasRemoved ? afterCommittedSteps(error) : error;
     });
   }
 

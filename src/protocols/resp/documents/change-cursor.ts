@@ -2,15 +2,13 @@
  * Runs BUCKET.UPDATE and BUCKET.DELETE in batches. The documents are found in one snapshot, and
  * each batch changes only the documents that still match.
  */
+import { PARTLY_APPLIED_ERROR_SUFFIX } from "../../../base/outcome.ts";
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { OWN_TRANSACTION_BYTES_MIN } from "../../../engine/documents/change-first-match.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import { LARGE_DOCUMENT_BYTES } from "../../../engine/documents/large-write-preparer.ts";
-import {
-  awaitMultiCommitWrite,
-  PARTLY_APPLIED_ERROR_SUFFIX,
-} from "../../../engine/documents/multi-commit-write.ts";
+import { awaitMultiCommitWrite } from "../../../engine/documents/multi-commit-write.ts";
 import type { BaseBucketRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { mongoCodeOf, mongoErrorCodes } from "../../../mql/mql-error.ts";
