@@ -7,6 +7,11 @@ export interface CommitPreparation {
   /** Whether it waits only with InteractiveTransaction.pause(), so that an exclusive commit may run it. */
   readonly keepsPriority?: boolean;
   prepare(): Promise<void>;
+  /**
+   * Repeats the work if others have made it useless. It is called in a sliced operation, just before
+   * the commit runs again, and must wait only with InteractiveTransaction.pause().
+   */
+  refresh?(): Promise<void> | undefined;
   /** Called when the write has been applied, or never will be. */
   release(): void;
 }

@@ -184,6 +184,14 @@ export class InteractiveTransaction implements Transaction {
 
   /** Resolves when a commit that has paused may run again. */
   async resumeCommit(): Promise<void> {
+    await this.#awaitTurn();
+    for (const preparation of this.#hooks.preparations) {
+      const refreshed = preparation.refresh?.();
+      if (refreshed !== undefined) await refreshed.then(() => this.#awaitTurn());
+    }
+  }
+
+  async #awaitTurn(): Promise<void> {
     const { turns } = this.#host;
     if (this.#reads.isTooOld) await this.#reads.catchUp();
     while (turns.exclusive !== undefined && !this.holdsWrites) await turns.exclusive.ended;

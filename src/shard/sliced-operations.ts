@@ -80,6 +80,19 @@ export interface FinishedCalls<T> extends SlicedResults<T> {
 
 type Commit<T, R> = (calls: FinishedCalls<T> | undefined) => Promise<R>;
 
+type HeldUnits = Pick<SlicedWork<unknown>, "delaysWriters" | "begin" | "release">;
+
+const noCalls: HeldUnits = {
+  delaysWriters: true,
+  begin: () => ({
+    unitOfRow: () => "ignored",
+    unitOfRange: () => "ignored",
+    hold: () => {},
+    isHeld: () => false,
+  }),
+  release: () => {},
+};
+
 interface Dependencies extends DraftDependencies {
   readonly shard: {
     readonly now: ShardTimeMs;
@@ -153,6 +166,34 @@ export class SlicedOperationRunner {
     return committed;
   }
 
+  /**
+   * Runs `commit` after `prepare`, during which the writes of clients wait. The commit adopts no calls,
+   * so it may still turn out to be long. See SlicedWork.delaysWriters for `overtakes`.
+   */
+  async runPrepared<R>(
+    { prepare, overtakes }: { prepare(): Promise<void>; readonly overtakes: boolean },
+    commit: () => Promise<R>,
+  ): Promise<R> {
+    const { committed } = await this.#deps.longWrites.run(async () => {
+      if (overtakes && this.writersResume === undefined) this.#end(this.#running);
+      while (this.#running !== undefined) await this.#running.ended;
+      const running = this.#begin(noCalls, true);
+      try {
+        await prepare();
+      } finally {
+        this.#end(running);
+      }
+      // The writers continue only in a later microtask.
+      return { committed: commit() };
+    });
+    return committed;
+  }
+
+  /** Makes the writes of clients wait until the running operation has ended. */
+  delayWriters(): void {
+    if (this.#running !== undefined) this.#running.isRepeated = true;
+  }
+
   /** Must be called for each operation that has succeeded, before it finishes. */
   observe(operation: OperationTransaction): void {
     const running = this.#running;
@@ -187,7 +228,7 @@ export class SlicedOperationRunner {
     );
   }
 
-  #begin<T>(work: SlicedWork<T>, isRepeated: boolean): Running {
+  #begin(work: HeldUnits, isRepeated: boolean): Running {
     const { delaysWriters } = work;
     let resolve!: () => void;
     const ended = new Promise<void>((it) => (resolve = it));

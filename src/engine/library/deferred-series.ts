@@ -112,7 +112,19 @@ class DeferredSeries implements CommitPreparation {
     this.#deps.beforeDraft?.();
     const draft = (this.#draft = this.#deps.series.newDraft());
     await draft.build(() => this.#sources(true), this.#transaction);
-    // The message and the counts must be those of the first call that is rejected.
+    await this.#findRejectedCall(draft);
+  }
+
+  refresh(): Promise<void> | undefined {
+    const draft = this.#draft;
+    if (draft?.isOutdated !== true) return undefined;
+    this.#deps.beforeDraft?.();
+    const refreshed = draft.refresh(() => this.#sources(true), this.#transaction);
+    return refreshed.then(() => this.#findRejectedCall(draft));
+  }
+
+  /** The message and the counts must be those of the first call that is rejected. */
+  async #findRejectedCall(draft: DraftedWrites): Promise<void> {
     if (draft.hasRejectedLine && this.#last?.isJoined === true)
       await draft.build(() => this.#sources(false), this.#transaction);
   }
@@ -124,7 +136,10 @@ class DeferredSeries implements CommitPreparation {
 
   /** The draft has the points of all groups. No other write of a transaction depends on them. */
   #apply(tx: Transaction, group: WriteGroup): void {
-    if (group === this.#groups[0]) this.#isDraftApplied = this.#draft?.applyTo(tx) === true;
+    if (group === this.#groups[0]) {
+      this.#draft?.restartIfOutdated(this.#transaction);
+      this.#isDraftApplied = this.#draft?.applyTo(tx) === true;
+    }
     if (!this.#isDraftApplied) writeGroup(tx, group);
     else if (group === this.#last?.group) throwIfPointsRejected(this.#last.report);
   }

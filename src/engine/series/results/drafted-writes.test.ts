@@ -76,7 +76,7 @@ for (const [name, total] of [
     await db().write(hosts(1));
     afterNextDraft(t, () => commit(hosts(20, name)));
     await commit(hosts(50));
-    assert.deepEqual([await count(), ...applied()], [total, true, name === "other"]);
+    assert.deepEqual([await count(), ...applied()], [total, true, true]);
   });
 }
 

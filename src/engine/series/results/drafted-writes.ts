@@ -1,7 +1,9 @@
 /**
- * Drafts the line writes of a transaction in time slices, and applies the draft in its commit. Without
- * a valid draft the commit parses the lines itself.
+ * Drafts the line writes of a transaction in time slices, and applies the draft in its commit. At
+ * first nobody waits. If the commit finds the draft outdated, it is undone, and runs again after a
+ * refresh during which the writes of clients wait (shard/sliced-operations.ts).
  */
+import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { asOneStep, finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -13,13 +15,19 @@ import { schedulerOf } from "../../../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { isInternalError } from "../../../shard/operation.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { LongCommitError } from "../../../shard/sliced-operations.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { tryToApply } from "../../../shard/try-to-apply.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { retentionCutoff } from "./retention-cutoff.ts";
 
-const ATTEMPTS_MAX = 3;
+const ATTEMPTS_MAX = 2;
+/** A refresh fails only beside an exclusive transaction, a rollback or points that are just expiring. */
+const RESTARTS_MAX = 3;
+
+type Sources = () => Iterable<LineIngestInput>;
+type PausingTransaction = Pick<InteractiveTransaction, "pause">;
 
 export interface DraftedWritesDependencies {
   readonly shard: Shard;
@@ -33,6 +41,8 @@ export class DraftedWrites {
   readonly #databases = new Set<LineIngestInput["database"]>();
   #hasRejectedLine = false;
   #draft: PointsDraft | undefined;
+  #delaysWriters = false;
+  #restarts = 0;
 
   /** The owner must call release(). */
   constructor(deps: DraftedWritesDependencies) {
@@ -43,14 +53,46 @@ export class DraftedWrites {
    * `sources` is called for each attempt. An attempt ends with the first source that has a rejected
    * line. An earlier draft is discarded.
    */
-  async build(
-    sources: () => Iterable<LineIngestInput>,
-    transaction: Pick<InteractiveTransaction, "pause">,
-  ): Promise<void> {
+  build(sources: Sources, transaction: PausingTransaction): Promise<void> {
+    return this.#runInSlices(this.#attempts(sources), transaction);
+  }
+
+  /** Whether the commit would have to parse or encode the points again. */
+  get isOutdated(): boolean {
+    const draft = this.#draft;
+    if (draft === undefined) return false;
+    return (
+      !this.#isValid(draft, this.#deps.shard.tip) || !(this.#hasRejectedLine || draft.isEncoded)
+    );
+  }
+
+  /** Throws LongCommitError if the draft needs refresh(), which the transaction then calls. */
+  restartIfOutdated(transaction: InteractiveTransaction): void {
+    const { sliced } = this.#deps.shard;
+    if (!sliced.isAvailable || this.#restarts === RESTARTS_MAX || !this.isOutdated) return;
+    // The other commit is waiting for the end of this exclusive transaction.
+    if (transaction.holdsWrites && sliced.writersResume !== undefined) return;
+    this.#restarts++;
+    const prepare = () => transaction.resumeCommit();
+    const overtakes = transaction.mustNotConflict;
+    throw new LongCommitError((commit) => sliced.runPrepared({ prepare, overtakes }, commit));
+  }
+
+  /** Encodes an outdated draft again, or replaces it. It must be called in a sliced operation. */
+  refresh(sources: Sources, transaction: PausingTransaction): Promise<void> {
+    const { shard } = this.#deps;
+    const draft = must(this.#draft);
+    shard.sliced.delayWriters();
+    this.#delaysWriters = true;
+    const steps = this.#isValid(draft, shard.tip) ? draft.encode() : this.#attempts(sources);
+    return this.#runInSlices(steps, transaction);
+  }
+
+  async #runInSlices(steps: Steps<unknown>, transaction: PausingTransaction): Promise<void> {
     const { shard, models } = this.#deps;
-    this.release();
-    const nextSlice = schedulerOf(models.clock).join();
-    const steps = this.#attempts(sources);
+    const scheduler = schedulerOf(models.clock);
+    // If others are waiting, each slice counts as a request's first, and overtakes long queries.
+    const nextSlice = this.#delaysWriters ? () => scheduler.join()() : scheduler.join();
     try {
       while (runSlice(steps, models.clock).done !== true) {
         await transaction.pause(nextSlice);
@@ -93,10 +135,11 @@ export class DraftedWrites {
     this.#databases.clear();
   }
 
-  *#attempts(sources: () => Iterable<LineIngestInput>): Steps<void> {
+  *#attempts(sources: Sources): Steps<void> {
     const { shard, models, writer: shared } = this.#deps;
     const { catalog, index } = models;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      this.release();
       const draft = (this.#draft = new PointsDraft({ catalog, index, shared, tip: shard.tip }));
       for (const source of sources()) {
         this.#databases.add(source.database);
@@ -109,7 +152,6 @@ export class DraftedWrites {
       if (!this.#hasRejectedLine) yield* draft.encode();
       if (!models.points.isSpread) yield* draft.warmUp();
       if (this.#isValid(draft, shard.tip)) return;
-      this.release();
     }
   }
 

@@ -89,6 +89,11 @@ export class PointsDraft {
     this.#newValues = yield* this.#index.countNewValues(ids);
   }
 
+  /** Whether applyTo() can use the result of encode(). */
+  get isEncoded(): boolean {
+    return this.#encoded?.shift === this.#index.shift;
+  }
+
   /** Encodes the rows with ids that are free now. applyTo() repeats this if they are taken. */
   *encode(): Steps<readonly WriteBatch[]> {
     const { shift } = this.#index;
