@@ -201,7 +201,7 @@ for (const others of [0, 5]) {
     await db().write(hosts(50));
     await assert.rejects(db().write(hosts(51)), /max-values/);
     await assert.rejects(commit(hosts(51)), /max-values/);
-    assert.deepEqual(applied(), [true, false]);
+    assert.deepEqual(applied(), [true, true]);
   });
 }
 

@@ -42,6 +42,7 @@ export class DraftedWrites {
   #hasRejectedLine = false;
   #draft: PointsDraft | undefined;
   #delaysWriters = false;
+  #enforcesLimits = false;
   #restarts = 0;
 
   /** The owner must call release(). */
@@ -62,7 +63,7 @@ export class DraftedWrites {
     const draft = this.#draft;
     if (draft === undefined) return false;
     return (
-      !this.#isValid(draft, this.#deps.shard.tip) || !(this.#hasRejectedLine || draft.isEncoded)
+      !this.#isUsable(draft, this.#deps.shard.tip) || !(this.#hasRejectedLine || draft.isEncoded)
     );
   }
 
@@ -82,9 +83,9 @@ export class DraftedWrites {
   refresh(sources: Sources, transaction: PausingTransaction): Promise<void> {
     const { shard } = this.#deps;
     const draft = must(this.#draft);
+    const steps = this.#isUsable(draft, shard.tip) ? draft.encode() : this.#attempts(sources);
     shard.sliced.delayWriters();
     this.#delaysWriters = true;
-    const steps = this.#isValid(draft, shard.tip) ? draft.encode() : this.#attempts(sources);
     return this.#runInSlices(steps, transaction);
   }
 
@@ -120,8 +121,7 @@ export class DraftedWrites {
     const { catalog, storage, points } = this.#deps.models;
     const applying = asOneStep(() => {
       catalog.initializeShardGroups(tx, () => storage.windows());
-      if (!this.#isValid(draft, tx) || !draft.isWithinLimits(tx) || this.#mayHaveExpired(draft))
-        return false;
+      if (!this.#isUsable(draft, tx)) return false;
       if (!this.#hasRejectedLine) for (const batch of draft.applyTo(tx)) points.write(tx, batch);
       return true;
     });
@@ -140,7 +140,10 @@ export class DraftedWrites {
     const { catalog, index } = models;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       this.release();
-      const draft = (this.#draft = new PointsDraft({ catalog, index, shared, tip: shard.tip }));
+      // The counts of a limiter would be wrong if others created series meanwhile.
+      const enforcesLimits = (this.#enforcesLimits = this.#delaysWriters);
+      const draft = new PointsDraft({ catalog, index, shared, tip: shard.tip }, { enforcesLimits });
+      this.#draft = draft;
       for (const source of sources()) {
         this.#databases.add(source.database);
         if (source.widensIntegers === true || source.replacesPoints === true) return this.release();
@@ -148,11 +151,19 @@ export class DraftedWrites {
         this.#hasRejectedLine = source.report.message !== undefined;
         if (this.#hasRejectedLine) break;
       }
-      yield* draft.countTagValues();
+      if (!this.#hasRejectedLine || !enforcesLimits) yield* draft.countTagValues();
       if (!this.#hasRejectedLine) yield* draft.encode();
       if (!models.points.isSpread) yield* draft.warmUp();
       if (this.#isValid(draft, shard.tip)) return;
     }
+  }
+
+  /** Returns whether the draft has the outcome that parsing the lines would have. */
+  #isUsable(draft: PointsDraft, view: ReadView): boolean {
+    if (!this.#isValid(draft, view)) return false;
+    // Such a draft has made every check itself, and nothing was written since then.
+    if (this.#hasRejectedLine && this.#enforcesLimits) return draft.isAlone;
+    return draft.isWithinLimits(view) && !this.#mayHaveExpired(draft);
   }
 
   #isValid(draft: PointsDraft, view: ReadView): boolean {

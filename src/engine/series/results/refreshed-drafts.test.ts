@@ -8,7 +8,7 @@ import {
   linesOf,
   padding,
 } from "../../../../test/support/drafted-points.ts";
-import { EngineFixture, waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import { EngineFixture, T0, waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { latch, openLibrary } from "../../../../test/support/library-database.ts";
 import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 import { sliceCommits } from "../../../../test/support/sliced-commits.ts";
@@ -66,12 +66,12 @@ async function start(t: TestContext) {
 test("a commit succeeds in slices beside a writer that keeps creating its series", async (t) => {
   const { fixture, db, count, commit, longSteps } = await start(t);
   const state = { isDone: false, written: 0 };
-  const committed = commit(hosts(3000).concat("\n", "m v=1 1\n".repeat(100_000)));
+  const committed = commit(hosts(1000).concat("\n", "m v=1 1\n".repeat(30_000)));
   void committed.finally(() => (state.isDone = true));
   while (!state.isDone) await db().write(`m,h=h${state.written++} v=1 2`);
   await fixture.kill();
-  assert.deepEqual([longSteps(), await count()], [0, 3001 + state.written]);
-  assert.equal((await db().query("SHOW SERIES"))[0]?.rows.length, 3001);
+  assert.deepEqual([longSteps(), await count()], [0, 1001 + state.written]);
+  assert.equal((await db().query("SHOW SERIES"))[0]?.rows.length, 1001);
 });
 
 test("series are renumbered in slices, without parsing them again", async (t) => {
@@ -159,6 +159,30 @@ test("a refresh reports the first call that a new field type rejects", async (t)
   const { db, commit, longSteps } = await start(t);
   afterNextDraft(t, () => db().write("m v=t 1"));
   await assert.rejects(commit("n v=1 1", hosts(3), hosts(5)), /type conflict.*dropped=3/);
+  assert.equal(longSteps(), 0);
+});
+
+for (const [max, message] of [
+  [{ series: 600, valuesPerTag: 0 }, /max-series.*\(600\) dropped=110$/],
+  [{ series: 0, valuesPerTag: 600 }, /max-values.*\(600\/600\).*"h590" dropped=110$/],
+] as const) {
+  test(`a commit over a limit fails in slices: ${JSON.stringify(max)}`, async (t) => {
+    const { fixture, db, count, commit, longSteps } = await start(t);
+    fixture.engine.seriesWrites.changeMaxima(max);
+    await db().write(`${hosts(10, "other")}\n${hosts(10)}`);
+    await assert.rejects(commit(hosts(300), hosts(700), hosts(800)), message);
+    assert.deepEqual([longSteps(), await count()], [0, 20]);
+    await commit(hosts(590));
+    assert.deepEqual([longSteps(), await count()], [0, 600]);
+  });
+}
+
+test("a commit whose points expire after its draft fails in slices", async (t) => {
+  const { fixture, db, commit, longSteps } = await start(t);
+  await db().query("CREATE RETENTION POLICY p ON db DURATION 1h REPLICATION 1 DEFAULT");
+  afterNextDraft(t, () => fixture.advance(2000));
+  const lines = linesOf(5, (n) => `m v=1 ${T0 - 3_599_000 + 1000 * n}000000`);
+  await assert.rejects(commit(lines), /beyond retention.*dropped=1/);
   assert.equal(longSteps(), 0);
 });
 

@@ -20,6 +20,7 @@ import { LineProtocolIngester } from "../lines/line-protocol-ingester.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { HeadBuffer } from "../points/head-buffer.ts";
 import { CatalogDraft } from "./catalog-draft.ts";
+import { DraftLimiter } from "./draft-limiter.ts";
 import { DraftedBatch } from "./drafted-batch.ts";
 import { IndexDraft } from "./index-draft.ts";
 import { RecordedReads } from "./recorded-reads.ts";
@@ -52,13 +53,16 @@ export class PointsDraft {
   #newValues: readonly NewTagValues[] | undefined;
   #encoded: { readonly shift: number; readonly batches: readonly WriteBatch[] } | undefined;
 
-  constructor({ catalog, index, shared, tip }: PointsDraftDependencies) {
+  /** Unless it `enforcesLimits`, a draft rejects no line because of a cardinality limit. */
+  constructor(deps: PointsDraftDependencies, { enforcesLimits }: { enforcesLimits: boolean }) {
+    const { catalog, index, shared, tip } = deps;
     this.#shared = shared;
     this.#catalog = new CatalogDraft(catalog, tip);
     this.#index = new IndexDraft(index, tip);
     this.#groupReads = new RecordedReads(tip);
     this.#groups = new ScratchOperation(this.#groupReads);
-    const draft = { catalog: this.#catalog, index: this.#index, shared };
+    const limits = enforcesLimits ? new DraftLimiter(deps, shared.limits) : undefined;
+    const draft = { catalog: this.#catalog, index: this.#index, shared, limits };
     this.#ingester = new LineProtocolIngester({ catalog, index, max: noCardinalityLimits, draft });
   }
 
@@ -130,6 +134,11 @@ export class PointsDraft {
   isValidIn(view: ReadView): boolean {
     for (const { copy } of this.#catalog.used) if (!this.#index.isValidFor(copy.id)) return false;
     return this.#catalog.isValidIn(view) && this.#groupReads.areSameIn(view);
+  }
+
+  /** Whether nobody has changed the shard's index since the draft began. */
+  get isAlone(): boolean {
+    return this.#index.isAlone;
   }
 
   /** Returns whether the cardinality limits certainly allow the new series. */

@@ -36,7 +36,7 @@ export interface NewTagValues {
   readonly count: number;
 }
 
-interface LimitScope {
+export interface LimitScope {
   readonly view: ReadView;
   readonly database: SeriesDatabase;
   readonly measurement: Measurement;
@@ -63,6 +63,10 @@ export class CardinalityLimiter {
     this.#index = parts.index;
     this.#max = parts.max;
     this.#stored = new TagValueCache(parts.index);
+  }
+
+  get maxima(): CardinalityLimits {
+    return this.#max;
   }
 
   /** Changes the limits for series that are created from now on. */

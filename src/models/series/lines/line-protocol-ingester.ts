@@ -84,6 +84,7 @@ export interface LineProtocolIngesterOptions {
     readonly catalog: IngestCatalog;
     readonly index: IngestIndex;
     readonly shared: LineProtocolIngester;
+    readonly limits: CardinalityLimiter | undefined;
   };
 }
 
@@ -127,7 +128,7 @@ export class LineProtocolIngester implements SeriesKeyResolver {
             toShared: (shape) => shared.#counterpartOf(shape, this.#slice as OpenSlice),
           });
     this.#fast = new FastLineParser(this.#keys, this);
-    this.limits = new CardinalityLimiter(options);
+    this.limits = options.draft?.limits ?? new CardinalityLimiter(options);
   }
 
   /**
