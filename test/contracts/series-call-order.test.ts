@@ -1,11 +1,12 @@
 /** A statement that changes time series keeps its place among the calls that were made with it. */
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
-import { latch } from "../support/library-database.ts";
+import { collectItems, latch } from "../support/library-database.ts";
 
 const removals = [
   "DROP MEASUREMENT m",
@@ -107,6 +108,55 @@ for (const mode of ["open()", "connect()"]) {
     assert.deepEqual(await values(), [1]);
     resume();
     await deleted;
+  });
+
+  test(`a call that waits behind a DELETE can be aborted, with ${mode}`, async (t) => {
+    const { series, values, pauseDeletes } = await start(t, mode);
+    const { paused, resume } = pauseDeletes();
+    const controller = new AbortController();
+    const { signal } = controller;
+    const deleted = series.query("DELETE FROM m WHERE time < 1000s");
+    const written = series.write([point(2)]);
+    const rows = series.rows("DROP MEASUREMENT m", { signal });
+    const aborted = [
+      series.query("DROP MEASUREMENT m", { signal }),
+      series.query("SELECT v FROM m", { signal }),
+      series.query("SELECT v FROM m", { signal: AbortSignal.abort() }),
+      series.promql("m", { signal }),
+      series.promqlRange("m", { start: 0, end: 1, stepMs: 1, signal }),
+      rows.next(),
+    ].map((call) => assert.rejects(call, { code: "CLOSED", message: /interrupted/ }));
+    const later = values();
+    await paused;
+    controller.abort();
+    await Promise.all([...aborted, rows.return?.()]);
+    resume();
+    await Promise.all([deleted, written]);
+    assert.deepEqual([await later, await values()], [[2], [2]]);
+  });
+
+  test(`a statement that is aborted behind a write is not run, with ${mode}`, async (t) => {
+    const { series, values } = await start(t, mode);
+    const controller = new AbortController();
+    const written = series.write(manyPoints);
+    const aborted = series.query("DROP DATABASE d", { signal: controller.signal });
+    const later = series.query("DELETE FROM m WHERE time > 0");
+    controller.abort();
+    const first = await Promise.race([aborted.catch(() => "aborted"), written]);
+    await Promise.all([written, later]);
+    assert.deepEqual([first, await values()], ["aborted", [1]]);
+  });
+
+  test(`calls that have waited leave no listener on their signal, with ${mode}`, async (t) => {
+    const { series } = await start(t, mode);
+    const { signal } = new AbortController();
+    const [, , , rows] = await Promise.all([
+      series.query("DROP MEASUREMENT m", { signal }),
+      series.write([point(2)]),
+      series.query("DROP MEASUREMENT other", { signal }),
+      collectItems(series.rows<{ v: number }>("SELECT v FROM m", { signal })),
+    ]);
+    assert.deepEqual([rows.map(({ v }) => v), getEventListeners(signal, "abort")], [[2], []]);
   });
 
   test(`close() lets a removal and the calls behind it finish, with ${mode}`, async (t) => {

@@ -10,6 +10,7 @@ import { CallGate, gatedIterator } from "../common/call-gate.ts";
 import { isWritingQuery } from "../operations/series-operations.ts";
 import { needsSlicedEncoding } from "../series/results/point-lines.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
+import { abortableGatedRows, abortableWait } from "./abortable-wait.ts";
 import { copyArguments } from "./copy-arguments.ts";
 import { sequenceOfClient } from "./library-call-gate.ts";
 
@@ -18,6 +19,7 @@ const CHANGING_WORD = /\b(?:alter|create|delete|drop|into|run)\b/i;
 
 type CallKind = "read" | "write" | "change";
 type Call<Args extends readonly unknown[], T> = (...args: Args) => Promise<T>;
+type Abortable = { readonly signal?: AbortSignal } | undefined;
 
 /** The unfinished writes and changes of one sequence on one database. */
 interface SequenceCalls {
@@ -37,22 +39,34 @@ export class SeriesCallOrder {
     const ordered = <Args extends readonly unknown[], T>(kind: CallKind, call: Call<Args, T>) => {
       return (...args: Args): Promise<T> => this.#start({ kind, database }, call, args);
     };
+    const abortable = <Args extends readonly [string, Abortable?], T>(
+      kind: CallKind,
+      call: Call<Args, T>,
+    ) => {
+      return (...args: Args): Promise<T> => {
+        const start = (given: Call<Args, T>) => this.#start({ kind, database }, given, args);
+        const signal = args[1]?.signal;
+        return signal ? abortableWait(signal, call, start) : start(call);
+      };
+    };
     const { keys, rules } = api;
     return {
       write: ordered("write", api.write),
       query: (text, ...rest) => {
         const isChange = CHANGING_WORD.test(text) && isWritingQuery(text, rest[0]?.params);
-        return ordered(isChange ? "change" : "read", api.query)(text, ...rest);
+        return abortable(isChange ? "change" : "read", api.query)(text, ...rest);
       },
       rows: <Row>(...args: Parameters<SeriesApi["rows"]>) => {
         const gate = this.#gateOf(database);
         if (gate === undefined) return api.rows<Row>(...args);
         const copied = copyArguments(args);
-        return gatedIterator(gate, () => api.rows<Row>(...copied));
+        const open = () => api.rows<Row>(...copied);
+        const signal = args[1]?.signal;
+        return signal ? abortableGatedRows(gate, signal, open) : gatedIterator(gate, open);
       },
       stream: (...args) => ordered("read", api.stream)(...args),
-      promql: ordered("read", api.promql),
-      promqlRange: ordered("read", api.promqlRange),
+      promql: abortable("read", api.promql),
+      promqlRange: abortable("read", api.promqlRange),
       createDatabase: ordered("change", api.createDatabase),
       keys: {
         create: ordered("change", keys.create),
