@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCountingSteps } from "../../../../test/support/count-steps.ts";
 import { groupTagEntries } from "../../../../test/support/tag-entries.ts";
+import { must } from "../../../base/assert.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import { openTestShard, formatRows, nextTick } from "../../../../test/support/test-shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -11,6 +12,7 @@ import { SeriesIndex } from "./series-index.ts";
 import type { BackgroundWorkStep } from "./series-index.ts";
 import type { Tag } from "./series-tags.ts";
 import { toBinaryString } from "./series-tags.ts";
+import { readSeriesTombstones } from "./series-tombstones.ts";
 
 const measurement = 7;
 
@@ -223,4 +225,27 @@ test("SeriesIndex reads many ids in steps, and pauses among deleted values", asy
   );
   assert.deepEqual([...left.result], [count]);
   assert.ok(left.steps >= count / 256);
+});
+
+test("removals during a purge cause another only if they leave enough tombstones", async () => {
+  const { shard } = await openTestShard();
+  let work: BackgroundWorkStep | undefined;
+  const runWork = (step: BackgroundWorkStep) => new Promise<void>(() => (work = step));
+  const index = new SeriesIndex(shard.tip, { runWork, goneMin: 5 });
+  shard.run((tx) => {
+    for (let n = 0; n < 100; n++) create(index, tx, { host: `h${n}` });
+    index.flush(tx);
+  });
+  const remove = (first: number, length: number) => {
+    const ids = Uint32Array.from({ length }, (_, n) => first + n);
+    shard.run((tx) => index.removeSeries(tx, measurement, ids));
+  };
+  const tombstonesAfter = (first: number, during: number): number => {
+    remove(first, 25);
+    shard.run(must(work));
+    remove(first + 25, during);
+    while (shard.run(must(work)));
+    return readSeriesTombstones(shard.tip, measurement).ids.length;
+  };
+  assert.deepEqual([tombstonesAfter(1, 2), tombstonesAfter(28, 20)], [2, 0]);
 });

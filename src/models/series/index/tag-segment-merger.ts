@@ -89,13 +89,17 @@ export class TagSegmentMerger {
     this.#due.add(prefix);
   }
 
-  /** Schedules a purge of a measurement's deleted series. */
+  /**
+   * Schedules a purge of a measurement's deleted series, unless one is running. Only `onPurged` can tell
+   * whether enough tombstones remain for another.
+   */
   purge(measurementId: number): void {
-    this.#purges.add(measurementId);
+    if (this.#purge?.measurementId !== measurementId) this.#purges.add(measurementId);
   }
 
   /** Abandons the merges in progress after their rows were rolled back. */
   clear(): void {
+    if (this.#purge !== undefined) this.#purges.add(this.#purge.measurementId);
     this.#merge = undefined;
     this.#purge = undefined;
   }
@@ -130,8 +134,8 @@ export class TagSegmentMerger {
     const prefix = prefixes.pop();
     if (prefix !== undefined) return this.#begin(tx, prefix, finishedSegments(tx, prefix));
     for (const key of gone.keys) tx.delete(key);
-    this.#options.onPurged(tx, measurementId, gone.ids.length);
     this.#purge = undefined;
+    this.#options.onPurged(tx, measurementId, gone.ids.length);
     return undefined;
   }
 
