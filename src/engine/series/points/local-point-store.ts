@@ -118,11 +118,8 @@ export class LocalPointStore implements PointStore {
   }
 
   /** Returns the requested series that have no points in the tip (the newest state). */
-  findEmptySeries({ seriesIds, policyIds, but }: FindEmptySeriesRequest): Uint32Array {
-    const { tip } = this.#shard;
-    return seriesIds.filter((seriesId) => {
-      return !this.#storage.hasPointsElsewhere(tip, { seriesId, policyIds, but });
-    });
+  findEmptySeries(request: FindEmptySeriesRequest): Uint32Array {
+    return this.#storage.findEmptySeries(this.#shard.tip, request);
   }
 
   withEmptySeries<T>(

@@ -9,7 +9,8 @@
  * A crash can leave a delete partly done. Running the same delete again completes it.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import { WindowBlockEditor, readOverlappingBlocks } from "./block-rows.ts";
+import type { Row } from "../../../store/base-tree.ts";
+import { WindowBlockEditor, openStoredBlock, readOverlappingBlocks } from "./block-rows.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound, upperBound } from "./bounds.ts";
 import { FilteredPointSource } from "./filtered-source.ts";
@@ -20,10 +21,13 @@ import { allBlockDurationsMask } from "../catalog/rows.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { scanPointSources, groupOverlappingSources } from "./scan.ts";
 import type { PointBatch } from "../columns/series-scan.ts";
+import { scanSmallSeries } from "./window-series.ts";
 
 /** The maximum numbers of points and of series that one operation processes. */
 const POINTS_PER_OPERATION = 8192;
 const SERIES_PER_OPERATION = 64;
+/** The limit for small series, which one scan finds. */
+const SCANNED_SERIES_PER_OPERATION = 256;
 
 /** A condition on field values that selects the points to delete. */
 export interface DeleteCondition {
@@ -79,9 +83,12 @@ export class PointDeleter {
     let from = this.#from;
     let removed = 0;
     const budget = { points: POINTS_PER_OPERATION };
-    for (let i = 0; i < SERIES_PER_OPERATION && series < seriesIds.length; i++) {
-      const seriesId = seriesIds[series] as number;
-      const part = this.#removeFrom({ tx, edit, budget }, seriesId, from);
+    const ids = seriesIds.subarray(series, series + SCANNED_SERIES_PER_OPERATION);
+    const scanned = scanSmallSeries(tx, window, ids);
+    const count = Math.min(ids.length, Math.max(SERIES_PER_OPERATION, scanned.length));
+    for (let i = 0; i < count; i++) {
+      const seriesId = ids[i] as number;
+      const part = this.#removeFrom({ tx, edit, budget, rows: scanned[i] }, seriesId, from);
       removed += part.removed;
       from = part.next ?? this.#delete.from;
       if (part.next !== undefined) break;
@@ -102,13 +109,17 @@ export class PointDeleter {
       readonly tx: Transaction;
       readonly edit: WindowBlockEditor;
       readonly budget: { points: number };
+      /** All block rows of the series, if they have been read. */
+      readonly rows: readonly Row[] | undefined;
     },
     seriesId: number,
     from: number,
   ): { readonly removed: number; readonly next: number | undefined } {
     const { window, to, head } = this.#delete;
     const range = { from, to, spans: allBlockDurationsMask, head };
-    const blocks = readOverlappingBlocks(at.tx, { ...window, seriesId }, range);
+    const blocks =
+      at.rows?.map((row) => openStoredBlock(...row)).filter((it) => it.source.sequence <= head) ??
+      readOverlappingBlocks(at.tx, { ...window, seriesId }, range);
     const bySource = new Map<PointSource, StoredBlock>();
     for (const block of blocks) bySource.set(block.source, block);
     let removed = 0;

@@ -37,7 +37,7 @@ import { toSortedSeriesIds } from "../index/series-ids.ts";
 import type { SeriesIds } from "../index/series-ids.ts";
 import { HOUR_NS_BIGINT, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import { SeriesStorageReadView } from "./view.ts";
-import { hasPointsInOtherWindows, listSeriesIdsWithBlocks } from "./window-series.ts";
+import { findSeriesWithoutPoints, listSeriesIdsWithBlocks } from "./window-series.ts";
 import type { TimeWindowWithStats } from "./window-stats.ts";
 import { emptyWindowStats, readWindowsWithStats, PolicyTimeWindowCache } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
@@ -189,12 +189,10 @@ export class SeriesStorage implements DerivedState {
     return listSeriesIdsWithBlocks(this.#shard.tip, at, part);
   }
 
-  /**
-   * Returns whether a series has points in any window of the given policies except `series.but`.
-   */
-  hasPointsElsewhere(view: ReadView, series: SeriesPresenceQuery): boolean {
+  /** Returns the series without points in any window of the given policies except `series.but`. */
+  findEmptySeries(view: ReadView, series: SeriesPresenceQuery): Uint32Array {
     const recent = { heads: this.#heads.all, drops: this.#drops };
-    return hasPointsInOtherWindows(view, series, recent);
+    return findSeriesWithoutPoints(view, series, recent);
   }
 
   /**

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { pointsOf, seriesBatch } from "../../../../test/support/series-batch.ts";
+import type { TestPoint } from "../../../../test/support/series-batch.ts";
+import { SeriesModel } from "../../../../test/support/series-model.ts";
+import { openTestShard } from "../../../../test/support/test-shard.ts";
+import { must } from "../../../base/assert.ts";
+import { OperationTransaction } from "../../../shard/operation.ts";
+import { SeriesStorage } from "./storage.ts";
+import { scanSmallSeries } from "./window-series.ts";
+
+const all = { from: -(2n ** 62n), to: 2n ** 62n };
+const idsOf = (count: number, gap = 1) =>
+  Uint32Array.from({ length: count }, (_, n) => 1 + n * gap);
+const pointsAt = (ids: Iterable<number>, time: number): TestPoint[] =>
+  Array.from(ids, (seriesId) => ({ seriesId, time: BigInt(time), fields: { 1: BigInt(time) } }));
+
+/** Each list of points gets its own blocks. */
+async function start(t: TestContext, ...heads: TestPoint[][]) {
+  const { shard, clock } = await openTestShard({ memtableBytesMax: 2 ** 26 });
+  const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
+  t.after(() => storage.close().then(() => shard.close()));
+  const model = new SeriesModel();
+  for (const points of heads) {
+    await shard.execute((tx) => storage.write(tx, seriesBatch(points)));
+    model.write(points);
+    await storage.seal();
+  }
+  const findEmpty = (seriesIds: Uint32Array) =>
+    storage.findEmptySeries(shard.tip, { seriesIds, policyIds: [1] });
+  return { shard, storage, model, findEmpty };
+}
+
+test("deleting many small series, and finding them empty, needs no seek for each", async (t) => {
+  const seriesIds = idsOf(1024);
+  const { shard, storage, findEmpty } = await start(t, pointsAt(seriesIds, 5));
+  const inOperations = t.mock.method(OperationTransaction.prototype, "range").mock;
+  assert.equal(await storage.deletePoints({ policyId: 1, seriesIds, from: 1n, to: 9n }), 1024);
+  assert.ok(inOperations.callCount() <= 8, `${inOperations.callCount()} scans`);
+  await shard.execute((tx) => storage.write(tx, seriesBatch(pointsAt([7, 1024], 1))));
+  await storage.seal();
+  const onTip = t.mock.method(shard.tip, "range").mock;
+  assert.equal(findEmpty(seriesIds).length, 1022);
+  assert.ok(onTip.callCount() <= 2, `${onTip.callCount()} scans`);
+});
+
+test("a scan ends at a large series, and is not used for distant ones", async (t) => {
+  const large = Array.from({ length: 20_000 }, (_, time) => pointsAt([30], time)).flat();
+  const { shard, storage, findEmpty } = await start(t, pointsAt(idsOf(20, 2), 0), large);
+  const scan = (ids: Uint32Array) =>
+    scanSmallSeries(shard.tip, must(storage.windows(1)[0]), ids).map(({ length }) => length);
+  assert.deepEqual(scan(Uint32Array.of(1, 2, 5, 6)), [1, 0, 1, 0]);
+  assert.deepEqual(scan(Uint32Array.of(27, 28, 30, 31)), [1, 0]);
+  assert.deepEqual(scan(Uint32Array.of(29, 31)), [1]);
+  assert.deepEqual(scan(Uint32Array.of(1, 27)), []);
+  assert.deepEqual([...findEmpty(Uint32Array.of(27, 28, 30, 31, 32))], [28, 32]);
+});
+
+test("a delete in scanned series keeps other times, and the series between them", async (t) => {
+  const heads = [[1, 4], [3, 8], [9]].map((times, n) =>
+    times.flatMap((time) => pointsAt(idsOf(600 / (n + 1), n + 1), time)),
+  );
+  const { storage, model } = await start(t, ...heads);
+  const range = { from: 2n, to: 4n };
+  await storage.deletePoints({ policyId: 1, seriesIds: idsOf(200, 3), ...range });
+  const view = storage.view();
+  for (const seriesId of idsOf(600)) {
+    const stored = pointsOf(view.scan({ policyId: 1, measurementId: 1, seriesId }, [1], all), [1]);
+    const spans =
+      seriesId % 3 === 1
+        ? [
+            { ...all, to: 1n },
+            { ...all, from: 5n },
+          ]
+        : [all];
+    assert.deepEqual(
+      stored,
+      spans.flatMap((span) => model.scan(seriesId, span, [1])),
+    );
+  }
+  view.release();
+});
