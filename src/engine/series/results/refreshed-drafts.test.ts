@@ -177,6 +177,23 @@ for (const [max, message] of [
   });
 }
 
+for (const options of [{ exclusive: true }, { tries: 1 }]) {
+  test(`a commit that must not conflict is refreshed too: ${JSON.stringify(options)}`, async (t) => {
+    const db = await openLibrary(t);
+    const series = db.series("db");
+    await series.createDatabase();
+    const longSteps = countLongSteps(t);
+    t.mock.method(PointsDraft.prototype, "isWithinLimits", () => false, { times: 3 });
+    const { mock } = t.mock.method(DraftedWrites.prototype, "refresh");
+    await db.transact(async (tx) => {
+      await tx.keys().get("k");
+      await tx.series("db").write(padding + hosts(50));
+    }, options);
+    const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
+    assert.deepEqual([longSteps(), mock.callCount(), count], [0, 1, 50]);
+  });
+}
+
 test("a commit whose points expire after its draft fails in slices", async (t) => {
   const { fixture, db, commit, longSteps } = await start(t);
   await db().query("CREATE RETENTION POLICY p ON db DURATION 1h REPLICATION 1 DEFAULT");
