@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError, toCronosError } from "../base/errors.ts";
+import { requestOrigin } from "../ports/request-origin.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
@@ -38,11 +39,13 @@ test("a call that holds the other thread is reported with the address of its cli
   const stalls: string[] = [];
   scheduler.stalls.onStall(({ operation, client }) => stalls.push(`${operation} of ${client}`));
   const calls = ["fast", "slow", "last"].map((name, port) => {
-    scheduler.enter({ client: `host:${port}`, describe: () => ({ operation: "request" }) });
+    const client = `host:${port}`;
+    const origin = requestOrigin(client, "mset");
+    scheduler.enter({ client, origin, describe: () => ({ operation: "request" }) });
     return link.call(name, []);
   });
   await Promise.all(calls);
-  assert.deepEqual(stalls, ["slow of host:1"]);
+  assert.deepEqual(stalls, ["slow, started by mset of host:1"]);
 });
 
 test("an error keeps its code, its message and plain details", async () => {

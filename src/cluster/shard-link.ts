@@ -32,7 +32,7 @@ const CALL = 1;
 const RESULT = 2;
 const FAILURE = 3;
 
-type Call = [typeof CALL, name: string, args: readonly unknown[], id: number, client?: string];
+type Call = [typeof CALL, name: string, args: readonly unknown[], id: number, origin?: string];
 type Message =
   | readonly [typeof NOTICE, name: string, args: readonly unknown[]]
   | Call
@@ -97,10 +97,10 @@ export class ShardLink {
     if (this.#isClosed) return Promise.reject(lostResponseError());
     return new Promise((resolve, reject) => {
       this.#callers.set(++this.#lastId, { resolve, reject });
-      // The client's address names the call if it holds the other thread. Earlier releases ignore it.
-      const client = this.#scheduler.clientAddress;
-      if (client === undefined) this.#send([CALL, name, args, this.#lastId]);
-      else this.#send([CALL, name, args, this.#lastId, client]);
+      // The request's origin names the call if it holds the other thread. Earlier releases ignore it.
+      const origin = this.#scheduler.requestOrigin;
+      if (origin === undefined) this.#send([CALL, name, args, this.#lastId]);
+      else this.#send([CALL, name, args, this.#lastId, origin]);
     });
   }
 
@@ -179,8 +179,8 @@ export class ShardLink {
     }
   }
 
-  async #handleCall([, name, args, id, client]: Call): Promise<void> {
-    this.#scheduler.nameIfUnnamed(name, client);
+  async #handleCall([, name, args, id, origin]: Call): Promise<void> {
+    this.#scheduler.nameIfUnnamed(name, origin);
     try {
       this.#send([RESULT, id, await this.#deps.serve(name, args)]);
     } catch (error) {

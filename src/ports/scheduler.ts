@@ -15,6 +15,7 @@ import { Fifo } from "../base/fifo.ts";
 import { OldestFirstQueue } from "../base/oldest-first-queue.ts";
 import { RotatingQueue } from "../base/rotating-queue.ts";
 import type { Clock, Timer } from "./clock.ts";
+import { stepOfRequest } from "./request-origin.ts";
 import { StallDetector } from "./stall-detector.ts";
 import type { StallClock, Work } from "./stall-detector.ts";
 
@@ -160,17 +161,15 @@ export class Scheduler {
     return this.#current?.work === undefined || this.#current.work.isFallback === true;
   }
 
-  /** The address of the client whose request is running, if it is known. */
-  get clientAddress(): string | undefined {
-    const client = this.#current?.work?.client;
-    return typeof client === "string" ? client : undefined;
+  /** Identifies the running request for later steps, also on other shards. See request-origin.ts. */
+  get requestOrigin(): string | undefined {
+    return this.#current?.work?.origin;
   }
 
   /** Names the running code for reports, unless it has a name. */
-  nameIfUnnamed(operation: string, client?: string): void {
+  nameIfUnnamed(operation: string, origin?: string): void {
     if (!this.stalls.isWatched || !this.isUnnamed) return;
-    const describe = () => (client === undefined ? { operation } : { operation, client });
-    const work = { client: client ?? {}, isFallback: true, describe };
+    const work = stepOfRequest(operation, origin);
     this.#begin({ slices: YOUNG_SLICES, ...this.#current, work }, this.#clock.monotonic());
   }
 

@@ -22,6 +22,8 @@ const TURN_CHECK = { busyMs: STALL_MS / 2, idleMs: 500, idleShare: 0.03 };
 export interface Work {
   /** The connection or other party whose slices share one place in the rotation. */
   readonly client: object | string;
+  /** It is set for the work of a client. See request-origin.ts. */
+  readonly origin?: string;
   readonly isUpkeep?: boolean;
   /** Whether its name gives way to that of any work which begins inside of it. */
   readonly isFallback?: boolean;

@@ -1,5 +1,6 @@
 /** Describes a client's current request to the scheduler. */
 import { keyToBytes } from "../base/key.ts";
+import { requestOrigin } from "../ports/request-origin.ts";
 import type { Work, WorkDescription } from "../ports/stall-detector.ts";
 import type { Client } from "./clients.ts";
 
@@ -15,16 +16,24 @@ export class ClientWork implements Work {
     return this.#client.remoteAddress;
   }
 
+  get origin(): string {
+    return requestOrigin(this.client, this.#operation);
+  }
+
   get isWaiting(): boolean {
     return this.#client.isWaiting;
   }
 
   describe(): WorkDescription {
-    const { operation, facts, protocol, userName, remoteAddress } = this.#client;
+    const { protocol, userName, remoteAddress } = this.#client;
     const user = keyToBytes(userName).toString();
     return {
-      operation: String(operation ?? facts["cmd"]),
+      operation: this.#operation,
       client: `${user} at ${remoteAddress} (${protocol})`,
     };
+  }
+
+  get #operation(): string {
+    return this.#client.operation ?? String(this.#client.facts["cmd"]);
   }
 }

@@ -52,7 +52,7 @@ export interface Client {
   readonly consumes: Iterable<ClientSubscriptionInfo>;
   /** The CLIENT LIST fields that differ from their defaults, such as the command, call or route. */
   readonly facts: Readonly<Record<string, string | number>>;
-  /** The operation that the client runs, if its command or call serves many. */
+  /** The operation that the client runs, if that is more exact or cheaper to read than `facts.cmd`. */
   readonly operation?: string | undefined;
   /**
    * Whether the client is waiting for other clients. Pass `isHeld` as true while an exclusive

@@ -103,7 +103,7 @@ export class InteractiveTransaction implements Transaction {
   readonly namespaceIds = new Set<number>();
   readonly #stagedWritesMin: number;
   /** Who has begun the transaction, for the report of a long commit. */
-  clientAddress: string | undefined;
+  requestOrigin: string | undefined;
   readonly #host: InteractiveTransactionServices;
   readonly #reads: TransactionReadTracker;
   readonly #size: TransactionSizeTracker;
@@ -120,7 +120,7 @@ export class InteractiveTransaction implements Transaction {
   constructor(host: InteractiveTransactionServices, options: InteractiveTransactionOptions = {}) {
     this.#host = host;
     this.now = host.now;
-    this.clientAddress = schedulerOf(host.clock).clientAddress;
+    this.requestOrigin = schedulerOf(host.clock).requestOrigin;
     this.#reads = new TransactionReadTracker(host, {
       onEnd: (why) => this.end(why),
       stepRows: options.stepRows,
@@ -637,7 +637,7 @@ export class InteractiveTransaction implements Transaction {
   }
 
   #apply(tx: Transaction, staged: StagedWrites | undefined): void {
-    schedulerOf(this.#host.clock).nameIfUnnamed("commit", this.clientAddress);
+    schedulerOf(this.#host.clock).nameIfUnnamed("commit", this.requestOrigin);
     const correct = this.#reads.check();
     for (const check of this.#hooks.checks) check(tx);
     correct(tx);

@@ -132,6 +132,10 @@ export class ConnectedClient implements RespClient {
     return this.session.transaction;
   }
 
+  get operation(): string {
+    return this.lastCommand?.name.toLowerCase() ?? "NULL";
+  }
+
   get facts(): Readonly<Record<string, string | number>> {
     const { input, output } = this.connection.waitingBytes;
     const { subscriptions, server, tracking } = this;
@@ -155,7 +159,7 @@ export class ConnectedClient implements RespClient {
       oll: output === 0 ? 0 : 1,
       omem: output,
       "tot-mem": input + output + (this.transaction?.approximateSize ?? 0),
-      cmd: this.lastCommand?.name.toLowerCase() ?? "NULL",
+      cmd: this.operation,
       redir: tracking === undefined ? -1 : tracking.options.redirect,
       resp: this.version,
       "lib-name": this.libraryName,

@@ -14,7 +14,7 @@ export interface BranchBeginRequest {
   /** The version of the slot map that the transaction uses. */
   readonly version: number;
   /** For the report of a long commit. */
-  readonly clientAddress?: string | undefined;
+  readonly requestOrigin?: string | undefined;
   readonly lock?: KeyLockRequest | undefined;
   /**
    * Whether to abort if a transaction has reserved a key of `lock` (row-reservations.ts). An

@@ -141,6 +141,10 @@ export class TransactionBranch {
     return this.#open?.id;
   }
 
+  get requestOrigin(): string | undefined {
+    return this.#open?.requestOrigin;
+  }
+
   /**
    * Throws if a forwarded call belongs to a transaction that has ended here. A rollback can
    * overtake a waiting call, whose writes would then be committed outside of any transaction.
@@ -446,7 +450,7 @@ export class TransactionBranch {
         id,
         decider: commitPointShard,
         coordinator: this.#coordinator,
-        clientAddress: open.clientAddress,
+        requestOrigin: open.requestOrigin,
         lock,
         footprint,
         encodedNames: needed.encodedNames,
@@ -635,7 +639,7 @@ export class TransactionBranch {
       throw endedBy;
     }
     open.isEnding = true;
-    transaction.clientAddress = open.clientAddress;
+    transaction.requestOrigin = open.requestOrigin;
     return { open, transaction };
   }
 

@@ -9,6 +9,7 @@ import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { servePage } from "./result-pages.ts";
 import { TransactionBranch } from "./branch.ts";
@@ -123,6 +124,12 @@ export class TransactionBranchServer {
     this.#host = host;
     const { links, prepared, routes } = host;
     this.#all = createPerShardArray(() => new Map());
+    // A coordinator that continues after I/O no longer knows its request, but the transaction does.
+    const named = (step: string, branch: TransactionBranch): TransactionBranch => {
+      const origin = branch.requestOrigin;
+      if (origin !== undefined) schedulerOf(host.clock).nameIfUnnamed(step, origin);
+      return branch;
+    };
     this.service = links.offer<TransactionBranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
       join: (from, client, request) => this.of(from, client).join(request),
@@ -132,12 +139,14 @@ export class TransactionBranchServer {
         const branch = this.find(from, client);
         return isLong === true ? branch?.prolong() : branch?.keepAlive();
       },
-      operate: (from, client, request) => operate(host, this.of(from, client), request),
+      operate: (from, client, request) =>
+        operate(host, named("branch.operate", this.of(from, client)), request),
       resultPage: (...[from, client, id, start]) =>
         servePage(this.find(from, client)?.resultPages, { id, start }, host.clock),
       watch: (from, client, request) => watch(host, this.of(from, client), request),
       assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
-      prepare: (from, client, ...how) => this.of(from, client).prepare(...how),
+      prepare: (from, client, ...how) =>
+        named("branch.prepare", this.of(from, client)).prepare(...how),
       holdsLocks: (from, client) => this.find(from, client)?.holdsLocks ?? false,
       commit: (from, client, request) => this.of(from, client).commit(request),
       rollback: (from, client) => this.find(from, client)?.rollback(),

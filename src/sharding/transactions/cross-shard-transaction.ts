@@ -95,7 +95,7 @@ export class CrossShardTransaction {
   /** The callbacks to run after a successful commit. */
   readonly hooks: (() => void)[] = [];
   deferred: ChangesDeferredToCommit | undefined;
-  readonly #clientAddress: string | undefined;
+  readonly #requestOrigin: string | undefined;
   readonly #host: Host;
   readonly #service: ShardRpcClient<TransactionBranchCalls>;
   readonly #client: number;
@@ -114,7 +114,7 @@ export class CrossShardTransaction {
     this.#host = host;
     this.#service = host.branches.service;
     this.#client = client;
-    this.#clientAddress = schedulerOf(host.clock).clientAddress;
+    this.#requestOrigin = schedulerOf(host.clock).requestOrigin;
     this.#conflictShards = conflictShards;
     this.#keptAliveAt = host.clock.monotonic();
   }
@@ -192,7 +192,7 @@ export class CrossShardTransaction {
 
   #beginRequest(): BranchBeginRequest {
     const { id, map } = this;
-    return { id, version: map.version, isLong: this.#isLong, clientAddress: this.#clientAddress };
+    return { id, version: map.version, isLong: this.#isLong, requestOrigin: this.#requestOrigin };
   }
 
   /**

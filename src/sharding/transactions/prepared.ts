@@ -57,7 +57,7 @@ export interface PreparedTransaction {
   /** How long to wait for the outcome. Asking for it aborts a transaction that is undecided. */
   readonly outcomeTimeoutMs?: number;
   /** For the report of a long commit. It is not stored. */
-  readonly clientAddress?: string | undefined;
+  readonly requestOrigin?: string | undefined;
 }
 
 /**
@@ -300,7 +300,7 @@ export class PreparedTransactionStore {
       for (const [kind, args] of calls) must(this.finishers[kind])(tx, args);
       for (const hook of entry.hooks) tx.onDurable(hook);
     };
-    schedulerOf(this.#own.clock).nameIfUnnamed("commit", entry.clientAddress);
+    schedulerOf(this.#own.clock).nameIfUnnamed("commit", entry.requestOrigin);
     await commitOrSlice(() => {
       withoutQuotas(shard, () => {
         locks.asHolder(entry.lock, () => held.unchecked(() => shard.run(finish)));

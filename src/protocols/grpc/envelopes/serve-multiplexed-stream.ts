@@ -89,6 +89,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
     this.#options = options;
     this.#work = {
       client: this.peer,
+      origin: this.peer,
       describe: () => ({ operation: "reading calls", client: this.peer }),
     };
     this.outbox = new EnvelopeOutbox({

@@ -72,7 +72,7 @@ test("each shard of a divided topic groups its cancels and reschedules", async (
 
 test("the prepare, decision and finish of a commit are named with its client", async (t) => {
   const { world } = await start(t);
-  t.mock.getter(Scheduler.prototype, "clientAddress", () => "10.0.0.1:5", { times: 1 });
+  t.mock.getter(Scheduler.prototype, "requestOrigin", () => "10.0.0.1:5", { times: 1 });
   const name = t.mock.method(Scheduler.prototype, "nameIfUnnamed");
   await world.done(
     world.transact(async (tx) => {
