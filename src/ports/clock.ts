@@ -24,6 +24,8 @@ export interface Clock {
    * as processor time.
    */
   processorMs?(): number;
+  /** Works like processorMs() for the calling thread alone, if the system reports that. */
+  threadMs?(): number | undefined;
   /** Returns how long the event loop has waited for something to do, in milliseconds. */
   idleMs?(): number;
   /**

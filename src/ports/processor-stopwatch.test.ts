@@ -18,3 +18,13 @@ test("ProcessorStopwatch counts neither waiting nor the work of other threads", 
     assert.equal(stopwatch.read() - since, counted);
   }
 });
+
+test("ProcessorStopwatch does not count other threads that run while this one waits", () => {
+  const time = { elapsed: 0, thread: 0 };
+  const elapsed = () => time.elapsed;
+  const clock = { monotonic: elapsed, processorMs: elapsed, threadMs: () => time.thread };
+  const stopwatch = new ProcessorStopwatch(clock);
+  const since = stopwatch.read();
+  Object.assign(time, { elapsed: 300, thread: 60 });
+  assert.equal(stopwatch.read() - since, 60);
+});

@@ -30,6 +30,7 @@ import { TimerQueue } from "./timer-queue.ts";
 import { detachFromTrace } from "./tracing.ts";
 import { shareScheduler } from "./scheduler.ts";
 import type { SchedulerClock } from "./scheduler.ts";
+import { threadMs } from "./thread-time.ts";
 
 /** The longest sleep: the 250 ms that Clock.at() promises, minus a margin for late wake-ups. */
 const sleepMsMax = 240;
@@ -47,6 +48,7 @@ const sleepMsLimit = 0x7fffffff;
 export const machineClock: SchedulerClock = {
   monotonic: monotonicTime,
   processorMs,
+  threadMs,
   idleMs: idleTime,
   soon: (run) => runOnNextLoopTick(detachFromTrace(run)),
   afterPromises: (run) => runAfterMicrotasks(detachFromTrace(run)),
@@ -70,6 +72,10 @@ export class RealClock implements Clock {
 
   processorMs(): number {
     return processorMs();
+  }
+
+  threadMs(): number | undefined {
+    return threadMs();
   }
 
   idleMs(): number {

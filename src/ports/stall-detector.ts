@@ -7,6 +7,7 @@
  */
 import type { Clock } from "./clock.ts";
 import { ProcessorStopwatch } from "./processor-stopwatch.ts";
+import type { StopwatchClock } from "./processor-stopwatch.ts";
 
 /** Work that holds the thread for longer than this is reported. */
 export const STALL_MS = 100;
@@ -41,14 +42,14 @@ export interface WorkDescription {
 /** Work that has held the thread for more than STALL_MS. */
 export interface Stall extends WorkDescription {
   readonly ms: number;
-  /** The part of `ms` in which the process ran. In the rest it waited for a processor or a disk. */
+  /** The part of `ms` in which the thread ran. In the rest it waited for a processor or a disk. */
   readonly processorMs: number;
   /** It is set if the operation is only the most likely cause, and lists the other possible ones. */
   readonly alternatives?: readonly WorkDescription[];
 }
 
 export type StallListener = (stall: Stall) => void;
-export type StallClock = Pick<Clock, "monotonic" | "processorMs" | "idleMs">;
+export type StallClock = StopwatchClock & Pick<Clock, "idleMs">;
 
 const unknownWork: WorkDescription = { operation: "a long request or background task" };
 const manySteps = backgroundWork("many short steps in a row");

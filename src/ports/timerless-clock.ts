@@ -28,6 +28,10 @@ export class TimerlessClock implements Clock {
     return this.#clock.processorMs?.() ?? this.#clock.monotonic();
   }
 
+  threadMs(): number | undefined {
+    return this.#clock.threadMs?.();
+  }
+
   at(): Timer {
     return never;
   }

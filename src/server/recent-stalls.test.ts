@@ -42,6 +42,8 @@ test("the real clock gives the scheduler the processor time", (t) => {
   // Other threads of the test process may use the processor meanwhile.
   const usage = process.cpuUsage();
   t.mock.method(process, "cpuUsage", () => usage);
+  const threadMs = clock.threadMs();
+  t.mock.method(machineClock as Required<typeof machineClock>, "threadMs", () => threadMs);
   const stalls: RecordedStall[] = [];
   t.after(watchStalls({ clock, log: { info: () => {} } }, (stall) => stalls.push(stall)));
   const start = clock.monotonic();

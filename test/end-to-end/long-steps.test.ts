@@ -12,7 +12,7 @@ import { OperationTransaction } from "../../src/shard/operation.ts";
 async function start(t: TestContext) {
   const time = { elapsed: 0, worked: 0 };
   t.mock.method(machineClock, "monotonic", () => time.elapsed);
-  t.mock.method(machineClock as Required<typeof machineClock>, "processorMs", () => time.worked);
+  t.mock.method(machineClock as Required<typeof machineClock>, "threadMs", () => time.worked);
   const lines: string[] = [];
   const db = await open(":memory:", { info: (line) => lines.push(line), warn: assert.fail });
   t.after(() => db.close());

@@ -27,7 +27,7 @@ async function start(t: TestContext) {
   const time = { elapsed: 0, processor: 0, waitMs: 0 };
   const clock = Object.assign(new RealClock(), {
     monotonic: () => time.elapsed,
-    processorMs: () => time.processor,
+    threadMs: () => time.processor,
   });
   const call = ([name, key]: readonly string[]): undefined => {
     time.processor += COMMAND_MS;

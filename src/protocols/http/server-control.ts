@@ -75,7 +75,7 @@ export const ServerStatus = objectSchema(
           operation: stringSchema(),
           client: optionalSchema(stringSchema({ description: "Absent for background work" })),
           ms: integerSchema(),
-          processorMs: integerSchema({ description: "The part of `ms` in which the process ran" }),
+          processorMs: integerSchema({ description: "The part of `ms` in which the thread ran" }),
           isSystemDelay: booleanSchema({
             description: "Whether the process mostly waited for a processor or a disk",
           }),
