@@ -70,6 +70,11 @@ export interface QueryContext {
    * immediately instead of on first use.
    */
   readonly isDefinition?: boolean | undefined;
+  /**
+   * Whether the filter has been compiled before, like a stored validator. Its patterns and long
+   * lists are then compiled when a document reaches them.
+   */
+  readonly isKnownValid?: boolean | undefined;
   /** The total time that $where may sleep. If omitted, $where is not allowed. */
   readonly scriptMs?: number | undefined;
   /**

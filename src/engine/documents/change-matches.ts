@@ -88,6 +88,7 @@ export function changeTogether(
   if (batch?.covers(matches) || batch?.isContended(matches) || !preparer.mayPause)
     return changeMatches(deps, tx, { ...target, matches, batch });
   const onSlow = (): never => preparer.prepareBatch(bucket, prepared, matches);
+  if (prepared.update !== undefined && prepared.validator?.isLarge === true) onSlow();
   const large = found.filter((document) => preparer.accepts(prepared, document));
   if (large.length > 0 && (prepared.validator || preparer.mayBeSlow(bucket, prepared, large)))
     onSlow();

@@ -6,8 +6,7 @@ import {
   numberedDocuments,
 } from "../../../test/support/documents-database.ts";
 import { bson, documentOf, drainCursor } from "../../../test/support/documents-fixture.ts";
-import { TickingClock } from "../../../test/support/ticking-clock.ts";
-import { cpuWorkMeter } from "../../base/work-meter.ts";
+import { MeteredClock } from "../../../test/support/metered-clock.ts";
 import { BsonRegex } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { CallGate } from "../common/call-gate.ts";
@@ -15,23 +14,6 @@ import { withCallOrder } from "../library/ordered-database.ts";
 import { expectSync } from "./maybe-promise.ts";
 
 const list = <T>(length: number, at: (n: number) => T) => Array.from({ length }, (_, n) => at(n));
-
-/** Records the most work between two readings of the clock, which is where a request can pause. */
-class MeteredClock extends TickingClock {
-  longestStep = 0;
-  #last = 0;
-
-  reset(): void {
-    this.longestStep = 0;
-    this.#last = cpuWorkMeter.done;
-  }
-
-  override monotonic(): number {
-    this.longestStep = Math.max(this.longestStep, cpuWorkMeter.done - this.#last);
-    this.#last = cpuWorkMeter.done;
-    return super.monotonic();
-  }
-}
 
 async function fixture() {
   const clock = new MeteredClock();

@@ -11,6 +11,7 @@ import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { hasExpressionOrScript, hasGeoCondition } from "../../mql/filter/filter-node.ts";
+import { areLargeFilters } from "../../mql/filter/prepare-filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import type { MismatchExplanation } from "../../mql/filter/reasons/explain-mismatch.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
@@ -22,6 +23,8 @@ import type { Bucket } from "./bucket.ts";
 type Outcome = MismatchExplanation | Error | null;
 
 export class DocumentValidator {
+  /** Whether it is compiled by the documents that it checks, so that even one can take long. */
+  readonly isLarge: boolean;
   readonly #spec: BsonDocument;
   readonly #collation: Collation | undefined;
   readonly #filter: Filter;
@@ -38,7 +41,10 @@ export class DocumentValidator {
   private constructor(spec: BsonDocument, settings: Bucket["settings"]) {
     this.#spec = spec;
     this.#collation = settings.collation && makeCollation(settings.collation);
-    this.#filter = compileFilter(spec, { now: 0, collation: this.#collation });
+    this.isLarge = areLargeFilters([spec]);
+    // The first request on the bucket gets here, and cannot pause. It may not even be a write.
+    const context = { now: 0, collation: this.#collation, isKnownValid: this.isLarge };
+    this.#filter = compileFilter(spec, context);
     this.#settings = settings;
   }
 

@@ -22,7 +22,7 @@ import type { FilterNode } from "./filter-node.ts";
 import { compileGeoTest } from "./geo/geo-test.ts";
 import { isNearCondition, compileNearTest } from "./geo/near-distance.ts";
 import { compileMembershipTest } from "./in-test.ts";
-import { CHUNK_LENGTH, compileLongAlternative } from "./long-alternative.ts";
+import { CHUNK_LENGTH, compileLongAlternative, compileOnUse } from "./long-alternative.ts";
 import { isTruthy, operatorError } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
 import { compilePathTest } from "./path-test.ts";
@@ -146,7 +146,7 @@ class FilterCompiler {
       return alternative(branches.map((each) => this.#part(each)));
     const compile = (chunk: readonly FilterNode[]): DocumentTest =>
       documentTest(this.#alternative(chunk));
-    return { field: undefined, test: compileLongAlternative(branches, compile) };
+    return { field: undefined, test: compileLongAlternative(branches, compile, this.#context) };
   }
 
   #atPath(node: LeafNode, rest: readonly string[]): ValueTest {
@@ -170,10 +170,12 @@ class FilterCompiler {
         const patterns = node.regexes.map((regex) => ({ kind: "regex", path: "", regex }) as const);
         const compile = (chunk: readonly FilterNode[]): ValueTest =>
           this.#value({ kind: "or", filters: chunk });
-        return anyOf([values, compileLongAlternative(patterns, compile)]);
+        return anyOf([values, compileLongAlternative(patterns, compile, this.#context)]);
       }
       case "regex":
-        return compileRegexTest(node.regex);
+        return this.#context.isKnownValid === true
+          ? compileOnUse(() => compileRegexTest(node.regex))
+          : compileRegexTest(node.regex);
       case "exists":
         return (_bytes, type) => type !== MISSING_TYPE;
       case "type":

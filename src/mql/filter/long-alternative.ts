@@ -6,6 +6,7 @@
 import { countCpuWork } from "../../base/work-meter.ts";
 import { isPatternPrepared } from "../pattern.ts";
 import { runOutsideResumableCall } from "../pauses.ts";
+import type { QueryContext } from "../query-context.ts";
 import { combineConditions } from "./condition-list.ts";
 import type { Condition } from "./condition-list.ts";
 import type { FilterNode } from "./filter-node.ts";
@@ -18,22 +19,25 @@ const BRANCH_WORK = 100;
 export function compileLongAlternative<T extends Condition>(
   branches: readonly FilterNode[],
   compile: (chunk: readonly FilterNode[]) => T,
+  { isKnownValid = false }: Pick<QueryContext, "isKnownValid">,
 ): T {
   if (branches.length <= CHUNK_LENGTH) return compile(branches);
   const tests: Condition[] = [];
   for (let at = 0; at < branches.length; at += CHUNK_LENGTH) {
     const chunk = branches.slice(at, at + CHUNK_LENGTH);
     // An invalid filter must fail even if no document reaches the invalid part.
-    tests.push(chunk.every(isKnownToCompile) ? compileOnUse(() => compile(chunk)) : compile(chunk));
+    const mayWait = isKnownValid || chunk.every(isKnownToCompile);
+    tests.push(mayWait ? compileOnUse(() => compile(chunk), CHUNK_LENGTH) : compile(chunk));
   }
   return combineConditions(tests, true) as T;
 }
 
-function compileOnUse(compile: () => Condition): Condition {
+/** Returns a test that compiles its `branchCount` conditions when it is first called. */
+export function compileOnUse(compile: () => Condition, branchCount = 1): Condition {
   let test: Condition | undefined;
   return (bytes, second, third) => {
     if (test === undefined) {
-      countCpuWork(CHUNK_LENGTH * BRANCH_WORK);
+      countCpuWork(branchCount * BRANCH_WORK);
       test = runOutsideResumableCall(compile) as Condition;
     }
     return test(bytes, second, third);

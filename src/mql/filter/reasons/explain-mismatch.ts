@@ -29,7 +29,8 @@ export function explainMismatch(
   collation?: Collation,
 ): MismatchExplanation {
   // Validators have no time or variables.
-  const clause = clauses.get(filter) ?? compileExplainableClause(filter, { now: 0, collation });
+  const context = { now: 0, collation, isKnownValid: true };
+  const clause = clauses.get(filter) ?? compileExplainableClause(filter, context);
   clauses.set(filter, clause);
   const details = clause.reason(document, false);
   const text = textOf(details, "");
