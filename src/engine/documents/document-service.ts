@@ -80,6 +80,7 @@ import type { DroppedHistoryDependencies } from "./dropped-history.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
 import { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
+import { defineWithPreparedFilters, routeWithPreparedFilters } from "./large-filters.ts";
 import { createLocalDocumentOperations } from "./local-calls.ts";
 import { tryInOwnTransaction } from "./own-transaction.ts";
 import { runStatementsInSlices } from "./sliced-statements.ts";
@@ -291,6 +292,27 @@ export class DocumentService extends BucketDefinitionService {
 
   override createBucket(context: SessionCallContext, name: string, options?: BucketOptions): void {
     this.creating(context, name, () => super.createBucket(context, name, options));
+  }
+
+  /**
+   * Runs `define`, which passes these options to createBucket() or changeBucket(). Those cannot
+   * pause, so a large validator or view is prepared in slices first.
+   */
+  withPreparedDefinition<T>(
+    context: SessionCallContext,
+    options: BucketOptions,
+    define: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    return defineWithPreparedFilters({ deps: this.#parts, context }, options, define);
+  }
+
+  /** Runs a read that compiles the request's filter itself. A large filter is prepared first. */
+  withPreparedFilter<T>(
+    context: SessionCallContext,
+    request: FindRequest,
+    read: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    return routeWithPreparedFilters({ deps: this.#parts, context }, request, read);
   }
 
   /**

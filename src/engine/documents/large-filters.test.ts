@@ -256,3 +256,25 @@ test("an update pauses while it finds the element for $", async (t) => {
   }
   assert.equal((await find({ "items.1998.n": 2, "items.1999.n": null })).length, 1);
 });
+
+test("the filters in the definition of a view are compiled in steps when it is read", async (t) => {
+  const { engine, documents, session, clock, find, aggregate } = await fixture();
+  t.after(() => engine.close());
+  const reads = [
+    (view: string) => find({}, view),
+    (view: string) => find({}, `${view}-outer`),
+    (view: string) => aggregate({ $match: { a: -1 } }, { $unionWith: view }),
+    (from: string) =>
+      aggregate({ $limit: 1 }, { $lookup: { from, pipeline: [], as: "x" } }, { $unwind: "$x" }),
+  ];
+  const define = (name: string, viewOn: string, pipeline: readonly unknown[]) =>
+    documents.createBucket(session.context, name, { others: documentOf({ viewOn, pipeline }) });
+  for (const [at, read] of reads.entries()) {
+    define(`v${at}`, "b", [{ $match: patterns(0, 500) }]);
+    define(`v${at}-outer`, `v${at}`, []);
+    await session.settled();
+    clock.reset();
+    assert.equal((await read(`v${at}`)).length, 5);
+    assert.ok(clock.longestStep < 1_200_000, `${at}: ${clock.longestStep} units`);
+  }
+});

@@ -3,7 +3,8 @@
  * anything. Compiling and planning cannot pause, but then find their slow parts in caches.
  */
 import { isCronosError } from "../../base/errors.ts";
-import type { BsonDocument } from "../../bson/types.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
+import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { prepareAccessPaths } from "../../models/documents/plan/access-path.ts";
 import { collectFilterConditions } from "../../models/documents/plan/conditions.ts";
@@ -14,15 +15,22 @@ import {
   prepareFilter,
 } from "../../mql/filter/prepare-filter.ts";
 import { filtersInPipeline } from "../../mql/pipeline/pipeline-filters.ts";
+import type { PipelineFilter } from "../../mql/pipeline/pipeline-filters.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { ScanRequest } from "./document-calls.ts";
 import { collationOf } from "./document-query-executor.ts";
-import type { AggregateRequest, FindRequest, MaybePromise } from "./documents-api.ts";
+import type {
+  AggregateRequest,
+  BucketOptions,
+  FindRequest,
+  MaybePromise,
+} from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { andThen } from "./maybe-promise.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import { viewDefinitionOf } from "./view-definition.ts";
+import type { ViewDefinition } from "./view-definition.ts";
 
 type FilteredRequest = FindRequest &
   Partial<Pick<AggregateRequest, "pipeline"> & Pick<ScanRequest, "node">>;
@@ -44,8 +52,8 @@ export function withFilterPreparation<Request extends FilteredRequest, T>(
   call: Call<Request, T>,
 ): Call<Request, T> {
   return (context, request) => {
-    const filters = largeFiltersOf(request);
-    if (filters === undefined || context.isAtomic) return call(context, request);
+    const filters = context.isAtomic ? undefined : largeFiltersOf(deps, context, request);
+    if (filters === undefined) return call(context, request);
     const isOrdered = access === "write" && context.isAutocommit;
     if (access === "write" && !request.pausesIfLarge) return call(context, request);
     // The function of an exclusive transaction may be waiting for a call behind the gate.
@@ -67,13 +75,27 @@ export function withFilterPreparation<Request extends FilteredRequest, T>(
   };
 }
 
-/** Runs the part of a read that compiles its filters in order to route it to other shards. */
+/** Runs the part of a read that compiles its filters without planning them, such as routing. */
 export function routeWithPreparedFilters<Request extends FilteredRequest, T>(
   { deps, context }: { deps: DocumentWriteDependencies; context: SessionCallContext },
   request: Request,
   route: (request: Request) => MaybePromise<T>,
 ): MaybePromise<T> {
   return withFilterPreparation(deps, "route", (_, own: Request) => route(own))(context, request);
+}
+
+/** Runs a write that compiles the validator or the view of `options` in order to check it. */
+export function defineWithPreparedFilters<T>(
+  { deps, context }: { deps: DocumentWriteDependencies; context: SessionCallContext },
+  options: BucketOptions,
+  define: () => MaybePromise<T>,
+): MaybePromise<T> {
+  const stages = viewDefinitionOf(options)?.pipeline ?? [];
+  const { validator } = options;
+  const pipeline = validator === undefined ? stages : [new Map([["$match", validator]]), ...stages];
+  // A definition is not planned, so the request names no bucket.
+  const request = { bucket: "", pipeline, pausesIfLarge: true };
+  return withFilterPreparation(deps, "write", define)(context, request);
 }
 
 interface PausedWrite<T> {
@@ -101,15 +123,44 @@ function writeWhenPrepared<T>(
 }
 
 /** Returns all filters of a request if they are large together. */
-function largeFiltersOf(request: FilteredRequest): readonly RequestFilter[] | undefined {
+function largeFiltersOf(
+  { buckets }: DocumentWriteDependencies,
+  context: SessionCallContext,
+  request: FilteredRequest,
+): readonly RequestFilter[] | undefined {
   const { bucket: collection, filter, node, pipeline } = request;
   if (pipeline !== undefined) {
-    const filters = filtersInPipeline(pipeline, collection);
+    const filters = filtersWithViews(pipeline, collection, (name) => {
+      // The call itself reports why it cannot read a bucket.
+      const bucket = tryOrUndefined(() => {
+        const namespace = name === "" ? undefined : buckets.namespaceOf(context);
+        return namespace && buckets.findAny(context.view(), namespace, name);
+      });
+      return bucket && viewDefinitionOf(bucket.settings);
+    });
     return areLargeFilters(filters.map((each) => each.filter)) ? filters : undefined;
   }
   if (node !== undefined)
     return isLargeFilterNode(node) ? [{ filter: node, collection }] : undefined;
   return filter !== undefined && areLargeFilters([filter]) ? [{ filter, collection }] : undefined;
+}
+
+/** Returns the filters of a pipeline, and of the definitions of all views that it reads. */
+function filtersWithViews(
+  pipeline: BsonArray,
+  collection: string,
+  findView: (name: string) => ViewDefinition | undefined,
+): readonly PipelineFilter[] {
+  const sources = new Set([collection]);
+  let filters = filtersInPipeline(pipeline, collection, sources);
+  // The loop also visits the names that it adds, each of them once.
+  for (const name of sources) {
+    const view = findView(name);
+    if (view === undefined) continue;
+    sources.add(view.viewOn);
+    filters = filters.concat(filtersInPipeline(view.pipeline, view.viewOn, sources));
+  }
+  return filters;
 }
 
 interface Preparation {

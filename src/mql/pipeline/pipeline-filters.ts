@@ -22,38 +22,43 @@ const collectionOptions: ReadonlyMap<string, string> = new Map([
   ["$unionWith", "coll"],
 ]);
 
+/** Adds the names of the other collections that the stages read to `sources`. */
 export function filtersInPipeline(
   pipeline: BsonValue | undefined,
   collection: string | undefined,
+  sources = new Set<string>(),
 ): readonly PipelineFilter[] {
   if (pipeline === undefined || !isArray(pipeline)) return [];
   const filters: PipelineFilter[] = [];
   for (const stage of pipeline) {
     if (!isDocument(stage)) continue;
     for (const [name, argument] of stage) {
+      if (name === "$unionWith" && typeof argument === "string") sources.add(argument);
       if (!isDocument(argument)) continue;
-      for (const found of filtersInStage(name, argument, collection)) filters.push(found);
+      for (const found of filtersInStage([name, argument], collection, sources))
+        filters.push(found);
     }
   }
   return filters;
 }
 
 function filtersInStage(
-  name: string,
-  argument: BsonDocument,
+  [name, argument]: readonly [string, BsonDocument],
   input: string | undefined,
+  sources: Set<string>,
 ): readonly PipelineFilter[] {
   if (name === "$match") return [{ filter: argument, collection: input }];
   if (name === "$facet")
-    return [...argument.values()].flatMap((facet) => filtersInPipeline(facet, undefined));
+    return [...argument.values()].flatMap((facet) => filtersInPipeline(facet, undefined, sources));
   const collectionOption = collectionOptions.get(name);
   const source = collectionOption === undefined ? input : argument.get(collectionOption);
   const collection = typeof source === "string" ? source : undefined;
+  if (collection !== undefined) sources.add(collection);
   const filterOption = filterOptions.get(name);
   if (filterOption !== undefined) {
     const filter = argument.get(filterOption);
     return filter !== undefined && isDocument(filter) ? [{ filter, collection }] : [];
   }
   if (collectionOption === undefined) return [];
-  return filtersInPipeline(argument.get("pipeline"), collection);
+  return filtersInPipeline(argument.get("pipeline"), collection, sources);
 }

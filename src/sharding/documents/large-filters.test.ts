@@ -23,6 +23,17 @@ const calls: Record<string, (db: BucketShards) => Promise<unknown>> = {
     const plan = await db.run({ explain, verbosity: "executionStats" });
     return Number(/nReturned: (\d+)/.exec(inspect(plan, { depth: null }))?.[1]);
   },
+  validator: async (db) => {
+    await db.run({ collMod: "b", validator: filter });
+    const documents = Array.from({ length: 5 }, (_, n) => ({ _id: 10 + n, s: `s${2 * n}` }));
+    await db.run({ insert: "b", documents });
+    await assert.rejects(db.run({ insert: "b", documents: [{ _id: 20, s: "s1" }] }), /code: 121/);
+    return (await db.find("b", { filter: { _id: { $gte: 10 } } })).length;
+  },
+  view: async (db) => {
+    await db.run({ create: "v", viewOn: "b", pipeline: [{ $match: filter }] });
+    return (await db.find("v", {})).length;
+  },
   updateOne: async (db) => {
     await db.run({ update: "b", updates: [{ q: filter, u: { $set: { s: "other" } } }] });
     return (await db.find("b", { filter })).length + 1;

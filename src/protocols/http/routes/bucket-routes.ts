@@ -154,9 +154,13 @@ const configureBucket = defineRoute({
     const options = optionsIn(RequestFieldReader.fromBody(body, Object.keys(optionFields)));
     const { documents, context } = scope;
     await scope.writeDurably(() => {
-      const before = documents.findBucket(context, bucket);
-      if (before === undefined) documents.createBucket(context, bucket, options);
-      else change(before);
+      const validator =
+        options.validator ?? documents.findBucket(context, bucket)?.options.validator;
+      return documents.withPreparedDefinition(context, { validator }, () => {
+        const before = documents.findBucket(context, bucket);
+        if (before === undefined) documents.createBucket(context, bucket, options);
+        else change(before);
+      });
     });
     return okResponse(bucketJson(documents.findBucket(context, bucket) as BucketInfo));
 

@@ -107,9 +107,11 @@ function create({ args, client, context }: CommandCall): MaybePromise<CommandRep
   if (clustered !== undefined) others.set(clusteredIndexOptionName, clusteredIndexOf(args));
   const options = { ...optionsIn(args), ...(others.size === 0 ? {} : { others }) };
   const { documents } = client.server;
-  documents.createBucket(context, bucket, options);
-  if (expiry === undefined || view !== undefined) return new Map();
-  return andThen(documents.createIndexes(context, bucket, [expiry]), () => new Map());
+  return documents.withPreparedDefinition(context, options, () => {
+    documents.createBucket(context, bucket, options);
+    if (expiry === undefined || view !== undefined) return new Map();
+    return andThen(documents.createIndexes(context, bucket, [expiry]), () => new Map());
+  });
 }
 
 function drop({ args, client, context }: CommandCall): BsonDocument {
@@ -177,10 +179,14 @@ function collMod(call: CommandCall): MaybePromise<CommandReply> {
   }
   const changed = change === undefined ? new Map() : modifyIndexOptions(call, bucket, change);
   return andThen(changed, (answer) => {
-    if (hasOptions || (change === undefined && !isViewInfo(info))) {
-      documents.changeBucket(context, bucket, options);
-    }
-    return answer;
+    if (!hasOptions && (change !== undefined || isViewInfo(info))) return answer;
+    const validator = options.validator ?? info.options.validator;
+    return documents.withPreparedDefinition(context, { validator }, () => {
+      // Another collMod may have changed the stored options during a pause.
+      const others = updatedStoredOptions(documents.findBucket(context, bucket) ?? info, args);
+      documents.changeBucket(context, bucket, { ...options, others });
+      return answer;
+    });
   });
 }
 

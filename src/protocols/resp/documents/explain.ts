@@ -29,13 +29,21 @@ export function handleExplainQuery(
   const options = parseBucketQueryOptions(args, 2, [...queryOptionNames, "ANALYZE", "COUNT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const parsedFilter = parseQueryArgument(argumentAt(args, 1));
-  const { node } = compileFilter(parsedFilter.filter, { now: 0 });
+  const { filter } = parsedFilter;
+  return bucket.documents.withPreparedFilter(bucket.context, { bucket: bucket.name, filter }, () =>
+    explainQuery(client, { bucket, asked: parsedFilter, options }, reply),
+  );
+}
+
+function explainQuery(
+  client: RespClient,
+  query: Parameters<typeof buildFindRequest>[1],
+  reply: ReplyWriter,
+): MaybePromise<void> {
+  const { bucket, asked, options } = query;
+  const { node } = compileFilter(asked.filter, { now: 0 });
   const { isAnalyzed: isRun, isCount } = options;
-  const request = {
-    ...buildFindRequest(client, { bucket, asked: parsedFilter, options }),
-    isRun,
-    isCount,
-  };
+  const request = { ...buildFindRequest(client, query), isRun, isCount };
   return andThen(
     runTranslatingBucketErrors(bucket.name, () =>
       bucket.documents.explain(bucket.context, request),
