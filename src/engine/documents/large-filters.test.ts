@@ -40,6 +40,7 @@ const filters = {
   in: { s: { $in: list(35_000, (n) => `s${2 * n}`) } },
   patterns: { s: { $in: list(500, (n) => new BsonRegex(`^S${2 * n}$`, "i")) } },
   $regex: { $nor: list(500, (n) => ({ s: { $regex: `^s${2 * n}\\b` } })) },
+  $expr: { $or: list(2_000, (n) => ({ $expr: { $eq: ["$a", 2 * n] } })) },
   shape: { at: { $geoWithin: { $geometry: circle(30_000) } } },
 };
 
@@ -58,7 +59,7 @@ for (const [name, fields] of Object.entries(filters)) {
         (await documents.delete(context, { ...request(), isMulti: true })).deletedIds.length,
     ];
     // The calls share the preparation, so one filter is enough to cover all of them.
-    for (const call of name === "patterns" ? calls : calls.slice(0, 1)) {
+    for (const call of name === "patterns" || name === "$expr" ? calls : calls.slice(0, 1)) {
       clock.reset();
       assert.equal(await call(), 5);
       // The meter charges much for the 64 patterns of a chunk, and for the ranges of a plan.
@@ -277,4 +278,20 @@ test("the filters in the definition of a view are compiled in steps when it is r
     assert.equal((await read(`v${at}`)).length, 5);
     assert.ok(clock.longestStep < 1_200_000, `${at}: ${clock.longestStep} units`);
   }
+});
+
+test("a prepared $expr uses the variables and the collation of its query", async (t) => {
+  const { engine, documents, session } = await fixture();
+  t.after(() => engine.close());
+  const others = list(1_000, (n) => ({ $expr: { $eq: ["$s", `S${9 + n}`] } }));
+  const filter = documentOf({ $or: [...others, { $expr: { $eq: ["$a", "$$wanted"] } }] });
+  const count = async (options: object) =>
+    documents.count(session.context, { bucket: "b", filter, ...options });
+  const variables = { let: documentOf({ wanted: 1 }) };
+  assert.equal(await count(variables), 1);
+  assert.equal(
+    await count({ ...variables, collation: documentOf({ locale: "en", strength: 2 }) }),
+    2,
+  );
+  await assert.rejects(count({}), /undefined variable: wanted/);
 });

@@ -3,6 +3,7 @@
  * field are combined first, so that a filter finds all of its fields in one pass.
  */
 import { unreachable } from "../../base/assert.ts";
+import { countCpuWork } from "../../base/work-meter.ts";
 import { readDocument } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -27,6 +28,7 @@ import { isTruthy, operatorError } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
 import { compilePathTest } from "./path-test.ts";
 import type { MatchPosition } from "./path-test.ts";
+import { EXPRESSION_WORK } from "./prepared-expressions.ts";
 import {
   compileBitsTest,
   compileModTest,
@@ -111,6 +113,7 @@ class FilterCompiler {
       case "never":
         return { field: undefined, test: () => false };
       case "expression": {
+        countCpuWork(EXPRESSION_WORK);
         const expression = compileExpression(node.expression, this.#context);
         const { variables } = this.#context;
         return {

@@ -10,6 +10,7 @@ import type { QueryContext } from "../query-context.ts";
 import { combineConditions } from "./condition-list.ts";
 import type { Condition } from "./condition-list.ts";
 import type { FilterNode } from "./filter-node.ts";
+import { preparedExpressionOf } from "./prepared-expressions.ts";
 
 export const CHUNK_LENGTH = 64;
 /** The cost of compiling a branch, in `cpuWorkMeter` units. */
@@ -49,5 +50,6 @@ function isKnownToCompile(node: FilterNode): boolean {
   if ("filter" in node) return isKnownToCompile(node.filter);
   if (node.kind === "regex") return isPatternPrepared(node.regex);
   if (node.kind === "in") return node.regexes.every(isPatternPrepared);
+  if (node.kind === "expression") return preparedExpressionOf(node) !== undefined;
   return "path" in node && node.kind !== "geo";
 }

@@ -1,13 +1,13 @@
 /**
  * Does the slow parts of compiling a large filter in steps: parsing its branches, compiling its
- * patterns, and parsing and validating its shapes. The results are cached as long as the filter's
- * objects live, so compileFilter() needs no second implementation that can pause.
+ * patterns, and validating its expressions and shapes. The results are cached as long as the
+ * filter's objects live, so compileFilter() needs no second implementation that can pause.
  */
 import { isDocumentOrArray } from "../../bson/compare.ts";
 import { BsonRegex, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { preparePattern } from "../pattern.ts";
-import { shouldYieldToEventLoop } from "../pauses.ts";
+import { shouldYieldAfter, shouldYieldToEventLoop } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 import { nodesIn } from "./filter-node.ts";
 import type { FilterNode } from "./filter-node.ts";
@@ -15,6 +15,7 @@ import { checkQueryGeometriesInSteps, geometryOperandsOf } from "./geo/check-geo
 import { checkVertexAndRingLimits } from "./geo/check-shape-sizes.ts";
 import { parseQueryGeometryInSteps } from "./geo/geometry.ts";
 import { parseFilterInSteps } from "./parse-filter.ts";
+import { EXPRESSION_WORK, prepareExpression } from "./prepared-expressions.ts";
 
 /** A filter with this many values takes 10 to 30 ms to compile and plan. */
 const LARGE_FILTER_VALUES = 8_000;
@@ -64,6 +65,10 @@ export function* prepareFilter(
   const shapes: BsonDocument[] = [];
   for (const node of nodesIn(root)) {
     if (node.kind === "geo") shapes.push(node.shape);
+    if (node.kind === "expression") {
+      prepareExpression(node);
+      if (shouldYieldAfter(EXPRESSION_WORK)) yield;
+    }
     if (node.kind !== "regex" && node.kind !== "in") continue;
     for (const regex of node.kind === "in" ? node.regexes : [node.regex]) {
       preparePattern(regex);

@@ -5,6 +5,7 @@ import { compileExpression } from "../expression/compile-expression.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { isNearCondition } from "../filter/geo/near-distance.ts";
 import { parseFilter } from "../filter/parse-filter.ts";
+import { preparedExpressionOf } from "../filter/prepared-expressions.ts";
 import type { QueryContext } from "../query-context.ts";
 
 /**
@@ -22,7 +23,9 @@ export function fieldsReadByFilter(
     else if ("filters" in each) return each.filters.every(add);
     else if (each.kind === "not") return add(each.filter);
     else if (each.kind === "expression") {
-      const own = context && compileExpression(each.expression, context).fields;
+      const own =
+        context &&
+        (preparedExpressionOf(each) ?? compileExpression(each.expression, context)).fields;
       for (const field of own ?? []) fields.add(field);
       return own !== undefined;
     }
