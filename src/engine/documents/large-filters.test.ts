@@ -295,3 +295,29 @@ test("a prepared $expr uses the variables and the collation of its query", async
   );
   await assert.rejects(count({}), /undefined variable: wanted/);
 });
+
+test("the branches of an $or are planned in steps, and each one uses the index", async (t) => {
+  const { engine, documents, session, clock } = await fixture();
+  t.after(() => engine.close());
+  const $or = list(1_500, (n) => ({ a: 2 * n, b: 2 * n }));
+  const sort = { s: -1 };
+  for (const query of [
+    { filter: documentOf({ $or }) },
+    { filter: documentOf({ $or, b: { $gte: 0 } }), sort: documentOf(sort) },
+    { pipeline: bson([{ $match: { $or } }, { $sort: sort }]) as BsonArray },
+    { pipeline: bson([{ $match: { b: { $gte: 0 }, $or } }]) as BsonArray },
+  ]) {
+    clock.reset();
+    const result = await documents.explain(session.context, { bucket: "b", ...query, isRun: true });
+    assert.deepEqual([result.documentsReturned, result.documentsExamined], [5, 5]);
+    assert.ok(clock.longestStep < 100_000, `${clock.longestStep} units`);
+  }
+});
+
+test("the conditions of a prepared $match still move separately", async (t) => {
+  const { engine, aggregate } = await fixture();
+  t.after(() => engine.close());
+  const $or = list(500, (n) => ({ a: 2 * n, s: `s${2 * n}` }));
+  assert.equal((await aggregate({ $set: { b: -1 } }, { $match: { $or, b: -1 } })).length, 5);
+  assert.equal((await aggregate({ $match: { $or } }, { $match: { b: 2 } })).length, 1);
+});

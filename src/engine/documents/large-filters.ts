@@ -4,10 +4,9 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
-import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
-import { prepareAccessPaths } from "../../models/documents/plan/access-path.ts";
-import { collectFilterConditions } from "../../models/documents/plan/conditions.ts";
+import { prepareSources } from "../../models/documents/plan/prepared-sources.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import {
   areLargeFilters,
@@ -16,6 +15,8 @@ import {
 } from "../../mql/filter/prepare-filter.ts";
 import { filtersInPipeline } from "../../mql/pipeline/pipeline-filters.ts";
 import type { PipelineFilter } from "../../mql/pipeline/pipeline-filters.ts";
+import { compileSort } from "../../mql/compile-sort.ts";
+import type { SortField } from "../../mql/sort-order.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { ScanRequest } from "./document-calls.ts";
@@ -189,11 +190,19 @@ function* prepareRequest(
     for (const { filter, bucket } of planned) {
       const node = yield* prepareFilter(filter, checksShapes);
       if (bucket === undefined) continue;
-      const conditions = collectFilterConditions(node);
-      yield* prepareAccessPaths(compiledRulesOfBucket(bucket).indexes, { conditions, collation });
+      yield* prepareSources(node, { bucket, collation, sort: sortFieldsOf(request) });
     }
   } catch (error) {
     // The call reports an invalid request itself, so that it chooses among several errors as usual.
     if (!isCronosError(error) || error.kind === "internal") throw error;
   }
+}
+
+/** Returns the sort that the planner will probably get. A wrong guess only wastes the prepared plan. */
+function sortFieldsOf({ sort, pipeline }: FilteredRequest): readonly SortField[] | undefined {
+  const second = pipeline?.[1];
+  const spec = isDocument(second) ? second.get("$sort") : sort;
+  if (!isDocument(spec) || spec.size === 0) return undefined;
+  // This fails for $natural and for most of $meta, which no index serves.
+  return tryOrUndefined(() => compileSort(spec, { now: 0 }).fields);
 }

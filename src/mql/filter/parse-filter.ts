@@ -41,6 +41,10 @@ export function* parseFilterInSteps(filter: BsonDocument): Pausable<FilterNode> 
   return node;
 }
 
+export function isFilterPrepared(filter: BsonDocument): boolean {
+  return parsedFilters.has(filter);
+}
+
 /** Throws an mqlError for a filter that is not valid. */
 export function parseFilter(
   filter: BsonDocument,

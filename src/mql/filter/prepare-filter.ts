@@ -4,7 +4,7 @@
  * filter's objects live, so compileFilter() needs no second implementation that can pause.
  */
 import { isDocumentOrArray } from "../../bson/compare.ts";
-import { BsonRegex, isDocument } from "../../bson/types.ts";
+import { BsonRegex, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { preparePattern } from "../pattern.ts";
 import { shouldYieldAfter, shouldYieldToEventLoop } from "../pauses.ts";
@@ -21,6 +21,8 @@ import { EXPRESSION_WORK, prepareExpression } from "./prepared-expressions.ts";
 const LARGE_FILTER_VALUES = 8_000;
 /** A pattern counts as this many values. */
 const PATTERN_VALUES = 20;
+/** A branch of $or counts as this many more, because each one is planned. */
+const BRANCH_VALUES = 16;
 
 /** Returns whether the filters are large together. */
 export function areLargeFilters(filters: readonly BsonDocument[]): boolean {
@@ -35,6 +37,7 @@ export function isLargeFilterNode(root: FilterNode): boolean {
   for (const node of nodesIn(root)) {
     if (node.kind === "in") left -= node.values.length + PATTERN_VALUES * node.regexes.length;
     else if (node.kind === "geo") left = remainderAfter(node.shape, left);
+    else if (node.kind === "or") left -= BRANCH_VALUES * node.filters.length;
     else left -= node.kind === "regex" ? PATTERN_VALUES : 1;
     if (left <= 0) return true;
   }
@@ -46,6 +49,8 @@ function remainderAfter(value: BsonValue, allowed: number): number {
   if (typeof value !== "object") return allowed - 1;
   if (!isDocumentOrArray(value)) return allowed - (value instanceof BsonRegex ? PATTERN_VALUES : 1);
   let left = allowed - (isDocument(value) && value.has("$regex") ? PATTERN_VALUES : 1);
+  const branches = isDocument(value) ? value.get("$or") : undefined;
+  if (isArray(branches)) left -= BRANCH_VALUES * branches.length;
   for (const each of value.values()) {
     if (left <= 0) break;
     left = remainderAfter(each, left);

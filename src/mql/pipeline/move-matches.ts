@@ -5,7 +5,7 @@
  */
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { parseFilter } from "../filter/parse-filter.ts";
+import { isFilterPrepared, parseFilter } from "../filter/parse-filter.ts";
 import { fieldsReadByFilter } from "./filter-fields.ts";
 import type { StageSpec } from "./parse-stages.ts";
 import type { Stage } from "./stage.ts";
@@ -35,8 +35,16 @@ export function moveMatchesEarlier(stages: readonly PlannedStage[]): readonly Pl
   return result.map((each) => {
     if (!("match" in each)) return each;
     const { name, rule } = each.match;
-    return { name, rule, argument: andFilters(each.filters) };
+    return { name, rule, argument: preparedFilterOf(each) ?? andFilters(each.filters) };
   });
+}
+
+/** Returns the original filter if it is prepared and its conditions have stayed together. */
+function preparedFilterOf({ match, filters }: Conditions): BsonDocument | undefined {
+  const original = match.argument as BsonDocument;
+  if (!isFilterPrepared(original) || original.size !== filters.length) return undefined;
+  const isWhole = [...original].every(([name, value], at) => filters[at]?.get(name) === value);
+  return isWhole ? original : undefined;
 }
 
 export function andFilters(filters: readonly BsonDocument[]): BsonDocument {
@@ -81,6 +89,8 @@ function canMoveBefore(
 
 /** Splits a filter into separate conditions that must all match. */
 function partsOf(filter: BsonDocument): readonly BsonDocument[] {
+  // The results of preparing a large filter are found by its identity.
+  if (filter.size === 1 && !filter.has("$and")) return [filter];
   return [...filter].flatMap(([name, value]) => {
     const isList = name === "$and" && isArray(value);
     return isList ? value.filter(isDocument).flatMap(partsOf) : [new Map([[name, value]])];

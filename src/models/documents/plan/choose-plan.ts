@@ -20,6 +20,7 @@ import type { AccessPath, QueryRequirements } from "./access-path.ts";
 import { collectFilterConditions } from "./conditions.ts";
 import { compareAccessPaths, CandidateSourceFinder, sourceOfAccessPath } from "./find-sources.ts";
 import { planNearQuery } from "./near-plan.ts";
+import { preparedSourcesOf } from "./prepared-sources.ts";
 import type { ReadPlan } from "./scan.ts";
 import { textAndGeoAccessPaths } from "./search-paths.ts";
 import { hasSortKeys, allCandidatesMatchFilter, isInSortOrder } from "./source.ts";
@@ -83,7 +84,8 @@ export function choosePlan(request: PlanRequest): ChosenQueryPlan {
     request.isByDistance &&
     planNearQuery(compiledRulesOfBucket(bucket).searches, wanted, sourcesOf);
   if (near) return { read: near, isSorted: true };
-  const sources = sourcesOf(wanted);
+  const prepared = preparedSourcesOf(filter, { bucket, sort, collation });
+  const sources = prepared?.slice(0, SOURCES_MAX) ?? sourcesOf(wanted);
   const best = sources.find((source) => isBest(source, wanted, request));
   if (best !== undefined) return planOf(best);
   const ordered = sort && !sources.some(isInSortOrder) ? orderedPaths(request, wanted) : [];

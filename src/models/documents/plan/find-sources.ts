@@ -1,6 +1,8 @@
 /**
  * Finds the possible sources of candidate documents for a filter: index scans, and unions for $or.
  */
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import type { QueryContext } from "../../../mql/query-context.ts";
 import { compiledRulesOfBucket } from "../bucket-rules.ts";
@@ -16,14 +18,16 @@ import { hasSortKeys, allCandidatesMatchFilter, isInSortOrder } from "./source.t
 import type { CandidateSource } from "./source.ts";
 
 /**
- * The planner cannot yield to the event loop, so it tries no more branches after this much work
- * (about 50 ms).
+ * The planner tries no more branches after this much work (about 50 ms), because it cannot pause
+ * for a filter that is not prepared.
  */
 const WORK_MAX = 1_000_000;
 /** The maximum number of cursors that a merge keeps open. */
 const MERGED_MAX = 200;
 /** The maximum number of sources that are compared for one $or branch. */
 const BRANCH_SOURCES_MAX = 4;
+/** One step plans this many branches. */
+const STEP_BRANCHES = 16;
 
 const nothing: CandidateSource = { kind: "union", parts: [] };
 
@@ -31,7 +35,8 @@ export class CandidateSourceFinder {
   readonly #indexes: readonly CompiledIndexRules[];
   readonly #searches: readonly CompiledIndexRules[];
   readonly #context: QueryContext | undefined;
-  readonly #stopAt = cpuWorkMeter.done + WORK_MAX;
+  #stopAt = cpuWorkMeter.done + WORK_MAX;
+  #branchCount = 0;
 
   constructor(bucket: Bucket, context: QueryContext | undefined) {
     this.#indexes = compiledRulesOfBucket(bucket).indexes;
@@ -39,14 +44,16 @@ export class CandidateSourceFinder {
     this.#context = context;
   }
 
-  /**
-   * Returns the sources for a query, the most promising first. If `own` is given, an access path
-   * must use at least one of those conditions.
-   */
-  sourcesOf(
+  /** Returns the sources for a query, the most promising first. */
+  sourcesOf(wanted: QueryRequirements): readonly CandidateSource[] {
+    return finishSteps(this.sourcesInSteps(wanted));
+  }
+
+  /** If `own` is given, an access path must use at least one of those conditions. */
+  *sourcesInSteps(
     wanted: QueryRequirements,
     own?: readonly FieldPathCondition[],
-  ): readonly CandidateSource[] {
+  ): Steps<readonly CandidateSource[]> {
     const { conditions } = wanted;
     if (conditions.isImpossible) return [nothing];
     const paths = this.#pathsOf(wanted).filter((path) => own === undefined || uses(path, own));
@@ -54,11 +61,12 @@ export class CandidateSourceFinder {
     for (const path of paths.sort(compareAccessPaths)) {
       if (!kept.some((other) => supersedes(other, path))) kept.push(path);
     }
-    const unions = conditions.choices.flatMap((choice) => {
+    const unions: CandidateSource[] = [];
+    for (const choice of conditions.choices) {
       // These come first, so that they count toward the limit on work.
-      const common = this.#commonSourcesOf(choice, wanted);
-      return this.#unionsOf(choice, wanted) ?? common;
-    });
+      const common = yield* this.#commonSourcesOf(choice, wanted);
+      unions.push(...((yield* this.#unionsOf(choice, wanted)) ?? common));
+    }
     return [
       ...textAndGeoAccessPaths(this.#searches, wanted).map(sourceOfAccessPath),
       ...unions,
@@ -87,10 +95,10 @@ export class CandidateSourceFinder {
    * Plans each branch of an $or together with the enclosing conditions. Returns no sources if any
    * branch has no source, and undefined if the work runs out.
    */
-  #unionsOf(
+  *#unionsOf(
     choice: Disjunction,
     wanted: QueryRequirements,
-  ): readonly CandidateSource[] | undefined {
+  ): Steps<readonly CandidateSource[] | undefined> {
     const { branches, element } = choice;
     // Each branch needs an access path, so a long list is certain to run out of work.
     if (branches.length * PATH_WORK > WORK_MAX) return undefined;
@@ -98,6 +106,7 @@ export class CandidateSourceFinder {
     const found: (readonly CandidateSource[])[] = [];
     for (const branch of branches) {
       if (++cpuWorkMeter.done > this.#stopAt) return undefined;
+      if (++this.#branchCount % STEP_BRANCHES === 0) yield* this.#pause();
       const own = collectFilterConditions(branch, { context: this.#context, element });
       const conditions: FilterConditions = {
         all: [...own.all, ...outer.all],
@@ -106,20 +115,30 @@ export class CandidateSourceFinder {
         areAll: own.areAll && outer.areAll && outer.choices.length === 1,
         isImpossible: own.isImpossible,
       };
-      const sources = this.sourcesOf({ ...wanted, conditions }, own.all);
+      const sources = yield* this.sourcesInSteps({ ...wanted, conditions }, own.all);
       if (sources.length === 0) return [];
       if (sources[0] !== nothing) found.push(sources);
     }
     return unionsOf(found);
   }
 
+  /** The work of other requests during a pause must not change the plan. */
+  *#pause(): Steps<void> {
+    const left = this.#stopAt - cpuWorkMeter.done;
+    yield;
+    this.#stopAt = cpuWorkMeter.done + left;
+  }
+
   /** Returns the sources for the conditions that all branches of an $or have in common. */
-  #commonSourcesOf(choice: Disjunction, wanted: QueryRequirements): readonly CandidateSource[] {
+  *#commonSourcesOf(
+    choice: Disjunction,
+    wanted: QueryRequirements,
+  ): Steps<readonly CandidateSource[]> {
     const common = commonConditionsOf(choice);
     if (common.length === 0) return [];
     const all = [...common, ...wanted.conditions.all];
     const conditions = { all, choices: [], searches: [], areAll: false, isImpossible: false };
-    return this.sourcesOf({ ...wanted, conditions }, common);
+    return yield* this.sourcesInSteps({ ...wanted, conditions }, common);
   }
 }
 
