@@ -17,6 +17,8 @@ import { prefixEnd } from "./key-ranges.ts";
 
 /** The number of rows that take about as long to read as seeking with a new cursor. */
 const SEEK_ROWS = 8;
+/** After this many empty ranges in a row, a scan looks up the next entry of the index. */
+const EMPTY_RANGES_MAX = 8;
 
 /** The numbers of index keys and documents examined, which explain reports. */
 export interface ExaminedCounts {
@@ -28,6 +30,8 @@ export interface BucketReadContext {
   readonly view: ReadView;
   readonly bucketId: number;
   readonly counts: ExaminedCounts;
+  /** Whether a transaction records the keys that are read, in order to detect conflicts. */
+  readonly tracksReads?: boolean | undefined;
 }
 
 export interface CandidateEntry {
@@ -54,7 +58,12 @@ export function* scanAccessPath(
   const { rules, ranges, order, checks } = path;
   const head =
     rules === undefined ? documentRowPrefix(reading.bucketId) : indexEntryPrefix(rules.index.id);
-  for (const { start, end } of order === "reverse" ? ranges.toReversed() : ranges) {
+  const ordered = order === "reverse" ? ranges.toReversed() : ranges;
+  // Reading between the ranges could cause conflicts that the filter cannot rule out.
+  const maySkip = rules !== undefined && reading.tracksReads !== true;
+  let emptyCount = 0;
+  for (let at = 0; at < ordered.length; at++) {
+    const { start, end } = ordered[at] as RowRange;
     const span = { start: head + start, end: head + end };
     const rows =
       checks.length > 0
@@ -74,8 +83,44 @@ export function* scanAccessPath(
       );
       yield { idKey, sortKey: hasSortKeys ? sortKeyOf(key, path) : undefined };
     }
-    if (isEmpty && ranges.length > 1) yield undefined;
+    if (!isEmpty || ranges.length === 1) {
+      if (emptyCount < EMPTY_RANGES_MAX) emptyCount = 0;
+      continue;
+    }
+    yield undefined;
+    if (!maySkip || ++emptyCount < EMPTY_RANGES_MAX || at + 2 >= ordered.length) continue;
+    const next = firstRangeWithRows(path, { head, from: at + 1 }, reading.view);
+    // As long as a lookup saves more than it costs, one empty range is enough for the next.
+    if (next <= at + 2) emptyCount = 0;
+    at = next - 1;
   }
+}
+
+/**
+ * Returns the position, in scan order, of the first range that does not end before the next entry
+ * of the index. The search starts at the range `from`.
+ */
+function firstRangeWithRows(
+  { ranges, order }: AccessPath,
+  { head, from }: { readonly head: Key; readonly from: number },
+  view: ReadView,
+): number {
+  const reverse = order === "reverse";
+  const first = ranges[reverse ? 0 : from] as RowRange;
+  const last = ranges[ranges.length - 1 - (reverse ? from : 0)] as RowRange;
+  // A deleted row counts as an entry, because stepping over many of them would take long.
+  let deleted: Key | undefined;
+  const stopsAtTombstone = (key: Key): boolean => {
+    deleted = key;
+    return true;
+  };
+  const options = { limit: 1, reverse, stopsAtTombstone };
+  const [row] = view.range(head + first.start, head + last.end, options);
+  const key = (row?.[0] ?? deleted)?.slice(head.length);
+  if (key === undefined) return ranges.length;
+  return reverse
+    ? ranges.length - partitionPoint(ranges, ({ start }) => start <= key)
+    : partitionPoint(ranges, ({ end }) => end <= key);
 }
 
 /**

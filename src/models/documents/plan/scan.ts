@@ -66,18 +66,19 @@ export function executeReadPlan(plan: ReadPlan, given: ScanContext): PausableIte
  */
 export function narrowReadSetToMatches(scan: ScanContext): ScanContext {
   const view = conflictViewForFilter(scan.view, scan);
-  return view === scan.view ? scan : { ...scan, view };
+  return view === scan.view ? scan : { ...scan, view, tracksReads: true };
 }
 
 export function createCompetingSourcesScan(
   plan: CompetingSourcesPlan,
   scan: ScanContext,
 ): CompetingSourcesScan {
-  const { view, bucketId, counts, sort = (documents) => documents } = scan;
+  const { view, bucketId, counts, tracksReads, sort = (documents) => documents } = scan;
   return new CompetingSourcesScan(plan, {
     view,
     bucketId,
     counts,
+    tracksReads,
     sort,
     examine: (id) => fetchIfMatching(id, scan),
   });
