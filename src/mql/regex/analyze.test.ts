@@ -20,3 +20,16 @@ test("the analysis of a pattern holds for all of its matches", () => {
     );
   }
 });
+
+test("matchLengthRange() caches only the results of large nodes", (t) => {
+  const [small, large] = ["^ab+(c|d)$", "(ab|c)".repeat(20)].map((it) => parsePattern(it, "").root);
+  assert.ok(small && large);
+  const stored = t.mock.method(WeakMap.prototype, "set");
+  const results = [small, large, large].map(matchLengthRange);
+  stored.mock.restore();
+  assert.deepEqual(results.flat(), [3, Infinity, 20, 40, 20, 40]);
+  assert.deepEqual(
+    stored.mock.calls.map((call) => call.arguments[0]),
+    [large],
+  );
+});

@@ -23,11 +23,18 @@ export function isAnchored(node: PatternNode): boolean {
 
 type Lengths = readonly [min: number, max: number];
 const lengths = new WeakMap<PatternNode, Lengths>();
+/**
+ * Results are cached from this many visited nodes on. An entry for every node of 20,000 patterns
+ * would make the map so large that resizing it holds the thread for up to a second.
+ */
+const CACHED_VISITS_MIN = 64;
+let visits = 0;
 
 /** Returns the minimum and maximum length of a match, in characters. */
 export function matchLengthRange(node: PatternNode): Lengths {
+  const before = visits++;
   const known = lengths.get(node) ?? measure(node);
-  lengths.set(node, known);
+  if (visits - before >= CACHED_VISITS_MIN) lengths.set(node, known);
   return known;
 }
 
