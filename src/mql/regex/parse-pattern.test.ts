@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { firstMatch } from "../../../test/support/patterns.ts";
 import { parsePattern } from "./parse-pattern.ts";
+import { childrenOf } from "./syntax.ts";
 
 test("parsePattern() reads groups, references and options", () => {
   const cases: readonly (readonly [pattern: string, text: string, match: string | undefined])[] = [
@@ -26,4 +27,11 @@ test("parsePattern() names what it does not support", () => {
     assert.throws(() => parsePattern(pattern, ""), /is not supported/, pattern);
   }
   assert.throws(() => parsePattern("(".repeat(5000), ""), /too deeply nested/);
+});
+
+test("patterns share the node of an ASCII literal, unless only one ignores case", () => {
+  const literalOf = (options: string) => childrenOf(parsePattern("ab", options).root)[0];
+  assert.equal(literalOf("")?.kind, "char");
+  assert.equal(literalOf(""), literalOf("m"));
+  assert.notEqual(literalOf(""), literalOf("i"));
 });

@@ -2,6 +2,7 @@
 import {
   anyChar,
   caseVariantsOf,
+  ASCII_END,
   CharSet,
   charTestForClassEscape,
   createRangeTest,
@@ -27,6 +28,9 @@ const assertions: Readonly<Record<string, Assertion>> = {
 const asciiWord = new CharSet(charTestForClassEscape("w", false) as CharTest);
 const unicodeWord = new CharSet(charTestForClassEscape("w", true) as CharTest);
 const vertical = new CharSet(charTestForClassEscape("v", false) as CharTest);
+
+/** All patterns share these nodes, whose sets and tables would be most of a short pattern's memory. */
+const asciiLiterals = new Map<number, PatternNode>();
 
 /** Parses a pattern with option letters such as "i". Throws an mqlError if it is invalid. */
 export function parsePattern(pattern: string, options: string): ParsedPattern {
@@ -144,7 +148,8 @@ class PatternParser {
 
   #literal(point: number): PatternNode {
     const key = 2 * point + Number(this.#has("i"));
-    const known = this.#literals.get(key);
+    const literals = point < ASCII_END ? asciiLiterals : this.#literals;
+    const known = literals.get(key);
     if (known !== undefined) return known;
     const points = this.#has("i") ? caseVariantsOf(point) : [point];
     const set = new CharSet(createRangeTest(points.map((each) => [each, each])));
@@ -152,7 +157,7 @@ class PatternParser {
     // bytes.
     const text = points.length === 1 && point < 0xd800 ? String.fromCodePoint(point) : undefined;
     const node = { kind: "char", set, text } as const;
-    this.#literals.set(key, node);
+    literals.set(key, node);
     return node;
   }
 
