@@ -89,3 +89,11 @@ test("a large validator that is not compiled yet applies where nothing can pause
   assert.equal((await insert("s499")).inserted, 1);
   await assert.rejects(insert("s500"), hasMongoCode(VALIDATION_FAILED));
 });
+
+test("a write that has paused keeps its compiled validator if an index is created", async (t) => {
+  const { insert, documents, session, checkSteps } = await fixture(t, validators["one list"]);
+  const inserting = insert({ s: "s499" });
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ z: 1 }) }]);
+  assert.equal((await inserting).inserted, 1);
+  checkSteps();
+});

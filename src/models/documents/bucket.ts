@@ -2,7 +2,7 @@
  * The definition of a bucket (its options and indexes) and its stored encoding. Definitions are
  * immutable: use withIndex() or object spread to make a modified copy.
  */
-import { readDocument } from "../../bson/read.ts";
+import { findElement, readDocument } from "../../bson/read.ts";
 import { Binary, bsonDocumentFromFields, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -202,6 +202,25 @@ function encodeIndex(index: Index): BsonDocument {
     long: index.hasLongKeys || undefined,
     entries: isStale ? undefined : entriesVersionOf(index),
   });
+}
+
+const settingsFields = [
+  "collation",
+  "validator",
+  "validationLevel",
+  "validationAction",
+  "others",
+].map((name) => Buffer.from(name));
+
+/** Returns whether two stored definitions have exactly the same settings. */
+export function haveSameSettings(a: Buffer, b: Buffer): boolean {
+  return settingsFields.every((name) => valueBytesIn(a, name).equals(valueBytesIn(b, name)));
+}
+
+function valueBytesIn(row: Buffer, name: Buffer): Buffer {
+  const found = findElement(row, 0, name);
+  if (found === undefined) return Buffer.alloc(0);
+  return row.subarray(found.at, found.end);
 }
 
 export function decodeBucket(bytes: Buffer, namespaceId: number, name: string): Bucket {

@@ -11,7 +11,12 @@ import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { decodeBucket, encodeBucket, mergeMultikeyAndLongKeyFlags } from "./bucket.ts";
+import {
+  decodeBucket,
+  encodeBucket,
+  haveSameSettings,
+  mergeMultikeyAndLongKeyFlags,
+} from "./bucket.ts";
 import type { Bucket, BucketSettings } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
 import { checkBucketShardLayout, bucketAndIndexIdsOf } from "./placement-rules.ts";
@@ -102,7 +107,10 @@ export class BucketCatalog {
     const known = this.#cache.get(key);
     if (known !== undefined && known.bytes.equals(bytes)) return known.bucket;
     const { namespaceId, name } = parseBucketDefinitionKey(key);
-    const bucket = decodeBucket(bytes, namespaceId, name);
+    const decoded = decodeBucket(bytes, namespaceId, name);
+    // The compiled validator and the prepared filters of a view are found by object identity.
+    const keepsSettings = known !== undefined && haveSameSettings(known.bytes, bytes);
+    const bucket = keepsSettings ? { ...decoded, settings: known.bucket.settings } : decoded;
     if (this.#cache.size >= CACHED_DEFINITIONS_MAX) this.#cache.clear();
     this.#cache.set(key, { bytes: unpooledCopy(bytes), bucket });
     return bucket;

@@ -4,6 +4,7 @@
  * operation.
  */
 import { isError } from "../../base/any-realm.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -22,6 +23,9 @@ import type { Bucket } from "./bucket.ts";
 /** The result of validation: null if accepted, a mismatch, or an error from an expression. */
 type Outcome = MismatchExplanation | Error | null;
 
+/** A change of a bucket's indexes keeps its settings, and so its validator. */
+const validators = new WeakMap<Bucket["settings"], DocumentValidator>();
+
 export class DocumentValidator {
   /** Whether it is compiled by the documents that it checks, so that even one can take long. */
   readonly isLarge: boolean;
@@ -35,7 +39,8 @@ export class DocumentValidator {
   static of({ settings }: Bucket): DocumentValidator | undefined {
     const { validator, validationLevel } = settings;
     const isOn = validator !== undefined && validator.size > 0 && validationLevel !== "off";
-    return isOn ? new DocumentValidator(validator, settings) : undefined;
+    if (!isOn) return undefined;
+    return getOrCreate(validators, settings, () => new DocumentValidator(validator, settings));
   }
 
   private constructor(spec: BsonDocument, settings: Bucket["settings"]) {
