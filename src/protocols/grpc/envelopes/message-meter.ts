@@ -8,7 +8,11 @@ import { TransactionPlaces } from "./transaction-places.ts";
 
 /** Jobs and other requests may be waiting for these rpcs, so their messages never wait. */
 export function isUrgentRpc(path: string): boolean {
-  return path.endsWith("/Ack") || isTransactRpc(path) || path.endsWith("/Subscribe");
+  return path.endsWith("/Ack") || isTransactRpc(path) || isSubscribeRpc(path);
+}
+
+export function isSubscribeRpc(path: string): boolean {
+  return path.endsWith("/Subscribe");
 }
 
 export function isTransactRpc(path: string): boolean {

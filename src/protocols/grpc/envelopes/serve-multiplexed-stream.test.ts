@@ -9,6 +9,7 @@ import {
 import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
+import { EventsService } from "../../../engine/events/events-service.ts";
 import { GroupAdmin } from "../../../engine/events/group-admin.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 import { messageCodecByName } from "../messages/proto-file.ts";
@@ -56,6 +57,26 @@ test("a burst of slow calls on events lets other work run", async (t) => {
   await Promise.all(topics.map((topic) => remote.events.createGroup("g", topic)));
   assert.ok(state.mostInTurn > 0 && state.mostInTurn <= 10, String(state.mostInTurn));
   assert.equal((await database.events.listGroups("t99")).length, 1);
+});
+
+test("a burst of subscriptions joins its groups in several turns", async (t) => {
+  const clock = new RealClock();
+  const { remote } = await serveDatabase(t, { clock });
+  // Only the estimate may end a turn.
+  t.mock.method(clock, "monotonic", () => 0);
+  const state = { joined: 0, inTurn: 0, mostInTurn: 0 };
+  const { subscribeEncoded } = EventsService.prototype;
+  function count(this: EventsService, ...args: Parameters<typeof subscribeEncoded>) {
+    state.joined++;
+    if (state.inTurn === 0) setImmediate(() => (state.inTurn = 0));
+    state.mostInTurn = Math.max(state.mostInTurn, ++state.inTurn);
+    return subscribeEncoded.apply(this, args);
+  }
+  t.mock.method(EventsService.prototype, "subscribeEncoded", count);
+  const subscribe = (at: number) => remote.events.subscribe({ topic: `t${at}`, group: "g" });
+  await Promise.all(Array.from({ length: 300 }, (_, at) => subscribe(at)));
+  await until(() => state.joined === 300);
+  assert.ok(state.mostInTurn <= 100, String(state.mostInTurn));
 });
 
 test("an invalid call fails without affecting other calls", async (t) => {

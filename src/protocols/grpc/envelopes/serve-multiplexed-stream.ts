@@ -16,7 +16,7 @@ import { toGrpcStatus } from "../messages/grpc-status.ts";
 import type { LongLivedCallRegistry } from "../services/long-lived-call-registry.ts";
 import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
-import { isTransactRpc, isUrgentRpc } from "./message-meter.ts";
+import { isSubscribeRpc, isTransactRpc, isUrgentRpc } from "./message-meter.ts";
 import type { MessageMeter } from "./message-meter.ts";
 import { EnvelopeOutbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
@@ -42,6 +42,8 @@ const ENVELOPES_PER_TICK = 3_000;
 const BYTES_PER_COUNT = 256;
 /** Reading also yields after this time, because a small call can be slow, like one that creates a group. */
 const READ_MS_PER_TICK = 10;
+/** A subscription joins its group only after the read, so its time is estimated. */
+const SUBSCRIBE_MS = 0.3;
 const dataServicePath = Buffer.from(".DataService/");
 
 export interface MultiplexedStreamOptions {
@@ -248,6 +250,7 @@ class MultiplexedStream implements ParentMultiplexedStream {
       this.#urgent.add(id);
       this.#updateMeter();
     }
+    if (isSubscribeRpc(method.path)) this.#readMs += SUBSCRIBE_MS;
     let call: InterceptedCall = served;
     for (const intercept of this.#options.interceptors) call = intercept(method, call);
     return runHandler(call, method);
