@@ -61,6 +61,8 @@ interface Dependencies {
   readonly priorities: RetryPriorityRegistry;
   /** Whether a writer has already passed the point where a hold would stop it. */
   readonly hasAdmittedWriters: () => boolean;
+  /** Returns a promise while a sliced operation delays the writes of clients. */
+  readonly slicedDelay: () => Promise<void> | undefined;
   readonly storageRoom: () => Promise<void> | undefined;
   readonly tipDurable: () => Promise<void>;
 }
@@ -154,10 +156,15 @@ export class ProtectedPauses {
   /**
    * Returns a promise if a transaction must wait before it begins. Those that have waited continue
    * one at a time and after the writers, so that the wait does not make them conflict.
+   *
+   * With `mustNotConflict`, it also waits for a sliced operation that would delay its commit.
    */
-  turn(): Promise<void> | undefined {
-    if (this.#hold === undefined && this.#waiting.size === 0) return undefined;
-    return new Promise((resume) => this.#waiting.push(resume));
+  turn(mustNotConflict = false): Promise<void> | undefined {
+    const isFree = this.#hold === undefined && this.#waiting.size === 0;
+    if (isFree && !(mustNotConflict && this.#deps.slicedDelay() !== undefined)) return undefined;
+    const turn = new Promise<void>((resume) => this.#waiting.push(resume));
+    if (isFree && !this.#isAdmitting) void this.#admitWaiting();
+    return turn;
   }
 
   /** Runs a call of the transaction. Writers wait if it pauses. */
@@ -306,7 +313,7 @@ export class ProtectedPauses {
 
   /** Admits the waiting transactions one by one, until one of them begins a hold. */
   async #admitWaiting(): Promise<void> {
-    const { clock, storageRoom } = this.#deps;
+    const { clock, storageRoom, slicedDelay } = this.#deps;
     const afterPromises = () => new Promise<void>((resolve) => clock.afterPromises(resolve));
     this.#isAdmitting = true;
     for (let sliceEnd = 0; this.#waiting.size > 0;) {
@@ -318,7 +325,9 @@ export class ProtectedPauses {
       await storageRoom()?.catch(() => {});
       await afterPromises();
       if (this.#hold !== undefined) break;
-      this.#waiting.shift()?.();
+      const delay = slicedDelay();
+      if (delay === undefined) this.#waiting.shift()?.();
+      else await delay;
       await afterPromises();
     }
     this.#isAdmitting = false;

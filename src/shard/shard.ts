@@ -187,6 +187,7 @@ export class Shard {
       clock: this.#clock,
       priorities,
       hasAdmittedWriters,
+      slicedDelay: () => this.sliced.writersResume,
       storageRoom: () => this.#storageBackpressure(),
       tipDurable: () => this.tipDurable(),
     });

@@ -112,12 +112,18 @@ export class LibrarySession {
 
   /**
    * Begins a transaction. An exclusive transaction blocks all other writes; see Session.begin().
+   * `isProtected` announces a call of protect().
    */
-  async begin(isExclusive = false, namespace: string = globalNamespace.name): Promise<void> {
+  async begin(
+    isExclusive = false,
+    namespace: string = globalNamespace.name,
+    { isProtected = false } = {},
+  ): Promise<void> {
     const { session, spread } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
     void this.#releaseBatches();
-    const turn = session.pauses.turn();
+    // An exclusive transaction goes ahead of delayed writers.
+    const turn = session.pauses.turn(isProtected && !isExclusive && spread === undefined);
     if (turn !== undefined) {
       const { context } = session;
       await turn;

@@ -145,8 +145,8 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
     };
   }
 
-  begin(isExclusive: boolean): Promise<void> {
-    return this.#session.begin(isExclusive);
+  begin(isExclusive: boolean, pauses?: AttemptPauses): Promise<void> {
+    return this.#session.begin(isExclusive, undefined, { isProtected: pauses === "protected" });
   }
 
   /**

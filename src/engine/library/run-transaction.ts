@@ -101,7 +101,8 @@ export interface TransactionConnection<Tx> {
    * database lets other work run between the calls.
    */
   lend(tracksCalls?: boolean, pauses?: AttemptPauses): TransactionAttempt<Tx>;
-  begin(isExclusive: boolean): Promise<void>;
+  /** `pauses` announces what lend() will get. */
+  begin(isExclusive: boolean, pauses?: AttemptPauses): Promise<void>;
   /**
    * Commits the open transaction. If none is open, queries the outcome for `token` instead. If the
    * transaction was not applied and never will be, the error matches isNotCommitted().
@@ -142,6 +143,7 @@ export async function runTransaction<Tx, Result>(
   }
   // An open pause lets others conflict with the transaction, which must not make it run out of tries.
   let openTries = exclusive ? 0 : Math.min(tries - 1, OPEN_TRIES_MAX);
+  const nextPauses = (): AttemptPauses => (openTries > 0 ? "open" : "protected");
   // A function may rely on running only once, or on other writers being blocked when it starts.
   const eager = exclusive || tries === 1 ? undefined : provider.pipelining?.();
   let done = eager && (await tryOnce(eager, eager.begin(false)));
@@ -150,7 +152,7 @@ export async function runTransaction<Tx, Result>(
   let outageEnd: number | undefined;
   for (let count = 1; ; count++) {
     const startedAt = clock.monotonic();
-    done ??= must(await tryOnce(await beginOn(provider, exclusive, retryMs)));
+    done ??= must(await tryOnce(await beginOn(provider, { exclusive, retryMs }, nextPauses())));
     if ("result" in done) return done.result;
     // No priority or reservation would last for another such attempt.
     if (clock.monotonic() - startedAt > PRIORITY_MS_MAX) openTries = 0;
@@ -178,7 +180,8 @@ export async function runTransaction<Tx, Result>(
       () => true,
       () => false,
     );
-    const transactionAttempt = connection.lend(true, openTries-- > 0 ? "open" : "protected");
+    const transactionAttempt = connection.lend(true, nextPauses());
+    openTries--;
     let result: Result;
     try {
       result = await run(transactionAttempt.lent);
@@ -208,8 +211,8 @@ export async function runTransaction<Tx, Result>(
  */
 async function beginOn<Tx>(
   provider: ConnectionProvider<Tx>,
-  isExclusive: boolean,
-  retryMs: number,
+  { exclusive, retryMs }: { readonly exclusive: boolean; readonly retryMs: number },
+  pauses: AttemptPauses,
 ): Promise<TransactionConnection<Tx>> {
   const { clock = realClock } = provider;
   const start = clock.monotonic();
@@ -218,7 +221,7 @@ async function beginOn<Tx>(
     try {
       // An open connection is reused, because the server gives it priority after a conflict.
       connection = await provider.connected();
-      await connection.begin(isExclusive);
+      await connection.begin(exclusive, pauses);
       return connection;
     } catch (error) {
       // Retry after a conflict too, which begin() reports if a shard's process exits during the

@@ -194,6 +194,26 @@ for (const options of [{ exclusive: true }, { tries: 1 }]) {
   });
 }
 
+test("last tries that begin during a refresh do not conflict with delayed writes", async (t) => {
+  const db = await openLibrary(t);
+  const series = db.series("db");
+  await series.createDatabase();
+  const append = (text: string) =>
+    db.transact(async (tx) => tx.keys().set("k", `${String(await tx.keys().get("k"))}${text}`), {
+      tries: 1,
+    });
+  const [drafted, refreshing] = [latch(), latch()];
+  const outdated = drafted.opened.then(() => series.write(hosts(1, "h", 2)));
+  const others = refreshing.opened.then(() =>
+    Promise.all([append("b"), db.keys.set("k", "a"), append("c")]),
+  );
+  afterNextDraft(t, () => (drafted.open(), outdated));
+  duringNextRefresh(t, () => (refreshing.open(), waitForIdle()));
+  const committed = db.transact(async (tx) => tx.series("db").write(padding + hosts(50)));
+  await Promise.all([committed, others]);
+  assert.equal(String(await db.keys.get("k")), "abc");
+});
+
 test("a commit whose points expire after its draft fails in slices", async (t) => {
   const { fixture, db, commit, longSteps } = await start(t);
   await db().query("CREATE RETENTION POLICY p ON db DURATION 1h REPLICATION 1 DEFAULT");
