@@ -113,7 +113,9 @@ test("malformed bytes or a duplicate call number end the exchange", async (t) =>
 });
 
 test("a call that sends beyond its window is ended", async (t) => {
-  const exchange = openExchange(t, (await serveDatabase(t)).address);
+  // A read that yields by time would let the call take its messages as they arrive.
+  const clock = Object.assign(new RealClock(), { monotonic: () => 0 });
+  const exchange = openExchange(t, (await serveDatabase(t, { clock })).address);
   const request = { operation: "begin".padEnd(1000) };
   const bytes = messageCodecByName("DataRequest").serialize(request);
   const length = (2 * FLOW_WINDOW_BYTES) / 1000;
