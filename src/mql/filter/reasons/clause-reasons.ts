@@ -14,9 +14,11 @@ import {
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
+import { interruptibleLoop, makeOperatorResumable } from "../../pauses.ts";
 import type { QueryContext } from "../../query-context.ts";
 import { unexpandedValuesAtPath } from "../../values-at-path.ts";
 import { compileFilter } from "../compile-filter.ts";
+import { combineConditions } from "../condition-list.ts";
 import { isOperatorDocument } from "../parse-filter.ts";
 import { documentAsRawValue, schemaAnnotations, schemaFailureReasons } from "./schema-reasons.ts";
 
@@ -94,21 +96,25 @@ function list(
   operatorName: "$and" | "$or" | "$nor",
   clauses: readonly ExplainableClause[],
 ): ExplainableClause {
-  return {
-    matches: (document) => {
-      if (operatorName === "$and") return clauses.every((each) => each.matches(document));
-      const isFound = clauses.some((each) => each.matches(document));
-      return isFound === (operatorName === "$or");
-    },
-    reason: (document, isMatch) => {
-      const wanted = operatorName === "$nor" ? !isMatch : isMatch;
-      const responsible = clauses.flatMap((each, index) => {
-        if (each.matches(document) !== wanted) return [];
-        return [bsonDocumentFromFields({ index, details: each.reason(document, wanted) })];
-      });
-      const name = wanted ? "clausesSatisfied" : "clausesNotSatisfied";
+  const tests = clauses.map(({ matches }) => matches);
+  const test = combineConditions(tests, operatorName !== "$and");
+  // After a pause, this continues at the same clause instead of describing the earlier ones again.
+  const reason = makeOperatorResumable((document: Buffer, isMatch?: boolean) => {
+    const wanted = operatorName === "$nor" ? isMatch !== true : isMatch === true;
+    const responsible: BsonDocument[] = [];
+    const visit = (index: number): void => {
+      const each = clauses[index] as ExplainableClause;
+      if (each.matches(document) !== wanted) return;
+      responsible.push(bsonDocumentFromFields({ index, details: each.reason(document, wanted) }));
+    };
+    const name = wanted ? "clausesSatisfied" : "clausesNotSatisfied";
+    return interruptibleLoop(clauses.length, visit, () => {
       return bsonDocumentFromFields({ operatorName, [name]: responsible });
-    },
+    });
+  });
+  return {
+    matches: (document) => test(document) !== (operatorName === "$nor"),
+    reason: (document, isMatch) => reason(document, isMatch) as BsonDocument,
   };
 }
 

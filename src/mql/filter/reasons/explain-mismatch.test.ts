@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encodeObject, toPlain } from "../../../../test/support/documents-fixture.ts";
+import { must } from "../../../base/assert.ts";
+import { makeCollation } from "../../make-collation.ts";
+import { computeInSlices } from "../../pauses.ts";
 import { explainMismatch } from "./explain-mismatch.ts";
 
 const age = { properties: { age: { minimum: 18 } }, additionalProperties: false };
@@ -34,4 +37,31 @@ test("explainMismatch() leaves out values that are too long", () => {
       { index: 1, details: { ...size, consideredType: "string", expectedType: "array" } },
     ],
   });
+});
+
+test("explainMismatch() does not describe the earlier clauses again after a pause", () => {
+  const branches = Array.from({ length: 200 }, (_, n) => ({ t: "a", s: { $regex: `^s${n}\\b` } }));
+  const document = encodeObject({ t: "a", s: "other" });
+  const english = must(makeCollation(documentOf({ locale: "en" })));
+  let comparisons = 0;
+  const compareText = (a: string, b: string): number => {
+    comparisons++;
+    return english.compareText(a, b);
+  };
+  const collation = { ...english, compareText };
+  for (const validator of [{ $or: branches }, { $nor: [{ $nor: branches }] }]) {
+    const expected = explainMismatch(documentOf(validator), document, english);
+    const filter = documentOf(validator);
+    const steps = computeInSlices((each) => explainMismatch(filter, each, collation), document);
+    let pauses = 0;
+    comparisons = 0;
+    let step = steps.next();
+    for (; step.done !== true; step = steps.next()) pauses++;
+    assert.deepEqual(step.value, expected);
+    assert.ok(pauses > 20, `${pauses} pauses`);
+    assert.ok(
+      comparisons >= branches.length && comparisons < 20 * branches.length,
+      `${comparisons}`,
+    );
+  }
 });
