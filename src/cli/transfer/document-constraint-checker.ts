@@ -16,6 +16,7 @@ import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
+import type { QueryContext } from "../../mql/query-context.ts";
 import { documentFrom, subdocumentOf } from "./document-fields.ts";
 
 const KEYS_MAX = 500_000;
@@ -47,6 +48,7 @@ export class DocumentConstraintChecker {
   readonly #ids = new Set<Key>();
   readonly #indexFaults = new Map<string, string>();
   #keyCount = 0;
+  readonly #context: QueryContext;
   #isLoaded = false;
   /** Why the unique indexes are no longer checked. */
   #uncheckedReason: string | undefined;
@@ -59,7 +61,7 @@ export class DocumentConstraintChecker {
     const isEnforced = !isOff && options.get("validationAction") !== "warn";
     const collation = options.get("collation");
     this.#collation = isDocument(collation) ? makeCollation(collation) : undefined;
-    const context = { now: 0, collation: this.#collation };
+    const context = (this.#context = { now: Date.now(), collation: this.#collation });
     this.#validator = isEnforced ? compileFilter(validator, context) : undefined;
     const id = { key: documentFrom({ _id: 1 }), name: "_id_", unique: true };
     const collatedId = collation === undefined ? [] : [documentFrom({ ...id, collation })];
@@ -81,7 +83,7 @@ export class DocumentConstraintChecker {
   validationError(document: Buffer): string | undefined {
     if (this.#validator?.matches(document) !== false) return undefined;
     const validator = subdocumentOf(this.#given.options, "validator");
-    const { text } = explainMismatch(validator, document, this.#collation);
+    const { text } = explainMismatch(validator, document, this.#context);
     return `Document failed validation: ${text}`;
   }
 

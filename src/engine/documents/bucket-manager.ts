@@ -278,6 +278,7 @@ export class BucketManager {
       bucket,
       fullName: `${namespace.name}.${bucket.name}`,
       skipsValidator,
+      clock: this.#deps.clock,
       onWritten: note,
       onVector: (change) => vectors.push(change),
     });

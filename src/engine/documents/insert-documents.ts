@@ -248,7 +248,7 @@ class InsertExecution {
     if (context.isAtomic) return undefined;
     const { buckets } = this.#deps;
     const bucket = this.#findBucket();
-    const validator = validatorOf(bucket, this.#request.bypassValidation);
+    const validator = validatorOf(bucket, this.#deps.clock, this.#request.bypassValidation);
     const { deadline } = this;
     const validating = validator && this.#validating(validator, buckets.localIdGenerator(bucket));
     return validating && runSyncOrInTimeSlices(validating, this.#deps, { context, deadline });

@@ -280,7 +280,7 @@ class UpdateOrDeleteExecution {
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedUpdateOrDelete => {
         const { selection, update, hasLargeValues } = this.#compile(current);
-        const validator = validatorOf(current, this.#request.bypassValidation);
+        const validator = validatorOf(current, this.#deps.clock, this.#request.bypassValidation);
         return { selection, change, update, hasLargeValues, validator };
       },
       onChanged: once && ((tx) => this.#putReceipt(tx, once)),
@@ -352,7 +352,7 @@ class UpdateOrDeleteExecution {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const compiled = this.#compile(bucket);
       const { document, isGenerated } = (compiled.inserted ??= this.#newDocument(bucket));
-      const validator = validatorOf(bucket, skipsValidator);
+      const validator = validatorOf(bucket, this.#deps.clock, skipsValidator);
       if (validator)
         this.#deps.slowValues?.getOrCompute("validator", () => validator.prepare(document));
       if (document.length >= LARGE_DOCUMENT_BYTES) this.#preparer.prepareInsert(bucket, document);

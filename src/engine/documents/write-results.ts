@@ -238,7 +238,7 @@ class OutWriter implements ResultWriter {
 
   *#validate(documents: readonly Buffer[]): Pausable<void> {
     const { parts, skipsValidator } = this.#target;
-    const validator = validatorOf(this.#find(parts.shard.tip), skipsValidator);
+    const validator = validatorOf(this.#find(parts.shard.tip), parts.clock, skipsValidator);
     if (validator === undefined) return;
     for (const document of documents)
       yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
@@ -392,11 +392,12 @@ class MergeWriter implements ResultWriter {
     old = known ? known.old : old?.subarray();
     // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.
     const replaced = this.#argument.get("whenMatched") === "fail" ? undefined : old;
+    const validator = validatorOf(bucket, this.#target.parts.clock, skipsValidator);
     const merged =
       known?.merged ??
       source.verdicts.evaluate(old ?? noMatch, () => {
         const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
-        if (result) validatorOf(bucket, skipsValidator)?.prepare(result.document, replaced);
+        if (result) validator?.prepare(result.document, replaced);
         return result;
       });
     if (merged === workBudgetExceeded) return false;

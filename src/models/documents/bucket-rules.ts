@@ -20,6 +20,7 @@ import { usableTextAndGeoIndexes } from "./search-definition.ts";
 import { createFieldsEqualPredicate } from "./search/same-fields.ts";
 import { createSearchKeyExtractor } from "./search/search-keys.ts";
 import type { SearchKeyExtractor } from "./search/search-keys.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { DocumentValidator } from "./validator.ts";
 import { VectorRowWriter } from "./vector/vector-row-writer.ts";
 
@@ -264,12 +265,14 @@ export function compiledRulesOfBucket(bucket: Bucket): CompiledBucketRules {
   return rules;
 }
 
-/** Returns the validator that a write has to pass, if any. */
+/** Returns the validator that a write at this time has to pass, if any. */
 export function validatorOf(
   bucket: Bucket | undefined,
+  clock: Pick<Clock, "now">,
   isBypassed = false,
 ): DocumentValidator | undefined {
-  return bucket === undefined || isBypassed ? undefined : compiledRulesOfBucket(bucket).validator;
+  if (bucket === undefined || isBypassed) return undefined;
+  return compiledRulesOfBucket(bucket).validator?.at(clock);
 }
 
 /** Up to this many keys are searched linearly instead of through a Set. */

@@ -18,6 +18,7 @@ import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { compiledRulesOfBucket } from "./bucket-rules.ts";
 import type { CompiledBucketRules, CompiledIndexRules } from "./bucket-rules.ts";
@@ -92,6 +93,8 @@ export interface BucketWriterOptions {
   /** The name for error messages, in the form "namespace.bucket". */
   readonly fullName: string;
   readonly skipsValidator?: boolean | undefined;
+  /** A validator needs it for $$NOW. A transaction has only the time at which it began. */
+  readonly clock?: Pick<Clock, "now">;
   /** Called for each changed document, in write order. */
   readonly onWritten?: ((written: WrittenDocument) => void) | undefined;
   /** Called for each changed vector, in write order. */
@@ -323,7 +326,8 @@ export class BucketWriter {
       });
     }
     for (const { search } of this.#rules.searches) search?.check(document, before);
-    if (this.#options.skipsValidator !== true) this.#rules.validator?.check(document, before);
+    const { skipsValidator, clock } = this.#options;
+    if (skipsValidator !== true) this.#rules.validator?.at(must(clock)).check(document, before);
   }
 
   #applyPrepared(before: Buffer | undefined, after: Buffer | undefined): DoubtfulKeys | undefined {

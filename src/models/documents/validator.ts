@@ -6,8 +6,10 @@
 import { isError } from "../../base/any-realm.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { areEqual } from "../../bson/compare.ts";
+import { readDocument } from "../../bson/read.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
@@ -18,6 +20,7 @@ import type { MismatchExplanation } from "../../mql/filter/reasons/explain-misma
 import { makeCollation } from "../../mql/make-collation.ts";
 import { topLevelValue } from "../../mql/mql-document.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Bucket } from "./bucket.ts";
 
 /** The result of validation: null if accepted, a mismatch, or an error from an expression. */
@@ -33,7 +36,11 @@ export class DocumentValidator {
   readonly #collation: Collation | undefined;
   readonly #filter: Filter;
   readonly #settings: Bucket["settings"];
-  readonly #prepared = new WeakMap<Buffer, Outcome>();
+  readonly #usesTime: boolean;
+  readonly #now: number;
+  /** It is shared with the validators that at() returns. */
+  readonly #prepared: WeakMap<Buffer, Outcome>;
+  #latest: DocumentValidator | undefined;
   #withoutSchema: DocumentValidator | undefined;
 
   static of({ settings }: Bucket): DocumentValidator | undefined {
@@ -43,14 +50,32 @@ export class DocumentValidator {
     return getOrCreate(validators, settings, () => new DocumentValidator(validator, settings));
   }
 
-  private constructor(spec: BsonDocument, settings: Bucket["settings"]) {
+  private constructor(
+    spec: BsonDocument,
+    settings: Bucket["settings"],
+    { now = 0, prepared = new WeakMap<Buffer, Outcome>() } = {},
+  ) {
+    this.#usesTime = mentionsNow(spec);
+    this.#now = now;
+    this.#prepared = prepared;
     this.#spec = spec;
     this.#collation = settings.collation && makeCollation(settings.collation);
     this.isLarge = areLargeFilters([spec]);
     // The first request on the bucket gets here, and cannot pause. It may not even be a write.
-    const context = { now: 0, collation: this.#collation, isKnownValid: this.isLarge };
+    const context = { now, collation: this.#collation, isKnownValid: this.isLarge };
     this.#filter = compileFilter(spec, context);
     this.#settings = settings;
+  }
+
+  /** Returns the validator for a write at the clock's time, because $$NOW is compiled as a constant. */
+  at(clock: Pick<Clock, "now">): DocumentValidator {
+    if (!this.#usesTime) return this;
+    const now = clock.now();
+    if (this.#latest !== undefined && this.#latest.#now === now) return this.#latest;
+    // Compiled parts are cached by the identity of their filter.
+    const spec = readDocument(encodeDocument(this.#spec));
+    const shared = { now, prepared: this.#prepared };
+    return (this.#latest = new DocumentValidator(spec, this.#settings, shared));
   }
 
   /**
@@ -63,7 +88,8 @@ export class DocumentValidator {
     if (this.#withoutSchema !== undefined) return this.#withoutSchema;
     const rest = withoutSchema(this.#spec);
     const hasSchema = !areEqual(rest, this.#spec);
-    return (this.#withoutSchema = hasSchema ? new DocumentValidator(rest, this.#settings) : this);
+    if (!hasSchema) return (this.#withoutSchema = this);
+    return (this.#withoutSchema = new DocumentValidator(rest, this.#settings, { now: this.#now }));
   }
 
   readonly matches = (document: Buffer): boolean => this.#filter.matches(document);
@@ -100,12 +126,18 @@ export class DocumentValidator {
       // invalid.
       const isModerate = validationLevel === "moderate" && before !== undefined;
       if (isModerate && !this.matches(before)) return null;
-      return explainMismatch(this.#spec, document, this.#collation);
+      return explainMismatch(this.#spec, document, { now: this.#now, collation: this.#collation });
     } catch (error) {
       if (isError(error) && mongoCodeOf(error) !== undefined) return error;
       throw error;
     }
   }
+}
+
+function mentionsNow(value: BsonValue): boolean {
+  if (typeof value === "string") return value.startsWith("$$NOW");
+  if (isDocument(value)) return [...value.values()].some(mentionsNow);
+  return Array.isArray(value) && value.some(mentionsNow);
 }
 
 function withoutSchema(spec: BsonDocument): BsonDocument {

@@ -50,9 +50,15 @@ test("explainMismatch() does not describe the earlier clauses again after a paus
   };
   const collation = { ...english, compareText };
   for (const validator of [{ $or: branches }, { $nor: [{ $nor: branches }] }]) {
-    const expected = explainMismatch(documentOf(validator), document, english);
+    const expected = explainMismatch(documentOf(validator), document, {
+      now: 0,
+      collation: english,
+    });
     const filter = documentOf(validator);
-    const steps = computeInSlices((each) => explainMismatch(filter, each, collation), document);
+    const steps = computeInSlices(
+      (each) => explainMismatch(filter, each, { now: 0, collation }),
+      document,
+    );
     let pauses = 0;
     comparisons = 0;
     let step = steps.next();

@@ -8,7 +8,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import { formatValueForError } from "../../format-value-for-error.ts";
 import { compileExplainableClause } from "./clause-reasons.ts";
 import type { ExplainableClause } from "./clause-reasons.ts";
-import type { Collation } from "../../collation.ts";
+import type { QueryContext } from "../../query-context.ts";
 
 export interface MismatchExplanation {
   /** The structured explanation, in the format of MongoDB's `errInfo.details`. */
@@ -22,14 +22,13 @@ const REASON_BYTES_MAX = 1024 * 1024;
 
 const clauses = new WeakMap<BsonDocument, ExplainableClause>();
 
-/** The caller must already know that the document does not match. A filter keeps its collation. */
+/** The caller must already know that the document does not match. A filter keeps its context. */
 export function explainMismatch(
   filter: BsonDocument,
   document: Buffer,
-  collation?: Collation,
+  { now, collation }: Pick<QueryContext, "now" | "collation"> = { now: 0 },
 ): MismatchExplanation {
-  // Validators have no time or variables.
-  const context = { now: 0, collation, isKnownValid: true };
+  const context = { now, collation, isKnownValid: true };
   const clause = clauses.get(filter) ?? compileExplainableClause(filter, context);
   clauses.set(filter, clause);
   const details = clause.reason(document, false);

@@ -5,7 +5,7 @@ import { encodeDocument } from "../../../bson/write.ts";
 import { compileBucketProjection } from "./bucket-projection.ts";
 
 function projected(spec: string, filter: string, document: string): string {
-  const query = { filter: parseExtendedDocument(filter, { isQuery: true }) };
+  const query = { now: 0, filter: parseExtendedDocument(filter, { isQuery: true }) };
   const projection = compileBucketProjection(parseExtendedDocument(spec), query);
   return printExtendedJson(projection.whole(encodeDocument(parseExtendedDocument(document))));
 }

@@ -29,6 +29,8 @@ export interface ProjectionQueryContext {
   /** The query's filter, in MongoDB's format. */
   readonly filter: BsonDocument;
   readonly collation?: Collation | undefined;
+  /** The value of $$NOW. */
+  readonly now: number;
 }
 
 const nothing: BucketProjection = {
@@ -39,14 +41,14 @@ const nothing: BucketProjection = {
 
 export function compileBucketProjection(
   spec: BsonDocument | undefined,
-  { filter, collation }: ProjectionQueryContext,
+  { filter, collation, now }: ProjectionQueryContext,
 ): BucketProjection {
   if (spec === undefined || spec.size === 0) return nothing;
   for (const value of spec.values()) checkSlice(value);
   const positional = [...spec.keys()].filter((path) => /(?:^|\.)\$(?:\.|$)/.test(path));
   const [path] = positional;
   if (path === undefined) {
-    const all = compileProjection(spec, { now: 0 });
+    const all = compileProjection(spec, { now });
     return { spec, apply: undefined, whole: (document) => all?.apply(document) ?? document };
   }
   checkPositional(spec, positional);
@@ -55,7 +57,7 @@ export function compileBucketProjection(
   const fields = Array.from(spec, ([name, value]): [string, BsonValue] => {
     return name === path ? [array, value] : [name, value];
   });
-  const projection = compileProjection(new Map(fields), { now: 0 });
+  const projection = compileProjection(new Map(fields), { now });
   const only = (value: BsonValue): BsonValue => {
     if (!isArray(value)) return value;
     const at = findElement === undefined ? 0 : findElement(value);

@@ -137,7 +137,8 @@ export function handleFindAndModify(
   const parsedFilter = parseQueryArgument(argumentAt(args, 1));
   const { filter } = parsedFilter;
   const collation = effectiveCollation(bucket, options);
-  const projection = compileBucketProjection(options.projection, { filter, collation });
+  const now = client.server.clock.now();
+  const projection = compileBucketProjection(options.projection, { filter, collation, now });
   const modified = runTranslatingBucketErrors(bucket.name, () => {
     const request = {
       ...buildFindRequest(client, { bucket, asked: parsedFilter, options }),

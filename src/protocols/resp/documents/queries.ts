@@ -108,6 +108,7 @@ export function handleQueryDocuments(
   const projection = compileBucketProjection(options.projection, {
     filter: parsedFilter.filter,
     collation,
+    now: client.server.clock.now(),
   });
   const { sortBy, resultSort, limit, total } = options;
   const sorted = sortBy && resultSort && createBatchSorter(resultSort, collation);

@@ -129,6 +129,7 @@ export function handleVectorSearch(
   const { filter, projection: spec, collation, candidates } = options;
   const projection = compileBucketProjection(spec, {
     filter: filter ?? new Map(),
+    now: client.server.clock.now(),
     collation: effectiveCollation(bucket, { ...(collation && { collation }) }),
   });
   const request = {
