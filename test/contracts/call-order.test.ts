@@ -203,6 +203,18 @@ test("cursors, consumers and synchronous transactions wait for a sliced write", 
   await Promise.all([changes.return?.(), worker.close()]);
 });
 
+test("transactions that wait for a sliced write start one by one, in order", async (t) => {
+  const { db } = await start(t, "open()");
+  await db.keys.set("k", "");
+  const append = (text: string) =>
+    db.transact(async (tx) => tx.keys().set("k", `${String(await tx.keys().get("k"))}${text}`), {
+      tries: 1,
+    });
+  const written = db.keys.sets.add("s", ...numbers);
+  await Promise.all([append("a"), append("b"), append("c"), written.then(() => append("d"))]);
+  assert.equal(String(await db.keys.get("k")), "abcd");
+});
+
 test("a large write inside a transaction function fails it, and delays no later call", async (t) => {
   const { db } = await start(t, "open()");
   const { keys } = db;

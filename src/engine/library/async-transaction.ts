@@ -102,7 +102,7 @@ export function createAsyncTransactionForms(
     return must(slotsByRoute.get(route));
   };
   const limited = <T>(options: ScopedTransactOptions, run: () => Promise<T>): Promise<T> => {
-    return slots.refuseNested() ?? track(() => slotsFor(options).use(run));
+    return slots.refuseNested() ?? track(() => slotsFor(options).use(run, options.hasWaited));
   };
   return {
     async: (operation, options = {}) => {

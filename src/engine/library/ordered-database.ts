@@ -30,6 +30,7 @@ import type {
   SyncTransactionWithoutJobs,
 } from "./database-api.ts";
 import type { LibraryCallGate } from "./library-call-gate.ts";
+import type { ScopedTransactOptions } from "./run-transaction.ts";
 import type { EventCall } from "../events/timely-changes.ts";
 
 /** A database whose long calls pause only if they are given a gate to hold. */
@@ -163,6 +164,11 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
   });
   const close = (options?: CloseOptions, waitingCalls?: Promise<unknown>): Promise<void> =>
     gate.pass(() => db.close(options, waitingCalls));
+  const beginInTurn = <T>(
+    options: ScopedTransactOptions | undefined,
+    begin: (options: ScopedTransactOptions) => Promise<T>,
+  ): Promise<T> =>
+    gate.isOpen ? begin(options ?? {}) : gate.pass(() => begin({ ...options, hasWaited: true }));
   return {
     clock: db.clock,
     get commandItemsMax() {
@@ -193,8 +199,10 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
     series: (name) => orderedSeries({ gate, api: db.series(name) }),
     transact: (operation) =>
       gate.paced(gate.pass(() => gate.notingDelay(() => db.transact(operation, gate)))),
-    transactAsync: (operation, options) => gate.pass(() => db.transactAsync(operation, options)),
-    transactAtomic: (bind, options) => gate.pass(() => db.transactAtomic(bind, options)),
+    transactAsync: (operation, options) =>
+      beginInTurn(options, (scoped) => db.transactAsync(operation, scoped)),
+    transactAtomic: (bind, options) =>
+      beginInTurn(options, (scoped) => db.transactAtomic(bind, scoped)),
     compact: (options) => gate.pass(() => db.compact(options)),
     nextSlice: () => db.nextSlice(),
     close,

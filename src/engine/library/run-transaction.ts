@@ -59,6 +59,8 @@ export interface TransactOptions {
 export interface ScopedTransactOptions extends TransactOptions {
   /** The namespace on whose object the transaction was started. */
   readonly namespace?: string | undefined;
+  /** Whether the call has waited behind a long write, and so starts together with other calls. */
+  readonly hasWaited?: boolean;
 }
 
 /** Options of transact() with a Redis client. */

@@ -47,10 +47,13 @@ export class TransactionLimiter {
   readonly #waiting = new Fifo<() => void>();
   readonly #separate: (() => Promise<void>) | undefined;
   #lastStart = Promise.resolve();
+  /** The transactions that wait for #lastStart. New ones must not overtake them. */
+  #starting = 0;
 
   /**
-   * One fsync ends many transactions. Their successors would run in lockstep and conflict, unless
-   * each awaits `separate` after the previous one has started.
+   * One fsync ends many transactions, and the end of a long write releases many. Those that have
+   * waited would run in lockstep and conflict, unless each awaits `separate` after the previous one
+   * has started.
    */
   constructor(count: number, separate?: () => Promise<void>) {
     this.#separate = separate;
@@ -58,17 +61,29 @@ export class TransactionLimiter {
   }
 
   /** Calls `run` once the number of running transactions is below the limit. */
-  async use<Result>(run: () => Promise<Result>): Promise<Result> {
-    if (this.#free > 0) this.#free--;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  async use<Result>(run: () => Promise<Result>, hasWaited = false): Promise<Result> {
+    if (this.#free === 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else {
+      this.#free--;
+      if (hasWaited || this.#starting > 0)
+        await new Promise<void>((resolve) => this.#startSeparately(resolve));
+    }
     try {
       return await run();
     } finally {
       const next = this.#waiting.shift();
       if (next === undefined) this.#free++;
-      else if (this.#separate === undefined) next();
-      else this.#lastStart = this.#lastStart.then(this.#separate).then(next);
+      else this.#startSeparately(next);
     }
+  }
+
+  #startSeparately(start: () => void): void {
+    if (this.#separate === undefined) return start();
+    this.#starting++;
+    this.#lastStart = this.#lastStart.then(this.#separate).then(() => {
+      this.#starting--;
+      start();
+    });
   }
 
   /** Calls a transaction function, and fails if it attempted a nested transaction. */
