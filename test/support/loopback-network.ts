@@ -11,6 +11,7 @@ import { ackHandler } from "../../src/protocols/grpc/services/ack.ts";
 import { encodeDelivery } from "../../src/protocols/grpc/messages/encode-delivery.ts";
 import { LongLivedCallRegistry } from "../../src/protocols/grpc/services/long-lived-call-registry.ts";
 import { messageCodecByName } from "../../src/protocols/grpc/messages/proto-file.ts";
+import { StreamPacer } from "../../src/protocols/grpc/services/stream-pacer.ts";
 import { subscribeHandler } from "../../src/protocols/grpc/services/subscribe.ts";
 
 type Message = Parameters<typeof encodeDelivery>[0] | Buffer;
@@ -87,8 +88,8 @@ class Call {
       return;
     }
     const server = this.#server();
-    if (this.#name === "Ack") ackHandler(events, live)(server as never);
-    else subscribeHandler(events, live)(server as never);
+    if (this.#name === "Ack") ackHandler(events, live, new StreamPacer())(server as never);
+    else subscribeHandler(events, live, new StreamPacer())(server as never);
   }
 
   /** Reports a dropped connection to both ends. */

@@ -27,6 +27,7 @@ import { ConnectionGates } from "./services/connection-gates.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
 import { isRelayedToMetaShard } from "./messages/direct-calls.ts";
 import { fieldCountLimitInterceptor, withRequestFieldCountLimit } from "./messages/field-limit.ts";
+import { StreamPacer } from "./services/stream-pacer.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
 import { withSerializedReplies } from "./messages/data-replies.ts";
 import { withLargeRequestsEncoded } from "./messages/large-requests.ts";
@@ -202,7 +203,8 @@ function addServices(
     const definition = isEvents ? eventServiceDefinition() : serviceDefinition(name);
     serve(definition, dispatchByNamespace(engine, make));
   };
-  add("EventService", (each) => eventServiceHandlers(each, live));
+  const pacer = new StreamPacer(clock);
+  add("EventService", (each) => eventServiceHandlers(each, live, pacer));
   add("ConsumerGroupService", ({ events }) => consumerGroupServiceHandlers(events, clock));
   add("PartitionService", (each) => partitionServiceHandlers(each, clock));
   add("TopicService", ({ events }) => topicServiceHandlers(events, clock));

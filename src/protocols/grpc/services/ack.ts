@@ -20,6 +20,7 @@ import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { respondInOrder } from "./ordered-responses.ts";
 import { readAckRequest } from "../messages/read-request.ts";
 import type { ParsedAckRequest } from "../messages/read-request.ts";
+import type { StreamPacer } from "./stream-pacer.ts";
 
 type AckEvents = Pick<EncodedEventsApi, "settleEncoded" | "extendEncoded">;
 
@@ -32,11 +33,13 @@ const inFlight = { requestsMax: 4096, bytesMax: 1024 * 1024 };
 export function ackHandler(
   events: AckEvents,
   live: LongLivedCallRegistry,
+  pacer: StreamPacer,
 ): (call: ServerDuplexStream<Buffer, Buffer>) => void {
   return (call) =>
     respondInOrder(call, {
       ...inFlight,
       live,
+      pacer,
       serve: (request) => settle(events, request),
       messages: (answers) => answers,
     });

@@ -37,6 +37,7 @@ import type { RpcMethod } from "../messages/proto-file.ts";
 import { publishBatchHandler, publishEachHandler, publishHandler } from "./publish.ts";
 import { publishStreamHandler } from "./publish-stream.ts";
 import { replayHandler } from "./replay.ts";
+import type { StreamPacer } from "./stream-pacer.ts";
 import { subscribeHandler } from "./subscribe.ts";
 import { unaryHandler } from "./unary.ts";
 
@@ -70,6 +71,7 @@ function bytesAsIs(message: object): Buffer {
 export function eventServiceHandlers(
   engine: GrpcEngine,
   live: LongLivedCallRegistry,
+  pacer: StreamPacer,
 ): UntypedServiceImplementation {
   const { events, encoded } = engine;
   return {
@@ -77,8 +79,8 @@ export function eventServiceHandlers(
     PublishBatch: publishBatchHandler(encoded),
     PublishEach: publishEachHandler(encoded),
     PublishStream: publishStreamHandler(encoded, live),
-    Subscribe: subscribeHandler(encoded, live),
-    Ack: ackHandler(encoded, live),
+    Subscribe: subscribeHandler(encoded, live, pacer),
+    Ack: ackHandler(encoded, live, pacer),
     Replay: replayHandler(encoded, live),
     ...pendingHandlers(events),
     ...deadLetterHandlers(events),

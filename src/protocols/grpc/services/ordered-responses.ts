@@ -15,12 +15,16 @@ import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { bindToCurrentTrace } from "../../../ports/tracing.ts";
 import { failCall } from "./long-lived-call-registry.ts";
 import type { CallFailure, LongLivedCallRegistry } from "./long-lived-call-registry.ts";
+import { StreamPacer } from "./stream-pacer.ts";
+import type { PacedStream } from "./stream-pacer.ts";
 
 /** Requests are stored together, so a burst of thousands would delay due events. */
 const REQUESTS_PER_TURN_MAX = 512;
 
 export interface OrderedResponseOptions {
   readonly live: LongLivedCallRegistry;
+  /** It is set if the stream shares the time of a turn with others. */
+  readonly pacer?: StreamPacer;
   /** Reading pauses when this many requests, or `bytesMax` bytes of requests, are in flight. */
   readonly requestsMax: number;
   readonly bytesMax: number;
@@ -57,6 +61,14 @@ export function respondInOrder(
 class OrderedResponseWriter {
   readonly #call: ServerDuplexStream<Buffer, Buffer>;
   readonly #options: OrderedResponseOptions;
+  readonly #pacer: StreamPacer;
+  readonly #paced: PacedStream = {
+    requestsMax: REQUESTS_PER_TURN_MAX,
+    resume: () => {
+      this.#isTurnOver = false;
+      this.#resume();
+    },
+  };
   /** The head of the linked list of requests whose responses have not been written. */
   #oldest: Slot | undefined;
   #newest: Slot | undefined;
@@ -66,7 +78,7 @@ class OrderedResponseWriter {
   #requests = 0;
   #bytes = 0;
   #isFull = false;
-  #requestsInTurn = 0;
+  #isTurnOver = false;
   #ending = false;
   #failure: CallFailure | undefined;
   #willWrite = false;
@@ -74,6 +86,7 @@ class OrderedResponseWriter {
   constructor(call: ServerDuplexStream<Buffer, Buffer>, options: OrderedResponseOptions) {
     this.#call = call;
     this.#options = options;
+    this.#pacer = options.pacer ?? new StreamPacer();
   }
 
   serve(request: Buffer): void {
@@ -85,7 +98,7 @@ class OrderedResponseWriter {
     this.#bytes += slot.bytes;
     const { requestsMax, bytesMax } = this.#options;
     this.#isFull ||= this.#requests >= requestsMax || this.#bytes >= bytesMax;
-    if (this.#requestsInTurn++ === 0) runOnNextLoopTick(this.#beginTurn);
+    if (!this.#pacer.count(this.#paced)) this.#isTurnOver = true;
     if (!this.#mayRead) this.#call.pause();
     void this.#options.serve(request).then((answer) => this.#answered(slot, answer));
   }
@@ -98,13 +111,8 @@ class OrderedResponseWriter {
   }
 
   get #mayRead(): boolean {
-    return !this.#isFull && this.#requestsInTurn < REQUESTS_PER_TURN_MAX;
+    return !this.#isFull && !this.#isTurnOver;
   }
-
-  readonly #beginTurn = (): void => {
-    this.#requestsInTurn = 0;
-    this.#resume();
-  };
 
   #resume(): void {
     if (this.#mayRead && this.#call.isPaused()) this.#call.resume();

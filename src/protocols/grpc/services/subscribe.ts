@@ -19,13 +19,13 @@ import type {
   EncodedEventSubscription,
 } from "../../../engine/events/encoded-events.ts";
 import type { StartPosition } from "../../../engine/events/events-api.ts";
-import { runOnNextLoopTick } from "../../../ports/machine-time.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
 import { encodeDelivery, encodeResumeId } from "../messages/encode-delivery.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { failCall } from "./long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import type { SubscribeRequest } from "../messages/messages.ts";
+import { StreamPacer } from "./stream-pacer.ts";
 
 /** The response header with a UTF-8 warning for the client to log. */
 export const warningHeader = "cronos-warning-bin";
@@ -48,25 +48,21 @@ type SubscribeCall = ServerDuplexStream<SubscribeRequest, Buffer>;
 export function subscribeHandler(
   events: Pick<EncodedEventsApi, "subscribeEncoded">,
   live: LongLivedCallRegistry,
+  pacer: StreamPacer,
 ): (call: SubscribeCall) => void {
   return (call) => {
     const subscriber = new CallSubscriber(call, live);
     call.on("data", (request: SubscribeRequest) => subscriber.requested(events, request));
     call.once("end", () => subscriber.requestsEnded());
-    limitRequestsPerTurn(call);
+    limitRequestsPerTurn(call, pacer);
   };
 }
 
 /** Pauses the stream for the rest of a turn of the event loop in which it has had many requests. */
-export function limitRequestsPerTurn(requests: Readable): void {
-  let count = 0;
-  const beginTurn = (): void => {
-    if (count >= REQUESTS_PER_TURN_MAX) requests.resume();
-    count = 0;
-  };
+export function limitRequestsPerTurn(requests: Readable, pacer = new StreamPacer()): void {
+  const paced = { requestsMax: REQUESTS_PER_TURN_MAX, resume: () => void requests.resume() };
   requests.on("data", () => {
-    if (count++ === 0) runOnNextLoopTick(beginTurn);
-    if (count === REQUESTS_PER_TURN_MAX) requests.pause();
+    if (!pacer.count(paced)) requests.pause();
   });
 }
 
