@@ -22,6 +22,7 @@ import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { RetentionRunner } from "./retention/retention-runner.ts";
 import { rateLimitWindowsPrefix } from "./topics/rows.ts";
 import type { DeliveryOutcomeWriter } from "./deliveries/delivery-outcome-writer.ts";
+import type { Partition } from "./topics/partition.ts";
 import { restorePartitionCounters } from "./topics/partition-checkpoint.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicRow } from "./topics/topic.ts";
@@ -57,6 +58,7 @@ export class TopicLifecycle {
   /** Called when a topic was created or loaded, and whenever Partition.onChanged is. */
   onChanged: (topicId: number) => void = () => {};
   readonly #parts: TopicLifecycleDependencies;
+  readonly #fire = (partition: Partition): void => this.#parts.firing.fire(partition);
 
   constructor(parts: TopicLifecycleDependencies) {
     this.#parts = parts;
@@ -184,7 +186,7 @@ export class TopicLifecycle {
     // The dead letters of a topic that has moved here expire even if nothing else happens in it.
     if (topic.settings.deadLetterRetentionMs) this.#parts.retention.touch(topic.id);
     for (const partition of topic.partitions) {
-      partition.onWake = () => this.#parts.firing.fire(partition);
+      partition.onWake = this.#fire;
       partition.onChanged = onChanged;
     }
     onChanged();

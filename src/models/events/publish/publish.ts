@@ -98,6 +98,9 @@ export class PublishOutcome {
   }
 }
 
+/** V8 creates typed arrays of up to 64 bytes much faster, and a list may have a partition for each event. */
+const BATCH_EVENTS_MIN = 8;
+
 /** The events of a list that go to one partition, in order, as indexes into the list. */
 class PartitionBatch implements EventBlockInput {
   partition!: Partition;
@@ -112,9 +115,9 @@ class PartitionBatch implements EventBlockInput {
   /** The earliest due time of the events that are not due yet. */
   dueMin = Number.POSITIVE_INFINITY;
   #list!: EventList;
-  #items = new Int32Array(128);
-  #dues = new Float64Array(128);
-  #isDue = new Uint8Array(128);
+  #items = new Int32Array(BATCH_EVENTS_MIN);
+  #dues = new Float64Array(BATCH_EVENTS_MIN);
+  #isDue = new Uint8Array(BATCH_EVENTS_MIN);
 
   begin(partition: Partition, list: EventList, createdAt: number): void {
     this.partition = partition;

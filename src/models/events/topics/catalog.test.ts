@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import { BufferedWriteIndex } from "../../../shard/write-index.ts";
 import { TopicCatalog, checkTopicName } from "./catalog.ts";
 import { partitionBlocksPrefix, groupRowKey, scheduleKey } from "./rows.ts";
 import type { TopicSettings } from "./topic.ts";
@@ -134,4 +137,15 @@ test("checkTopicName() takes 1 to 255 characters", () => {
   for (const name of ["", "a".repeat(256)]) {
     assert.throws(() => checkTopicName(name), hasCode("INVALID_ARGUMENT"));
   }
+});
+
+test("creating many topics in one operation does not index its writes", async (t) => {
+  const { shard, model } = await EventsShard.open({});
+  const indexed = t.mock.method(BufferedWriteIndex.prototype, "set");
+  const create = (tx: Transaction) =>
+    Array.from({ length: 100 }, (_, n) => model.catalog.ensure(tx, `${n}`).id);
+  const ids = shard.run(create);
+  assert.deepEqual([indexed.mock.callCount(), new Set(ids).size], [0, 100]);
+  assert.equal(model.catalog.lastTopicId(shard.tip), ids.at(-1));
+  await shard.close();
 });

@@ -384,20 +384,19 @@ export class TopicCatalog {
       throw new CronosError("TOO_LARGE", `Database must have at most ${TOPICS_MAX} topics`);
     }
     const counters = readCounters(tx);
-    tx.put(
-      catalogCountersKey,
-      encodeJsonRowValue({ ...counters, nextTopicId: counters.nextTopicId + 1 }),
-    );
-    const topic = new Topic(ref, { ...settings, id: counters.nextTopicId, createdAt: tx.now });
+    const topic = new Topic(ref, { id: counters.nextTopicId, createdAt: tx.now, ...settings });
     topic.awaited = awaited;
     topic.isKeyless = settings.partitions > 1;
+    this.#put(tx, topic);
+    // The next creation reads the last write without making the operation index all of its writes.
+    counters.nextTopicId++;
+    tx.put(catalogCountersKey, encodeJsonRowValue(counters));
     this.#remember(topic);
     tx.onUndone(
       () => this.#forget(topic),
       () => this.#remember(topic),
     );
     tx.onApplied(() => this.#onCreated(topic));
-    this.#put(tx, topic);
     return topic;
   }
 

@@ -23,24 +23,24 @@ export interface TopicInfoForPartition {
   readonly delayedChanges?: DelayedChanges | undefined;
 }
 
+const doNothing = (): void => {};
+
+/**
+ * One operation can create tens of thousands of partitions, of which it uses few. So their keys and
+ * their set of groups are created on first use.
+ */
 export class Partition implements AlarmTarget {
   /** Called when `nextDue` has come. */
-  onWake: (partition: Partition) => void = () => {};
+  onWake: (partition: Partition) => void = doNothing;
   /**
    * Called when events were added, fired or finished, or a group's position has changed. Background
    * work visits a topic only after this call or at a due time. A call without a change is harmless.
    */
-  onChanged: () => void = () => {};
+  onChanged: () => void = doNothing;
   readonly topic: TopicInfoForPartition;
   readonly number: number;
   /** The priority of all events in the partition. Higher priorities are delivered first. */
   readonly priority: number;
-  readonly blocksPrefix: Key;
-  readonly blocksEnd: Key;
-  readonly duesPrefix: Key;
-  readonly duesEnd: Key;
-  readonly firedPrefix: Key;
-  readonly firedEnd: Key;
   /** The offset of the next event, which equals the number of events ever published. */
   nextOffset = 0;
   /** The value of `nextOffset` without the events that the running operation has published. */
@@ -61,21 +61,49 @@ export class Partition implements AlarmTarget {
   rewrites = 0;
   /** A lower bound of the due times of the pending events, or Infinity if there are none. */
   nextDue = Number.POSITIVE_INFINITY;
-  /** The state of each consumer group in this partition. */
-  readonly positions = new Set<GroupPartitionState>();
   /** The counts of pending events by due time. They are built when they are first requested. */
   dueTally: IncrementalRowAggregator<DueSpan, DueTimeHistogram> | undefined;
+  #positions: Set<GroupPartitionState> | undefined;
+  #blocksPrefix: Key | undefined;
+  #blocksEnd: Key | undefined;
+  #duesPrefix: Key | undefined;
+  #duesEnd: Key | undefined;
+  #firedPrefix: Key | undefined;
+  #firedEnd: Key | undefined;
 
   constructor(topic: TopicInfoForPartition, number: number, priority = 0) {
     this.topic = topic;
     this.number = number;
     this.priority = priority;
-    this.blocksPrefix = partitionBlocksPrefix(topic.id, number);
-    this.blocksEnd = prefixUpperBound(this.blocksPrefix);
-    this.duesPrefix = dueIndexPrefix(topic.id, number);
-    this.duesEnd = prefixUpperBound(this.duesPrefix);
-    this.firedPrefix = firedEventLogPrefix(topic.id, number);
-    this.firedEnd = prefixUpperBound(this.firedPrefix);
+  }
+
+  /** The state of each consumer group in this partition. */
+  get positions(): Set<GroupPartitionState> {
+    return (this.#positions ??= new Set());
+  }
+
+  get blocksPrefix(): Key {
+    return (this.#blocksPrefix ??= partitionBlocksPrefix(this.topic.id, this.number));
+  }
+
+  get blocksEnd(): Key {
+    return (this.#blocksEnd ??= prefixUpperBound(this.blocksPrefix));
+  }
+
+  get duesPrefix(): Key {
+    return (this.#duesPrefix ??= dueIndexPrefix(this.topic.id, this.number));
+  }
+
+  get duesEnd(): Key {
+    return (this.#duesEnd ??= prefixUpperBound(this.duesPrefix));
+  }
+
+  get firedPrefix(): Key {
+    return (this.#firedPrefix ??= firedEventLogPrefix(this.topic.id, this.number));
+  }
+
+  get firedEnd(): Key {
+    return (this.#firedEnd ??= prefixUpperBound(this.firedPrefix));
   }
 
   wake(): void {

@@ -282,8 +282,8 @@ export class Topic {
   #addPartitions(priority: number): void {
     if (this.away !== undefined) return;
     const first = this.#numbered.length;
-    const all = Array.from({ length: this.settings.partitions }, (_, k) => first + k);
-    for (const number of this.held ?? all) {
+    for (let k = 0; k < (this.held?.length ?? this.settings.partitions); k++) {
+      const number = this.held?.[k] ?? first + k;
       this.#partitions.push((this.#numbered[number] = new Partition(this, number, priority)));
     }
   }
