@@ -62,3 +62,14 @@ test("indexDeadLetters() indexes the dead letters that an earlier version stored
   model.rebuild(shard.tip);
   assert.deepEqual([entries().length, group.isIndexed], [1200, true]);
 });
+
+test("deleteDeadLetter() reads no row if the index is complete and is not being counted", async (t) => {
+  const { shard, group, entries } = await withGroup();
+  await shard.execute((tx) => putDeadLetter(tx, group, letter(0, 30)));
+  await shard.execute((tx) => {
+    const get = t.mock.method(tx, "get");
+    deleteDeadLetter(tx, group, letter(0, 30));
+    assert.equal(get.mock.callCount(), 0);
+  });
+  assert.deepEqual(entries(), []);
+});

@@ -66,6 +66,8 @@ export function putDeadLetterIndexEntry(
 
 function deleteEntry(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
   const key = entryKey(group, letter);
+  // A read after many writes makes the operation index them, which slows down a large redrive.
+  if (group.isIndexed && group.deadTally === undefined) return tx.delete(key);
   const value = tx.get(key);
   if (value === undefined) return;
   group.deadTally?.changed(tx, { key, item: decodeDeadLetterIndexEntry([key, value]) }, -1);
