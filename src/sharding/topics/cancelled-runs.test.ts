@@ -6,6 +6,7 @@ import { CrashableDatabase } from "../../../test/support/crashable-database.ts";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { ChangePreparer } from "../../models/events/changes/prepared-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { EventResultStore } from "../../models/events/results/event-results.ts";
@@ -29,6 +30,7 @@ interface Database {
   events(): Pick<TopicShards["events"], Call | RunCall>;
   model(): EventsModel;
   tip(): ReadView;
+  written(): number;
   done<T>(work: Promise<T>): Promise<T>;
   cancel(): Promise<unknown>;
   retryInTransaction(): Promise<unknown>;
@@ -49,6 +51,7 @@ async function openAlone(t: TestContext): Promise<Database & { lives: CrashableD
     events: () => lives.db.events,
     model: () => lives.db.shardParts.topics.model,
     tip: () => lives.db.shardParts.shard.tip,
+    written: () => lives.db.shardParts.shard.written,
     done,
     cancel: () => done(lives.db.transactAsync((tx) => tx.events.cancel(selector))),
     retryInTransaction: () => done(lives.db.transactAsync((tx) => tx.events.changeRun(retry))),
@@ -70,6 +73,7 @@ async function openOnShard(t: TestContext, shard: number): Promise<Database> {
     events: () => world.events,
     model: () => world.model(shard),
     tip: () => world.all.engine(shard).shardParts.shard.tip,
+    written: () => world.all.engine(shard).shardParts.shard.written,
     done: (work) => world.done(work),
     cancel: () => world.done(world.transact((events) => events.cancel(selector))),
     retryInTransaction: () => world.done(world.transact((events) => events.changeRun(retry))),
@@ -291,4 +295,25 @@ test("the messages of a cancel delay only the runs that they concern", async (t)
   sending.mock.restore();
   await db.done(db.model().results.outbox.flush());
   assert.equal(await statesOf(db, children, "c", "later"), "cancelled running");
+});
+
+test("a shard passes on the slots of many cancelled runs in small operations", async (t) => {
+  const db = await openOnShard(t, 1);
+  const ids = Array.from({ length: 120 }, (_, n) => n);
+  for (const prefix of ["r", "next"]) {
+    const start = (n: number) => db.events().startRun({ ...keyed, id: prefix + n, key: `${n}` });
+    await db.done(Promise.all(ids.map(start)));
+  }
+  const { runs } = db.model();
+  const receive = runs.receive.bind(runs);
+  const byOperation = new Map<number, Set<string>>();
+  t.mock.method(runs, "receive", (...[tx, message]: Parameters<typeof receive>) => {
+    getOrCreate(byOperation, db.written(), () => new Set()).add(message.id);
+    return receive(tx, message);
+  });
+  await db.cancel();
+  await db.rest();
+  assert.equal(Math.max(...Array.from(byOperation.values(), ({ size }) => size)), 25);
+  const states = await statesOf(db, topic, ...ids.map((n) => `next${n}`));
+  assert.deepEqual(new Set(states.split(" ")), new Set(["running"]));
 });

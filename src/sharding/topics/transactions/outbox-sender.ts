@@ -36,6 +36,8 @@ const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
 const RUN_MESSAGE_COST = 4;
 /** Rounds of the backlog are shorter, because a new message waits for the current one. */
 const BACKLOG_MESSAGE_COST = 10;
+/** Passing on a key's slot rewrites the block of the next run's event, and all its rows. */
+const FREE_SLOT_COST = 40;
 /**
  * The longest time that catchUp() delays a read while queued messages between shards are delivered.
  */
@@ -188,9 +190,7 @@ export class OutboxSender {
       if (!isOrphan && message.kind === "run") this.#notifyMovedParent(changes, message);
       tx.checkRow(key);
       tx.delete(key);
-      if (isBacklogKey(key)) count += BACKLOG_MESSAGE_COST;
-      else if (message.kind === "run") count += RUN_MESSAGE_COST;
-      else count += message.kind === "cancelled" ? message.indexes.length : 1;
+      count += costOf(message, isBacklogKey(key));
       if ((bytes += value.length) >= ROUND.bytes || count >= ROUND.messages) break;
     }
   }
@@ -210,4 +210,11 @@ export class OutboxSender {
     if (topic?.isWhole === true) changes.mention(change);
     else changes.add(change);
   }
+}
+
+/** Returns what the message counts as toward the size of a round. */
+function costOf(message: OutboxMessage, isInBacklog: boolean): number {
+  if (message.kind !== "run") return message.kind === "cancelled" ? message.indexes.length : 1;
+  if (message.action.kind === "freeSlot") return FREE_SLOT_COST;
+  return isInBacklog ? BACKLOG_MESSAGE_COST : RUN_MESSAGE_COST;
 }
