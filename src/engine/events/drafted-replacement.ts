@@ -1,4 +1,5 @@
 /** Drafts the cancel of the events that a large PublishGroup replaces. See docs/design/scheduler.md. */
+import { wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -51,13 +52,15 @@ export class DraftedReplacement {
   }
 
   /** Returns undefined, and changes nothing, if there is no valid draft. */
-  apply(tx: Transaction, mayOmitRows = false): CancelledByDraft | undefined {
+  *apply(tx: Transaction, mayOmitRows = false): Steps<CancelledByDraft | undefined> {
     const cancel = this.#cancel;
     if (cancel === undefined) return undefined;
     const { predecessors } = cancel;
     // A debounced publish would find the drafted events again if their rows were left out.
     const omitsRows = mayOmitRows && predecessors === undefined;
-    const count = this.#deps.model.runs.whileReplacing(() => cancel.applyPrepared(tx, omitsRows));
+    const count = yield* wrapEachStep(cancel.applyDraft(tx, omitsRows), (step) =>
+      this.#deps.model.runs.whileReplacing(step),
+    );
     return count === undefined ? undefined : (predecessors ?? "all");
   }
 

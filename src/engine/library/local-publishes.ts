@@ -141,7 +141,7 @@ export class LocalPublishes implements CommitPreparation {
     const { model } = this.#deps;
     const { namespaceId, topic, options } = group;
     model.catalog.findWhole(topicRef(namespaceId, topic));
-    const drafted = tx.atFinish === undefined ? replacement.apply(tx) : undefined;
+    const drafted = tx.atFinish === undefined ? yield* replacement.apply(tx) : undefined;
     const publishList = (expected: Predictions): void =>
       publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });
     if (chunks === undefined) {

@@ -40,7 +40,7 @@ export class SortedPublishes implements CommitPreparation {
     // These throw if the topic is elsewhere.
     if (isRouted) model.catalog.findOpen(this.#ref);
     else model.catalog.findWhole(this.#ref);
-    const drafted = this.#replacement.apply(tx);
+    const drafted = yield* this.#replacement.apply(tx);
     for (const publishes of this.#group.chunks()) {
       const expected = listPublishes(model.list, publishes, tx.now);
       publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });

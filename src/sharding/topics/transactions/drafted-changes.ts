@@ -2,6 +2,7 @@
  * Drafts the large cancels, reschedules, replacements and groups of calls among a transaction's
  * changes on one shard, before an operation runs them. See docs/design/scheduler.md.
  */
+import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { AtomicEventChange } from "../../../engine/events/atomic-event-change.ts";
 import { DraftedReplacement } from "../../../engine/events/drafted-replacement.ts";
@@ -9,9 +10,15 @@ import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommitPreparation } from "../../../shard/commit-preparation.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { tryToApply } from "../../../shard/try-to-apply.ts";
 import { GroupedTopicChanges } from "./grouped-calls.ts";
 import type { PreparedTopicChange, PreparedTopicChangeSet } from "./stored-changes.ts";
-import { eventCountOf, idsOfGroup, publishGroup } from "./grouped-publishes.ts";
+import {
+  eventCountOf,
+  idsOfGroup,
+  publishGroup,
+  publishGroupInSteps,
+} from "./grouped-publishes.ts";
 import type { GroupedPublishes } from "./grouped-publishes.ts";
 import { topicNameOfChange } from "./topic-change.ts";
 import type { TopicChange, TopicChangeResult } from "./topic-change.ts";
@@ -26,14 +33,15 @@ interface DraftableChange {
   readonly topic: TopicRef;
   /** Whether a later change may read the topic's events. */
   readonly isReadLater: boolean;
+  readonly change: PreparedTopicChange;
   isNeeded(): boolean;
   prepare(): Promise<void>;
   apply(tx: Transaction, omitsRows: boolean): TopicChangeResult | undefined;
-  applyInSteps?(tx: Transaction, omitsRows: boolean): Steps<number | undefined> | undefined;
+  applyInSteps(tx: Transaction, omitsRows: boolean): Steps<TopicChangeResult | undefined>;
   release(): void;
 }
 
-type Draftable = Omit<DraftableChange, "isReadLater">;
+type Draftable = Omit<DraftableChange, "isReadLater" | "change">;
 
 export class DraftedTopicChanges implements CommitPreparation {
   readonly mayHoldLocks = true;
@@ -62,7 +70,7 @@ export class DraftedTopicChanges implements CommitPreparation {
         lastByTopic.get(topicReadBy(change)) ?? 0,
         lastByTopic.get(undefined) ?? 0,
       );
-      this.#changes.set(at, { ...draftable, isReadLater: last > at });
+      this.#changes.set(at, { ...draftable, change, isReadLater: last > at });
     }
   }
 
@@ -86,14 +94,13 @@ export class DraftedTopicChanges implements CommitPreparation {
 
   /**
    * Must precede apply(). Applies the group of calls that begins at this position, if any. If it returns
-   * a result, it has applied a large cancel or reschedule, and apply() must not follow.
+   * a result, it has applied a large cancel, reschedule or replacement, and apply() must not follow.
    */
   *applyInSteps(tx: Transaction, at: number): Steps<TopicChangeResult | undefined> {
     yield* this.#grouped.apply(tx, at);
-    const change = this.#changes.get(at);
-    const steps = change?.applyInSteps?.(tx, mayOmitRows(tx, change));
-    const count = steps && (yield* steps);
-    return count === undefined ? undefined : { count };
+    const draftable = this.#changes.get(at);
+    if (draftable === undefined || this.#isLeftOut(draftable.change)) return undefined;
+    return yield* draftable.applyInSteps(tx, mayOmitRows(tx, draftable));
   }
 
   /** Returns undefined, and changes nothing, if the change at this position has no valid draft. */
@@ -123,8 +130,10 @@ export class DraftedTopicChanges implements CommitPreparation {
         const count = atomic.applyPrepared(tx, omitsRows);
         return count === undefined ? undefined : { count };
       },
-      applyInSteps: (tx, omitsRows) =>
-        this.#isLeftOut(change) ? undefined : atomic.applyInSteps(tx, omitsRows),
+      *applyInSteps(tx, omitsRows) {
+        const count = yield* atomic.applyInSteps(tx, omitsRows);
+        return count === undefined ? undefined : { count };
+      },
       release: () => atomic.release(),
     };
   }
@@ -138,15 +147,26 @@ export class DraftedTopicChanges implements CommitPreparation {
   #replacementOf(change: GroupedPublishes): Draftable | undefined {
     const replacement = new DraftedReplacement(this.#deps, change);
     if (!replacement.isNeededFor(eventCountOf(change))) return undefined;
+    const { model, shard } = this.#deps;
+    function* publish(tx: Transaction, omitsRows: boolean): Steps<boolean> {
+      const drafted = yield* replacement.apply(tx, omitsRows);
+      yield* publishGroupInSteps(tx, model, { ...change, drafted });
+      return true;
+    }
     return {
       topic: topicRef(change.namespaceId, change.topic),
       isNeeded: () => true,
       prepare: () => replacement.prepare(idsOfGroup(change)),
       apply: (tx, omitsRows) => {
-        const drafted = replacement.apply(tx, omitsRows);
+        const drafted = finishSteps(replacement.apply(tx, omitsRows));
         if (drafted === undefined) return undefined;
-        publishGroup(tx, this.#deps.model, { ...change, drafted });
+        publishGroup(tx, model, { ...change, drafted });
         return {};
+      },
+      *applyInSteps(tx, omitsRows) {
+        // The caller handles a group that fails, or that needs several operations.
+        const limit = { bytesMax: shard.operationBytesMax };
+        return (yield* tryToApply(tx, limit, publish(tx, omitsRows))) ? {} : undefined;
       },
       release: () => replacement.release(),
     };

@@ -4,6 +4,7 @@
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { pushToMapList } from "../../../base/maps.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { encodeEventBatch } from "../../../engine/events/batch-splitting.ts";
 import { encodePublishChunk, publishListedChunk } from "../../../engine/events/publish-chunks.ts";
@@ -84,21 +85,30 @@ export function singleChunksOf({ chunks }: GroupedPublishes): StoredChunk[] {
   });
 }
 
-/** A transaction that `isDecided` can no longer fail for a wrong prediction. */
-export function publishGroup(
+interface GroupToPublish extends GroupedPublishes {
+  readonly drafted?: CancelledByDraft | undefined;
+  /** A transaction that is decided can no longer fail for a wrong prediction. */
+  readonly isDecided?: boolean;
+}
+
+export function publishGroup(tx: Transaction, model: EventsModel, change: GroupToPublish): void {
+  tx.savepoint(() => finishSteps(publishGroupInSteps(tx, model, change)));
+}
+
+/** If it throws, the caller must undo its changes. */
+export function* publishGroupInSteps(
   tx: Transaction,
   model: EventsModel,
-  change: GroupedPublishes & { readonly drafted?: CancelledByDraft; readonly isDecided?: boolean },
-): void {
+  change: GroupToPublish,
+): Steps<void> {
   const { namespaceId, topic, options, drafted } = change;
   model.catalog.findOpen(topicRef(namespaceId, topic));
-  tx.savepoint(() => {
-    for (const chunk of change.chunks) {
-      const expected = change.isDecided === true ? [] : chunk.expected;
-      scan(chunk, model.list);
-      publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });
-    }
-  });
+  for (const chunk of change.chunks) {
+    const expected = change.isDecided === true ? [] : chunk.expected;
+    scan(chunk, model.list);
+    publishListedChunk(tx, model, { namespaceId, topic, options, expected, drafted });
+    yield;
+  }
 }
 
 function scan({ events }: StoredChunk, into: EventList): void {

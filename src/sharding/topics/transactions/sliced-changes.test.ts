@@ -5,7 +5,9 @@ import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { sliceCommits } from "../../../../test/support/sliced-commits.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { CancelRescheduleService } from "../../../models/events/changes/event-changes.ts";
+import { EventsModel } from "../../../models/events/events-model.ts";
 import { sleep } from "../../../ports/sleep.ts";
+import { PausableOperation } from "../../../shard/pausable-operation.ts";
 
 /** Shard 1 has "t" and prepares. The meta shard has "u" and decides. Each phase takes one slice. */
 async function start(t: TestContext) {
@@ -108,3 +110,45 @@ test("large changes of the same events run in steps in the prepare and in the fi
     ["t-0,t-1,u-1", 2, 4],
   );
 });
+
+for (const [place, topic, crashes] of [
+  ["the meta shard", "u", false],
+  ["a shard that prepares", "t", false],
+  ["a shard that crashes in the finish", "t", true],
+] as const) {
+  test(`a group of debounced publishes is sliced on ${place}`, async (t) => {
+    const { world, commits } = await start(t);
+    const length = 3000;
+    await world.publish(topic, length, { in: 1e7 });
+    const { publishReplacing } = EventsModel.prototype;
+    let unsliced = 0;
+    let sliced = 0;
+    t.mock.method(
+      EventsModel.prototype,
+      "publishReplacing",
+      function (this: EventsModel, ...args: Parameters<typeof publishReplacing>) {
+        if (!(args[0] instanceof PausableOperation)) unsliced++;
+        else if (++sliced === 5 && crashes)
+          void commits.afterSlice(commits.slices + 1, () => void world.all.kill(1));
+        return publishReplacing.apply(this, args);
+      },
+    );
+    await world.done(
+      world.transact(async (tx) => {
+        await tx.publish({ topic: topic === "t" ? "u" : "t", id: "new", payload: "1" });
+        for (let n = 0; n < length; n++) {
+          const event = { topic, id: `${topic}-${n}`, payload: "new", in: 3e7 };
+          await tx.publish(event, { replace: true, keepTime: true });
+        }
+      }),
+    );
+    if (crashes) await world.all.restart(1);
+    await world.rest(1000);
+    // The first step of each phase shows that it is long.
+    assert.ok(unsliced <= (crashes ? 3 : 2) && sliced >= 3, `${unsliced} chunks were not sliced`);
+    const { items } = await world.done(world.events.listPending({ topic, limit: 1000 }));
+    const latest = world.all.time.now() + 1e7;
+    assert.ok(items.every(({ payload, at }) => `${Buffer.from(payload)}` === "new" && at < latest));
+    assert.equal(await world.done(world.events.cancel({ topic, prefix: topic })), length);
+  });
+}
