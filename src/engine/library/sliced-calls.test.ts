@@ -6,6 +6,9 @@ import { CrashableDatabase } from "../../../test/support/crashable-database.ts";
 import { Inbox } from "../../../test/support/sharded-topics.ts";
 import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { must } from "../../base/assert.ts";
+import { REPUBLISHED_EVENTS_MAX } from "../../models/events/changes/fired-event-editor.ts";
+import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { Publisher } from "../../models/events/publish/publish.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
 import { leasePrefix } from "../../models/events/topics/rows.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
@@ -577,4 +580,45 @@ test("a dead letter is copied behind the large batch that its transaction has st
     }),
   );
   assert.equal((await done(db.events.get("other", "job")))?.offset, 1002);
+});
+
+test("a commit publishes many rescheduled events again in several slices, in the order of its calls", async (t) => {
+  const { lives, db, done, commits } = await start(t);
+  const ids = Array.from({ length: 2 * REPUBLISHED_EVENTS_MAX + 1 }, (_, n) => `${n}`);
+  await done(db.events.publishBatch(ids.map((id) => eventOf("t", id))));
+  const take = async (group: string, count: number) => {
+    const taken = await done(db.events.takeEncoded({ topic: "t", group, count, waitMs: 50 }).taken);
+    for (const { deliveryId } of taken) void db.events.settleEncoded(deliveryId, { ok: true });
+    await lives.advance(20);
+    return taken.flatMap(({ events }) => events.map((event) => decodeEvent(event).id));
+  };
+  // The copy of this event is in the last slice, and only one group must get it.
+  assert.deepEqual(await take("g", 1), ["0"]);
+  await done(db.events.createGroup("h", "t"));
+  const slices = new Set<number>();
+  const { publish } = Publisher.prototype;
+  t.mock.method(
+    Publisher.prototype,
+    "publish",
+    function (this: Publisher, ...args: Parameters<typeof publish>) {
+      slices.add(commits.slices);
+      return publish.apply(this, args);
+    },
+  );
+  const reversed = ids.toReversed();
+  const at = db.clock.now();
+  await done(
+    db.transactAsync(async ({ events }) => {
+      for (const id of reversed) await events.reschedule({ topic: "t", ids: [id] }, at);
+    }),
+  );
+  assert.equal(slices.size, 3);
+  for (const [group, expected] of [
+    ["g", reversed.slice(0, -1)],
+    ["h", reversed],
+  ] as const) {
+    const received: string[] = [];
+    for (let some = ["?"]; some.length > 0; received.push(...some)) some = await take(group, 1000);
+    assert.deepEqual(received, expected);
+  }
 });

@@ -9,7 +9,7 @@
  * Ids are looked up in the tip (the newest state).
  */
 import { partlyAppliedError } from "../../../base/outcome.ts";
-import { StepMeter } from "../../../base/steps.ts";
+import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -163,8 +163,13 @@ export class CancelRescheduleService {
     topic: Topic,
     { times, located }: { times: readonly TimeOfIds[]; located: LocatedIds | undefined },
   ): Steps<boolean> {
-    const allIds = times.flatMap(({ ids }) => ids);
-    compileEventSelector({ topic: topic.ref, ids: allIds });
+    const allIds: string[] = [];
+    yield* forEachInSteps(times, ({ ids }) => {
+      // It throws if an id is invalid.
+      compileEventSelector({ topic: topic.ref, ids });
+      for (const id of ids) allIds.push(id);
+      return 0;
+    });
     this.#backlog.publishNow(tx, topic, allIds);
     const views = { tip: tx, view: tx, blocks: new RecentBlocks() };
     const known = located && currentLookups(tx, topic, located);

@@ -9,7 +9,7 @@
  * A rescheduled event is published again with its new time. Groups that had already finished the
  * event skip the new copy.
  */
-import { finishSteps, StepMeter } from "../../../base/steps.ts";
+import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventBlock } from "../topics/block.ts";
@@ -31,6 +31,8 @@ import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
 
 /** What rewriting a block counts as in a StepMeter. */
 const BLOCK_BYTES = 2048;
+/** Rescheduled events are published again in steps of this many. */
+export const REPUBLISHED_EVENTS_MAX = 1000;
 
 export interface FiredEventEditorHooks {
   /** The deliveries that consumers currently hold. */
@@ -58,6 +60,12 @@ export interface KnownFiredEvent extends FiredEvent {
 
 /** Unfinished events by partition, in offset order. */
 export type KnownFiredEvents = ReadonlyMap<Partition, readonly KnownFiredEvent[]>;
+
+interface EventCopies {
+  readonly copies: (Uint8Array | ListedEvent)[];
+  /** The groups that had finished an event, and so must skip its copy at `index`. */
+  readonly finished: { group: GroupPartitionState; change: FiredEvent; index: number }[];
+}
 
 export class FiredEventEditor {
   readonly #tx: Transaction;
@@ -120,36 +128,42 @@ export class FiredEventEditor {
       const added = [...(this.#changes.get(partition)?.values() ?? [])];
       const changes =
         added.length === 0 ? known : known.concat(added).sort((a, b) => a.offset - b.offset);
-      const publishCopies = at === undefined ? undefined : this.#copy(partition, changes, () => at);
+      const publishCopies =
+        at === undefined ? undefined : yield* this.#copy(partition, changes, () => at);
       for (const change of changes) if (!this.#recordHistory(change, at)) break;
       yield* this.#cancel(partition, changes);
-      publishCopies?.();
+      if (publishCopies !== undefined) yield* publishCopies;
     }
   }
 
   /** Reschedules the added events of a partition in the order of `times`, which is keyed by offset. */
-  storeEach(partition: Partition, times: ReadonlyMap<number, number>): void {
+  *storeEach(partition: Partition, times: ReadonlyMap<number, number>): Steps<void> {
     const added = this.#changes.get(partition);
     if (added === undefined) return;
     const changes = [...times.keys()].flatMap((offset) => added.get(offset) ?? []);
     const timeOf = ({ offset }: FiredEvent): number => times.get(offset) as number;
-    const publishCopies = this.#copy(partition, changes, timeOf);
+    const publishCopies = yield* this.#copy(partition, changes, timeOf);
     for (const change of changes) if (!this.#recordHistory(change, timeOf(change))) break;
     const sorted = changes.toSorted((a, b) => a.offset - b.offset);
-    finishSteps(this.#cancel(partition, sorted));
-    publishCopies();
+    yield* this.#cancel(partition, sorted);
+    yield* publishCopies;
   }
 
-  /** Reads the events while they exist, and returns a function that publishes them again. */
-  #copy(
+  /** Reads the events while they exist, and returns the steps that publish them again. */
+  *#copy(
     partition: Partition,
     changes: readonly KnownFiredEvent[],
     timeOf: (event: FiredEvent) => number,
-  ): () => void {
+  ): Steps<Steps<void>> {
     const groups = [...partition.positions].filter((group) => !group.ephemeral);
-    const copies: (Uint8Array | ListedEvent)[] = [];
-    const finished: { group: GroupPartitionState; change: FiredEvent; index: number }[] = [];
+    let part: EventCopies = { copies: [], finished: [] };
+    const parts = [part];
     for (const change of changes) {
+      if (part.copies.length === REPUBLISHED_EVENTS_MAX) {
+        parts.push((part = { copies: [], finished: [] }));
+        yield;
+      }
+      const { copies, finished } = part;
       const original = change.copy === undefined ? this.#eventOf(change) : undefined;
       const copy =
         original === undefined ? change.copy : withScheduleTime(original, timeOf(change));
@@ -160,12 +174,17 @@ export class FiredEventEditor {
       for (const group of groups)
         if (!this.#states.isUnfinishedIn(group, change)) finished.push({ group, change, index });
     }
-    return () => {
+    return this.#publish(partition, parts);
+  }
+
+  *#publish(partition: Partition, parts: readonly EventCopies[]): Steps<void> {
+    for (const { copies, finished } of parts) {
       if (copies.length === 0) return;
+      if (parts.length > 1) yield;
       const offsets = this.#hooks.publish(this.#tx, partition, copies);
       for (const { group, change, index } of finished)
         group.leaveOut(this.#tx, change, offsets[index] as number);
-    };
+    }
   }
 
   #eventOf({ partition, offset, block }: FiredEvent): Uint8Array | undefined {

@@ -63,7 +63,7 @@ export function* rescheduleEach(
     yield;
   }
   for (const edits of pending.partitions()) yield* storePending(tx, { edits, times, now }, hooks);
-  fired.storeEach(partition, times);
+  yield* fired.storeEach(partition, times);
   for (const report of reports) {
     report();
     yield;
