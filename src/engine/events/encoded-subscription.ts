@@ -39,7 +39,9 @@ export function createEncodedSubscription(
     resume: () => consumers.resume(member),
     allow: (credits) => consumers.allow(member, credits),
     occupied: (count) => dispatcher.occupy(member, count),
-    close: (error: string = noResponseErrorMessages.gone, held?: readonly string[]) => {
+    close: async (error: string = noResponseErrorMessages.gone, held?: readonly string[]) => {
+      const frozen = dispatcher.whenQueueThaws(member.group.topic);
+      if (frozen !== undefined) await frozen;
       if (held !== undefined) dispatcher.keepOnly(member, new Set(held));
       return consumers.leave(member, { kind: "gone", error });
     },

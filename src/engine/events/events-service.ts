@@ -388,7 +388,10 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   async extendEncoded(deliveryId: string, ms?: number): Promise<number> {
     if (ms !== undefined) checkDelay("Extend ms", ms);
-    return this.#model.responses.extend(deliveryId, ms);
+    const { responses } = this.#model;
+    const frozen = responses.whenRecallable(deliveryId);
+    if (frozen !== undefined) await frozen;
+    return responses.extend(deliveryId, ms);
   }
 
   async schedule(input: ScheduleInput): Promise<Schedule> {

@@ -9,6 +9,7 @@ import { must } from "../../base/assert.ts";
 import { REPUBLISHED_EVENTS_MAX } from "../../models/events/changes/fired-event-editor.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { Publisher } from "../../models/events/publish/publish.ts";
+import { WaitingReplacementTracker } from "../../models/events/publish/waiting-replacement-tracker.ts";
 import { rowsUnder } from "../../models/events/runs/run-keys.ts";
 import { leasePrefix } from "../../models/events/topics/rows.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
@@ -580,6 +581,84 @@ test("a dead letter is copied behind the large batch that its transaction has st
     }),
   );
   assert.equal((await done(db.events.get("other", "job")))?.offset, 1002);
+});
+
+test("consumers that keep leaving do not make a commit run in one step", async (t) => {
+  const { lives, db, done, pass, commits, commit } = await start(t);
+  const consumers = [];
+  for (const id of ["x", "y", "z"]) {
+    const inbox = new Inbox();
+    const options = { topic: "t", group: id, handlers: 1 };
+    consumers.push(await done(db.events.subscribeEncoded(options, inbox)));
+  }
+  await done(db.events.publishBatch([eventOf("t", "old"), eventOf("t", "kept")]));
+  await lives.advance(20);
+  const closed: Promise<unknown>[] = [];
+  const [first, ...others] = consumers;
+  for (const [at, consumer] of others.entries())
+    void commits.afterSlice(5 + at, () => (closed.push(consumer.close("gone", [])), pass()));
+  assert.equal(await commit(async () => void first?.close("gone", [])), "ok");
+  await done(Promise.all(closed));
+  assert.deepEqual([closed.length, commits.attempts, commits.adopted], [2, 2, 1]);
+  const inbox = new Inbox();
+  await done(db.events.subscribeEncoded({ topic: "t", group: "z", handlers: 2 }, inbox));
+  await lives.advance(20);
+  assert.deepEqual(inbox.ids, ["kept"]);
+});
+
+type Started = Awaited<ReturnType<typeof start>>;
+type LateCall = (events: Started["db"]["events"], deliveryId: string) => Promise<unknown>;
+
+const lateCalls: readonly [string, LateCall, string][] = [
+  ["acknowledgement", (events, id) => events.settleEncoded(id, { ok: true }), "ok"],
+  ["rejection", (events, id) => events.settleEncoded(id, { ok: false, error: "x" }), "NOT_FOUND"],
+  ["extension", (events, id) => events.extendEncoded(id), "NOT_FOUND"],
+  ["progress report", (events, id) => events.reportProgress(id, "1"), "NOT_FOUND"],
+];
+
+for (const [name, call, expected] of lateCalls) {
+  test(`a late ${name} waits for the second attempt of a commit`, async (t) => {
+    const { lives, db, done, pass, commits, commit, subscribe } = await start(t);
+    await done(db.events.configureTopic("t", { ackTimeoutMs: 100, retryBackoffMs: 1e6 }));
+    const { idOf } = await subscribe("t", "job");
+    await lives.advance(500);
+    let reply: Promise<string> | undefined;
+    void commits.afterSlice(5, () => ((reply = codeOf(call(db.events, idOf("job")))), pass()));
+    await commit(() => db.events.publish(eventOf("t", "old", 1e6)));
+    assert.deepEqual([await done(must(reply)), commits.attempts], [expected, 2]);
+  });
+}
+
+test("a stuck consumer keeps its buffered events until the second attempt of a commit has ended", async (t) => {
+  const { db, done, pass, commits, commit, subscribe } = await start(t);
+  await done(db.events.configureTopic("t", { ackTimeoutMs: 1000, retryBackoffMs: 1e6 }));
+  await subscribe("t", "job1", "job2", "buffered");
+  const { inbox } = await subscribe("t");
+  void commits.afterSlice(5, () => pass(2000));
+  await commit(() => db.events.publish(eventOf("t", "old", 1e6)));
+  assert.deepEqual([inbox.ids, commits.attempts], [["buffered"], 2]);
+});
+
+test("a replacement whose predecessor has just ended is released after the commit", async (t) => {
+  const { db, done, pass, commits, commit, subscribe } = await start(t);
+  const { inbox, idOf } = await subscribe("t", "job");
+  await done(db.events.publish(eventOf("t", "job"), { replace: "unless-running" }));
+  const { model } = db.shardParts.topics;
+  // The release follows the acknowledgement in a later turn, in which a commit may have begun.
+  const { setAfter } = model.alarm;
+  let release: (() => void) | undefined;
+  const delaying = t.mock.method(
+    model.alarm,
+    "setAfter",
+    (...args: Parameters<typeof setAfter>) => {
+      if (!(args[0] instanceof WaitingReplacementTracker)) return setAfter.apply(model.alarm, args);
+      release = () => setAfter.apply(model.alarm, args);
+    },
+  );
+  await done(db.events.settleEncoded(idOf("job"), { ok: true }));
+  delaying.mock.restore();
+  await commit(() => (must(release)(), pass()));
+  assert.deepEqual([inbox.ids, commits.attempts], [["job", "job"], 1]);
 });
 
 test("a commit publishes many rescheduled events again in several slices, in the order of its calls", async (t) => {

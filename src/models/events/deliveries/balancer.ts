@@ -56,6 +56,8 @@ export class DeliveryBalancer {
     group.balanceTimer = this.#clock.after(CHECK_INTERVAL_MS, () => {
       group.balanceTimer = undefined;
       if (this.#closed) return;
+      // Nobody else could get the events now, and taking them back would discard a sliced commit.
+      if (group.topic.isHeld) return this.watch(group);
       if (mayInvertPriorities(group)) this.#shareUrgent(group);
       if (isUneven(group)) this.#share(group);
       else this.#growSilentWindows(group);

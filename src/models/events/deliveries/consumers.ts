@@ -181,6 +181,9 @@ export class ConsumerManager {
   /** Ends a subscription. */
   async leave(member: GroupMember, ending: SubscriptionEndReason): Promise<void> {
     const { group } = member;
+    // The member gets no events meanwhile, because its topic is held.
+    const frozen = this.#dispatcher.whenQueueThaws(group.topic);
+    if (frozen !== undefined) await frozen;
     if (group.members.get(member.id) !== member) return;
     this.#outcomeWriter.flush(member.group);
     this.#remove(member, ending);

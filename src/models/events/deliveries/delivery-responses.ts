@@ -121,6 +121,13 @@ export class DeliveryResponseHandler {
     return leaseMs;
   }
 
+  /** Returns a promise if a late response with this id must wait for a sliced commit. */
+  whenRecallable(id: string): Promise<void> | undefined {
+    const { repetitionEnded } = this.#deps.shard.sliced;
+    if (repetitionEnded === undefined || this.#dispatcher.open.find(id)) return undefined;
+    return this.#dispatcher.whenQueueThaws(this.topicOf(id));
+  }
+
   /** Returns the delivery, if its consumer still has it and has given no outcome. */
   inProgress(id: string): Delivery | undefined {
     const delivery = this.#findForHandler(id);
@@ -129,6 +136,7 @@ export class DeliveryResponseHandler {
 
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
   reportProgress(tx: Transaction, id: string, progress: string): void {
+    if (this.whenRecallable(id) !== undefined) this.#deps.shard.sliced.refuse();
     const delivery = this.#findForHandler(id);
     if (delivery === undefined || !delivery.isOpen || delivery.isSettledInTransaction)
       throw unknownDeliveryError();
@@ -226,6 +234,8 @@ export class DeliveryResponseHandler {
   }
 
   async #settleLate(id: string, outcome: DeliveryOutcome): Promise<number> {
+    const frozen = this.whenRecallable(id);
+    if (frozen !== undefined) await frozen;
     const found = this.#recall(id);
     if (found === undefined) throw unknownDeliveryError();
     const { group, place, delivery } = found;

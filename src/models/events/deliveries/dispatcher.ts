@@ -290,6 +290,9 @@ export class DeliveryDispatcher {
    * their partitions. The rest stay, because they would only be sent to the same member again.
    */
   relieveStuckMember(member: GroupMember): void {
+    const frozen = this.whenQueueThaws(member.group.topic);
+    if (frozen !== undefined)
+      return void frozen.then(() => member.isStuck && this.relieveStuckMember(member));
     const others = member.waiting.filter(({ spans, retries }) => {
       return [...spans, ...retries].every(({ at }) => member.group.isServed(at));
     });
@@ -536,6 +539,14 @@ export class DeliveryDispatcher {
     for (const delivery of member.deliveries) this.#listener.done(delivery);
   }
 
+  /**
+   * Returns a promise while no event may enter or leave the topic's queues. That would discard a
+   * further attempt of a sliced commit, which would then run in one step.
+   */
+  whenQueueThaws(topic: Topic | undefined): Promise<void> | undefined {
+    return topic?.isHeld === true ? this.#shard.sliced.repetitionEnded : undefined;
+  }
+
   /** A paused commit has seen which events are delivered, and no row records that. */
   #changesQueueOf({ topic }: Group): void {
     if (topic.isHeld) this.#shard.sliced.invalidate();
@@ -583,6 +594,8 @@ export class DeliveryDispatcher {
     if (delivery.slicedCommits > 0) return this.extend(delivery, SLICED_COMMIT_EXTENSION_MS);
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
+      if (this.whenQueueThaws(delivery.group.topic) !== undefined)
+        return this.extend(delivery, SLICED_COMMIT_EXTENSION_MS);
       // No handler may have the event, for example if its lease was written before sending. Requeue
       // it without counting a failure.
       this.#listener.stopped(delivery);

@@ -80,6 +80,10 @@ export class WaitingReplacementTracker implements AlarmTarget {
     const { shard, catalog, alarm, clock } = this.#deps;
     let hasFailed = false;
     for (const [topic, ids] of this.#takeSlice()) {
+      if (topic.isHeld) {
+        void must(shard.sliced.ended).then(() => ids.forEach((id) => this.check(topic, id)));
+        continue;
+      }
       try {
         if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, ids));
       } catch {
