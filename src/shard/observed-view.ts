@@ -18,10 +18,33 @@ export class ObservedView implements ReadView {
     return value;
   }
 
-  *range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
-    for (const row of this.#view.range(start, end, options)) {
-      this.observer.found(row[0]);
-      yield row;
-    }
+  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
+    return new ObservedRows(this.#view.range(start, end, options), this.observer);
+  }
+}
+
+/** A generator would cost half as much as the scan itself. */
+class ObservedRows implements IterableIterator<Row> {
+  readonly #rows: Iterator<Row>;
+  readonly #observer: OperationObserver;
+
+  constructor(rows: Iterable<Row>, observer: OperationObserver) {
+    this.#rows = rows[Symbol.iterator]();
+    this.#observer = observer;
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
+
+  next(): IteratorResult<Row, undefined> {
+    const step = this.#rows.next();
+    if (step.done !== true) this.#observer.found(step.value[0]);
+    return step;
+  }
+
+  return(): IteratorResult<Row, undefined> {
+    this.#rows.return?.();
+    return { done: true, value: undefined };
   }
 }

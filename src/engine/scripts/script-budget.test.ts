@@ -106,3 +106,18 @@ test("ScriptBudget grows up to a maximum, and never changes a limit that is set"
   const fixed = { scriptStepsMax: 1, scriptTimeoutMs: 2, scriptMemoryBytes: 3 };
   assert.deepEqual(limitsAt(1e9, fixed), [1, 2, 3]);
 });
+
+test("ScriptBudget counts distinct rows to within 1 %, whatever their keys look like", () => {
+  const shapes = [
+    (n: number) => `~${n}`,
+    (n: number) => `bull:mail:${n}:logs`,
+    (n: number) => `\x01list${String.fromCharCode(0, n >> 16, (n >> 8) & 255, n & 255)}`,
+  ];
+  for (const keyOf of shapes) {
+    for (const count of [3_000, 250_000]) {
+      const budget = new ScriptBudget(resolveEngineSettings({}));
+      for (let n = 0; n < 2 * count; n++) budget.found(keyOf(n % count));
+      assert.ok(Math.abs(budget.rows / count - 1) < 0.01, `${budget.rows} of ${count}`);
+    }
+  }
+});

@@ -17,6 +17,9 @@ const ROWS_PER_BASE = 25_000;
 const FACTOR_MAX = 12;
 /** The first rows earn nothing, so that an ordinary script does not pay for remembering them. */
 const IGNORED_READS = 100;
+/** Twice as many bits as the rows that earn the most keep the estimate within 1 %. */
+const BITMAP_BITS_LOG = 19;
+const BITMAP_BITS = 1 << BITMAP_BITS_LOG;
 
 /** The memory that a script can earn. It leaves heap for the commit and for the database itself. */
 export const SCRIPT_MEMORY_BYTES_MAX = Math.min(
@@ -27,12 +30,13 @@ export const SCRIPT_MEMORY_BYTES_MAX = Math.min(
 export class ScriptBudget implements ScriptLimits, OperationObserver {
   /** The processor time of the call's earlier runs. A script over several shards has many. */
   spentMs = 0;
-  /** The number of distinct stored rows that the script has read. */
+  /** An estimate of the number of distinct stored rows that the script has read. */
   rows = 0;
   readonly #settings: EngineSettings;
   #reads = 0;
-  /** Holds hashes, because row keys can be long. */
-  #seen: Set<number> | undefined;
+  /** Has a bit for the hash of each row. Adding to a set would cost a third as much as a scan. */
+  #seen: Uint8Array | undefined;
+  #clearBits = BITMAP_BITS;
 
   constructor(settings: EngineSettings) {
     this.#settings = settings;
@@ -66,13 +70,24 @@ export class ScriptBudget implements ScriptLimits, OperationObserver {
 
   found(row: Key): void {
     if (++this.#reads <= IGNORED_READS || this.factor === FACTOR_MAX) return;
-    this.rows = (this.#seen ??= new Set()).add(hashOf(row)).size;
+    const seen = (this.#seen ??= new Uint8Array(BITMAP_BITS / 8));
+    const bit = hashOf(row) >>> (32 - BITMAP_BITS_LOG);
+    const before = seen[bit >> 3] as number;
+    const after = before | (1 << (bit & 7));
+    if (after === before) return;
+    seen[bit >> 3] = after;
+    // A new row finds a clear bit only with this probability, so it stands for the others too.
+    this.rows += BITMAP_BITS / this.#clearBits--;
   }
 }
 
-/** FNV-1a, shortened to an integer that V8 stores without allocating. */
+/** A multiplicative hash over pairs of bytes, whose upper bits are evenly distributed. */
 function hashOf(row: Key): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < row.length; at++) hash = Math.imul(hash ^ row.charCodeAt(at), 0x01000193);
-  return hash >> 1;
+  const { length } = row;
+  let hash = length % 2 === 0 ? 0x811c9dc5 | 0 : row.charCodeAt(0);
+  for (let at = length % 2; at < length; at += 2) {
+    hash = Math.imul(hash ^ (row.charCodeAt(at) | (row.charCodeAt(at + 1) << 8)), 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  return Math.imul(hash, 0x85ebca6b);
 }
