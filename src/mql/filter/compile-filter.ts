@@ -36,7 +36,7 @@ import {
   compileTypeTest,
 } from "./property-tests.ts";
 import { compileRegexTest } from "./regex-test.ts";
-import { compileSchemaTest } from "./schema/schema-test.ts";
+import { compileSchemaTest, ValidSchema } from "./schema/schema-test.ts";
 import { compileTextSearch } from "./text/text-search.ts";
 import { allOf, matchAlways, anyOf, MISSING_TYPE, matchNever } from "./value-test.ts";
 import type { DocumentTest, ValueTest } from "./value-test.ts";
@@ -129,7 +129,10 @@ class FilterCompiler {
         return { field: undefined, test: (bytes, at) => test(readDocument(bytes, at)) };
       }
       case "schema": {
-        const test = compileSchemaTest(node.schema);
+        const test =
+          this.#context.isKnownValid === true
+            ? ValidSchema.of(node.schema).test
+            : compileSchemaTest(node.schema);
         return { field: undefined, test: (bytes, at) => test(bytes, bsonTypes.document, at) };
       }
       case "text":

@@ -3,7 +3,12 @@
  * instead of the document, so it counts its work, and a long list can pause (see pauses.ts).
  */
 import { countCpuWork } from "../../base/work-meter.ts";
-import { interruptibleLoop, isInResumableCall, makeOperatorResumable } from "../pauses.ts";
+import {
+  interruptibleLoop,
+  interruptIfOverBudget,
+  isInResumableCall,
+  makeOperatorResumable,
+} from "../pauses.ts";
 
 /** A ValueTest, or a DocumentTest, which ignores the third argument. */
 export type Condition = (bytes: Buffer, second: number, third: number) => boolean;
@@ -18,6 +23,32 @@ export function combineConditions<T extends Condition>(tests: readonly T[], deci
   for (let at = 0; at < tests.length; at += GROUP_LENGTH)
     groups.push(groupOf(tests.slice(at, at + GROUP_LENGTH), decisive));
   return withPauses(groups, decisive) as T;
+}
+
+/** Counts the items that pass a test, and stops at `max`. */
+export function countPassing<T>(
+  items: readonly T[],
+  test: (item: T) => boolean,
+  max: number,
+): number {
+  let count = 0;
+  if (items.length <= GROUP_LENGTH) {
+    for (const item of items) if (test(item) && ++count === max) break;
+    return count;
+  }
+  const visit = (at: number): boolean => test(items[at] as T) && ++count === max;
+  const loop = () => interruptibleLoop(items.length, visit, () => count);
+  return makeOperatorResumable(loop)(undefined) as number;
+}
+
+/** Lets a call pause after the condition, which is then not evaluated again. */
+export function withPauseAfter(test: Condition): Condition {
+  return (bytes, second, third) => {
+    if (isInResumableCall())
+      return makeOperatorResumable(() => test(bytes, second, third))(undefined) === true;
+    interruptIfOverBudget();
+    return test(bytes, second, third);
+  };
 }
 
 function groupOf(tests: readonly Condition[], decisive: boolean): Condition {

@@ -1,6 +1,6 @@
 /**
  * Does the slow parts of compiling a large filter in steps: parsing its branches, compiling its
- * patterns, and validating its expressions and shapes. The results are cached as long as the
+ * patterns, and validating its expressions, schemas and shapes. The results are cached as long as the
  * filter's objects live, so compileFilter() needs no second implementation that can pause.
  */
 import { isDocumentOrArray } from "../../bson/compare.ts";
@@ -16,6 +16,7 @@ import { checkVertexAndRingLimits } from "./geo/check-shape-sizes.ts";
 import { parseQueryGeometryInSteps } from "./geo/geometry.ts";
 import { parseFilterInSteps } from "./parse-filter.ts";
 import { EXPRESSION_WORK, prepareExpression } from "./prepared-expressions.ts";
+import { prepareSchema } from "./schema/schema-test.ts";
 
 /** A filter with this many values takes 10 to 30 ms to compile and plan. */
 const LARGE_FILTER_VALUES = 8_000;
@@ -37,6 +38,7 @@ export function isLargeFilterNode(root: FilterNode): boolean {
   for (const node of nodesIn(root)) {
     if (node.kind === "in") left -= node.values.length + PATTERN_VALUES * node.regexes.length;
     else if (node.kind === "geo") left = remainderAfter(node.shape, left);
+    else if (node.kind === "schema") left = remainderAfterSchema(node.schema, left);
     else if (node.kind === "or") left -= BRANCH_VALUES * node.filters.length;
     else left -= node.kind === "regex" ? PATTERN_VALUES : 1;
     if (left <= 0) return true;
@@ -50,10 +52,25 @@ function remainderAfter(value: BsonValue, allowed: number): number {
   if (!isDocumentOrArray(value)) return allowed - (value instanceof BsonRegex ? PATTERN_VALUES : 1);
   let left = allowed - (isDocument(value) && value.has("$regex") ? PATTERN_VALUES : 1);
   const branches = isDocument(value) ? value.get("$or") : undefined;
+  const schema = isDocument(value) ? value.get("$jsonSchema") : undefined;
+  if (schema !== undefined) left = remainderAfterSchema(schema, left);
   if (isArray(branches)) left -= BRANCH_VALUES * branches.length;
   for (const each of value.values()) {
     if (left <= 0) break;
     left = remainderAfter(each, left);
+  }
+  return left;
+}
+
+/** Works like remainderAfter() for a schema, whose patterns are strings. */
+function remainderAfterSchema(value: BsonValue, allowed: number): number {
+  if (!isDocumentOrArray(value)) return allowed - 1;
+  let left = allowed - (isDocument(value) && value.has("pattern") ? PATTERN_VALUES : 1);
+  const names = isDocument(value) ? value.get("patternProperties") : undefined;
+  if (isDocument(names)) left -= PATTERN_VALUES * names.size;
+  for (const each of value.values()) {
+    if (left <= 0) break;
+    left = remainderAfterSchema(each, left);
   }
   return left;
 }
@@ -70,6 +87,7 @@ export function* prepareFilter(
   const shapes: BsonDocument[] = [];
   for (const node of nodesIn(root)) {
     if (node.kind === "geo") shapes.push(node.shape);
+    if (node.kind === "schema") yield* prepareSchema(node.schema);
     if (node.kind === "expression") {
       prepareExpression(node);
       if (shouldYieldAfter(EXPRESSION_WORK)) yield;

@@ -2,6 +2,7 @@
  * Explains why a document does not match a filter, in MongoDB's format. The result lists the
  * failing clauses, each with its specification and the values that it tested.
  */
+import { countCpuWork } from "../../../base/work-meter.ts";
 import {
   BsonRegex,
   bsonTypes,
@@ -14,12 +15,13 @@ import {
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
-import { interruptibleLoop, makeOperatorResumable } from "../../pauses.ts";
+import { runOutsideResumableCall } from "../../pauses.ts";
 import type { QueryContext } from "../../query-context.ts";
 import { unexpandedValuesAtPath } from "../../values-at-path.ts";
 import { compileFilter } from "../compile-filter.ts";
 import { combineConditions } from "../condition-list.ts";
 import { isOperatorDocument } from "../parse-filter.ts";
+import { collectReasons } from "./collect-reasons.ts";
 import { documentAsRawValue, schemaAnnotations, schemaFailureReasons } from "./schema-reasons.ts";
 
 /** A filter condition that can explain why it does or does not match. */
@@ -29,12 +31,30 @@ export interface ExplainableClause {
   reason(document: Buffer, isMatch: boolean): BsonDocument;
 }
 
-/** Compiles a whole filter to one clause. */
+/** The cost of compiling the clause of a branch, in `cpuWorkMeter` units. */
+const BRANCH_WORK = 200;
+
+/** Compiles a whole filter, which must be valid, to one clause. */
 export function compileExplainableClause(
   filter: BsonDocument,
   context: QueryContext,
 ): ExplainableClause {
   return conjunction([...filter].flatMap(([name, value]) => clausesIn(name, value, context)));
+}
+
+/** Compiles a branch when a document reaches it, so that a long list is compiled between pauses. */
+function branchClause(filter: BsonDocument, context: QueryContext): ExplainableClause {
+  let compiled: ExplainableClause | undefined;
+  const compile = (): ExplainableClause => {
+    countCpuWork(BRANCH_WORK);
+    return runOutsideResumableCall(() =>
+      compileExplainableClause(filter, context),
+    ) as ExplainableClause;
+  };
+  return {
+    matches: (document) => (compiled ??= compile()).matches(document),
+    reason: (document, isMatch) => (compiled ??= compile()).reason(document, isMatch),
+  };
 }
 
 function conjunction(clauses: readonly ExplainableClause[]): ExplainableClause {
@@ -49,7 +69,7 @@ function clausesIn(
 ): readonly ExplainableClause[] {
   const specifiedAs: BsonDocument = new Map([[name, value]]);
   if (isArray(value) && (name === "$and" || name === "$or" || name === "$nor")) {
-    const parts = value.filter(isDocument).map((each) => compileExplainableClause(each, context));
+    const parts = value.filter(isDocument).map((each) => branchClause(each, context));
     return [list(name, parts)];
   }
   if (name === "$comment") return [];
@@ -98,23 +118,20 @@ function list(
 ): ExplainableClause {
   const tests = clauses.map(({ matches }) => matches);
   const test = combineConditions(tests, operatorName !== "$and");
-  // After a pause, this continues at the same clause instead of describing the earlier ones again.
-  const reason = makeOperatorResumable((document: Buffer, isMatch?: boolean) => {
-    const wanted = operatorName === "$nor" ? isMatch !== true : isMatch === true;
-    const responsible: BsonDocument[] = [];
-    const visit = (index: number): void => {
-      const each = clauses[index] as ExplainableClause;
-      if (each.matches(document) !== wanted) return;
-      responsible.push(bsonDocumentFromFields({ index, details: each.reason(document, wanted) }));
-    };
-    const name = wanted ? "clausesSatisfied" : "clausesNotSatisfied";
-    return interruptibleLoop(clauses.length, visit, () => {
-      return bsonDocumentFromFields({ operatorName, [name]: responsible });
-    });
-  });
   return {
     matches: (document) => test(document) !== (operatorName === "$nor"),
-    reason: (document, isMatch) => reason(document, isMatch) as BsonDocument,
+    reason: (document, isMatch) => {
+      const wanted = operatorName === "$nor" ? !isMatch : isMatch;
+      const describe = (each: ExplainableClause, index: number): BsonDocument | undefined => {
+        if (each.matches(document) !== wanted) return undefined;
+        return bsonDocumentFromFields({ index, details: each.reason(document, wanted) });
+      };
+      const name = wanted ? "clausesSatisfied" : "clausesNotSatisfied";
+      return bsonDocumentFromFields({
+        operatorName,
+        [name]: collectReasons(() => clauses, describe),
+      });
+    },
   };
 }
 

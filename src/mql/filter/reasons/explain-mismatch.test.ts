@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encodeObject, toPlain } from "../../../../test/support/documents-fixture.ts";
 import { must } from "../../../base/assert.ts";
+import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { makeCollation } from "../../make-collation.ts";
 import { computeInSlices } from "../../pauses.ts";
 import { explainMismatch } from "./explain-mismatch.ts";
@@ -69,5 +70,23 @@ test("explainMismatch() does not describe the earlier clauses again after a paus
       comparisons >= branches.length && comparisons < 20 * branches.length,
       `${comparisons}`,
     );
+  }
+});
+
+test("explainMismatch() compiles, describes and shortens many branches in steps", () => {
+  const validator = {
+    $or: Array.from({ length: 3_000 }, (_, n) => ({ $expr: { $eq: ["$a", n] }, b: n })),
+  };
+  const document = encodeObject({ a: -1, b: "x".repeat(400) });
+  const filter = documentOf(validator);
+  const steps = computeInSlices((each) => explainMismatch(filter, each), document);
+  for (;;) {
+    const before = cpuWorkMeter.done;
+    const step = steps.next();
+    assert.ok(cpuWorkMeter.done - before < 150_000, `${cpuWorkMeter.done - before} units`);
+    if (step.done !== true) continue;
+    assert.deepEqual(step.value, explainMismatch(documentOf(validator), document));
+    assert.doesNotMatch(JSON.stringify(toPlain(step.value.details)), /consideredValue/);
+    return;
   }
 });

@@ -4,8 +4,10 @@
  */
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { encodeDocument } from "../../../bson/write.ts";
 import { formatValueForError } from "../../format-value-for-error.ts";
+import { encodeAnyDocumentInSteps, runGeneratorInterruptibly } from "../../large-values.ts";
+import { shouldYieldAfter } from "../../pauses.ts";
+import type { Pausable } from "../../steps.ts";
 import { compileExplainableClause } from "./clause-reasons.ts";
 import type { ExplainableClause } from "./clause-reasons.ts";
 import type { QueryContext } from "../../query-context.ts";
@@ -20,6 +22,9 @@ export interface MismatchExplanation {
 /** Explanations larger than this omit the tested values, as in MongoDB. */
 const REASON_BYTES_MAX = 1024 * 1024;
 
+/** The cost of copying a field of a reason, in `cpuWorkMeter` units. */
+const FIELD_WORK = 5;
+
 const clauses = new WeakMap<BsonDocument, ExplainableClause>();
 
 /** The caller must already know that the document does not match. A filter keeps its context. */
@@ -32,9 +37,12 @@ export function explainMismatch(
   const clause = clauses.get(filter) ?? compileExplainableClause(filter, context);
   clauses.set(filter, clause);
   const details = clause.reason(document, false);
-  const text = textOf(details, "");
-  const isLong = encodeDocument(details).length > REASON_BYTES_MAX;
-  return { details: isLong ? withoutValues(details) : details, text };
+  return { details: runGeneratorInterruptibly(withinLimit(details)), text: textOf(details, "") };
+}
+
+function* withinLimit(details: BsonDocument): Pausable<BsonDocument> {
+  const { length } = yield* encodeAnyDocumentInSteps(details);
+  return length > REASON_BYTES_MAX ? yield* withoutValues(details) : details;
 }
 
 const valueFields = new Set([
@@ -46,17 +54,18 @@ const valueFields = new Set([
   "expressionResult",
 ]);
 
-function withoutValues(details: BsonDocument): BsonDocument {
-  const kept = [...details].filter(([name]) => !valueFields.has(name));
-  return new Map(kept.map(([name, value]) => [name, isReasons(value) ? shorter(value) : value]));
-}
-
-function isReasons(value: BsonValue): value is BsonDocument | readonly BsonDocument[] {
-  return isDocument(value) || (isArray(value) && value.every(isDocument));
-}
-
-function shorter(value: BsonDocument | readonly BsonDocument[]): BsonValue {
-  return isDocument(value) ? withoutValues(value) : value.map(withoutValues);
+function* withoutValues(details: BsonDocument): Pausable<BsonDocument> {
+  const kept = new Map<string, BsonValue>();
+  for (const [name, value] of details) {
+    if (valueFields.has(name)) continue;
+    if (isArray(value) && value.every(isDocument)) {
+      const reasons: BsonDocument[] = [];
+      for (const reason of value) reasons.push(yield* withoutValues(reason));
+      kept.set(name, reasons);
+    } else kept.set(name, isDocument(value) ? yield* withoutValues(value) : value);
+  }
+  if (shouldYieldAfter(FIELD_WORK * details.size)) yield;
+  return kept;
 }
 
 /** The fields of a reason that contain nested reasons. */

@@ -2,7 +2,6 @@
  * Explains why a value does not satisfy a $jsonSchema, in MongoDB's format: one document for each
  * failing keyword.
  */
-import { getOrCreate } from "../../../base/maps.ts";
 import { ElementCursor, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import {
@@ -13,11 +12,11 @@ import {
   typeNameOfCode,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue, BsonFieldValues } from "../../../bson/types.ts";
+import { countPassing } from "../condition-list.ts";
 import { canonicalEqualityKey } from "../schema/canonical.ts";
-import { documentOrEmpty, propertyNameMatcher } from "../schema/nested-keywords.ts";
-import { compileKeywordTest, compileSchemaTest } from "../schema/schema-test.ts";
-import type { ValueTest } from "../value-test.ts";
-import { matchAlways } from "../value-test.ts";
+import { documentOrEmpty } from "../schema/nested-keywords.ts";
+import { ValidSchema } from "../schema/schema-test.ts";
+import { collectReasons } from "./collect-reasons.ts";
 
 /** A keyword that a value does not satisfy. */
 interface Failure {
@@ -33,17 +32,18 @@ export function schemaFailureReasons(
   schema: BsonDocument,
   value: RawValue,
 ): readonly BsonDocument[] {
-  const isOtherType = ["bsonType", "type"].some((name) => !isSatisfied(schema, name, value));
-  const reasons: BsonDocument[] = [];
-  for (const [name, describe] of keywords) {
-    const wanted = schema.get(name);
-    if (wanted === undefined || isSatisfied(schema, name, value)) continue;
+  const present = () => keywords.filter(([name]) => schema.has(name));
+  return collectReasons(present, ([name, describe]) => {
+    if (isSatisfied(schema, name, value)) return undefined;
     // If the value has the wrong type, type-specific keywords such as minLength are not reported.
-    if (isOtherType && typedKeywords.has(name)) continue;
-    const described = describe({ name, wanted, schema, value });
-    reasons.push(bsonDocumentFromFields({ operatorName: name, ...described }));
-  }
-  return reasons;
+    if (typedKeywords.has(name) && hasOtherType(schema, value)) return undefined;
+    const described = describe({ name, wanted: schema.get(name) as BsonValue, schema, value });
+    return bsonDocumentFromFields({ operatorName: name, ...described });
+  });
+}
+
+function hasOtherType(schema: BsonDocument, value: RawValue): boolean {
+  return !isSatisfied(schema, "bsonType", value) || !isSatisfied(schema, "type", value);
 }
 
 /** Returns the title and description of a schema. */
@@ -51,23 +51,12 @@ export function schemaAnnotations(schema: BsonDocument): BsonFieldValues {
   return { title: schema.get("title"), description: schema.get("description") };
 }
 
-/**
- * Compiled tests for whole schemas and single keywords. They are cached because further documents
- * may fail too.
- */
-const schemaTests = new WeakMap<BsonDocument, ValueTest>();
-const keywordTests = new WeakMap<BsonDocument, Map<string, ValueTest>>();
-
 function isValid(schema: BsonDocument, { bytes, type, at }: RawValue): boolean {
-  const test = getOrCreate(schemaTests, schema, () => compileSchemaTest(schema));
-  return test(bytes, type, at);
+  return ValidSchema.of(schema).test(bytes, type, at);
 }
 
 function isSatisfied(schema: BsonDocument, name: string, { bytes, type, at }: RawValue): boolean {
-  if (!schema.has(name)) return true;
-  const tests = getOrCreate(keywordTests, schema, () => new Map());
-  const test = getOrCreate(tests, name, () => compileKeywordTest(schema, name) ?? matchAlways);
-  return test(bytes, type, at);
+  return ValidSchema.of(schema).keywordTests().get(name)?.(bytes, type, at) ?? true;
 }
 
 type Describe = (failure: Failure) => BsonFieldValues;
@@ -123,60 +112,69 @@ function missing(names: BsonValue, value: RawValue): BsonValue[] {
 }
 
 const properties: Describe = ({ wanted, value }) => {
-  const schemas = documentOrEmpty(wanted);
-  const found = new Map(partsOf(value).map((part) => [part.name, part]));
-  const propertiesNotSatisfied = Array.from(schemas, ([propertyName, schema]) => {
-    const part = found.get(propertyName);
+  const listProperties = () => {
+    const found = new Map(partsOf(value).map((part) => [part.name, part]));
+    return Array.from(documentOrEmpty(wanted), ([name, schema]) => ({
+      schema,
+      part: found.get(name),
+    }));
+  };
+  const propertiesNotSatisfied = collectReasons(listProperties, ({ schema, part }) => {
     if (part === undefined || !isDocument(schema) || isValid(schema, part)) return undefined;
     return bsonDocumentFromFields({
-      propertyName,
+      propertyName: part.name,
       ...schemaAnnotations(schema),
       details: schemaFailureReasons(schema, part),
     });
-  }).filter((each) => each !== undefined);
+  });
   return { propertiesNotSatisfied };
 };
 
-const patternProperties: Describe = ({ wanted, value }) => {
-  const details: BsonDocument[] = [];
-  const parts = partsOf(value);
-  for (const [regexMatched, schema] of documentOrEmpty(wanted)) {
-    const matches = propertyNameMatcher(regexMatched);
-    const part = parts.find((each) => {
-      return matches(each.name) && isDocument(schema) && !isValid(schema, each);
-    });
-    if (part === undefined || !isDocument(schema)) continue;
-    details.push(
-      bsonDocumentFromFields({
+const patternProperties: Describe = ({ schema: parent, wanted, value }) => {
+  const listPatterns = () => {
+    const parts = partsOf(value);
+    return Array.from(documentOrEmpty(wanted), ([pattern, schema]) => ({ pattern, schema, parts }));
+  };
+  const details = collectReasons(listPatterns, ({ pattern, schema, parts }) => {
+    const matches = ValidSchema.of(parent).nameTest(pattern);
+    const describe = (part: Part): BsonDocument | undefined => {
+      if (!matches(part.name) || !isDocument(schema) || isValid(schema, part)) return undefined;
+      return bsonDocumentFromFields({
         propertyName: part.name,
         ...schemaAnnotations(schema),
-        regexMatched,
+        regexMatched: pattern,
         details: schemaFailureReasons(schema, part),
-      }),
-    );
-  }
+      });
+    };
+    return collectReasons(() => parts, describe, 1)[0];
+  });
   return { details };
 };
 
 const additionalProperties: Describe = (failure) => {
   const { schema, value, wanted } = failure;
   const known = documentOrEmpty(schema.get("properties"));
-  const patterns = [...documentOrEmpty(schema.get("patternProperties")).keys()].map(
-    propertyNameMatcher,
-  );
-  const others = partsOf(value).filter(({ name }) => {
-    return !known.has(name) && !patterns.some((matches) => matches(name));
-  });
+  const valid = ValidSchema.of(schema);
+  let patterns: readonly string[] | undefined;
+  const isAdditional = (name: string): boolean => {
+    if (known.has(name)) return false;
+    patterns ??= [...documentOrEmpty(schema.get("patternProperties")).keys()];
+    return countPassing(patterns, (pattern) => valid.nameTest(pattern)(name), 1) === 0;
+  };
+  const listParts = () => partsOf(value);
   if (!isDocument(wanted)) {
-    const names = others.map(({ name }) => name);
+    const names = collectReasons(listParts, ({ name }) => (isAdditional(name) ? name : undefined));
     return { specifiedAs: specified(failure), additionalProperties: names };
   }
-  const part = others.find((each) => !isValid(wanted, each)) as Part;
+  const describe = (part: Part): BsonDocument | undefined => {
+    if (!isAdditional(part.name) || isValid(wanted, part)) return undefined;
+    const details = schemaFailureReasons(wanted, part);
+    return bsonDocumentFromFields({ failingProperty: part.name, details });
+  };
   return {
     ...schemaAnnotations(wanted),
     reason: "at least one additional property did not match the subschema",
-    failingProperty: part.name,
-    details: schemaFailureReasons(wanted, part),
+    ...Object.fromEntries(collectReasons(listParts, describe, 1)[0] ?? []),
   };
 };
 
@@ -186,58 +184,57 @@ const required: Describe = (failure) => ({
 });
 
 const dependencies: Describe = ({ wanted, value }) => {
-  const there = new Set(partsOf(value).map(({ name }) => name));
-  const failingDependencies: BsonDocument[] = [];
-  for (const [conditionalProperty, rule] of documentOrEmpty(wanted)) {
-    if (!there.has(conditionalProperty)) continue;
+  const listRules = () => {
+    const there = new Set(partsOf(value).map(({ name }) => name));
+    return [...documentOrEmpty(wanted)].filter(([name]) => there.has(name));
+  };
+  const failingDependencies = collectReasons(listRules, ([conditionalProperty, rule]) => {
     if (isDocument(rule)) {
-      if (isValid(rule, value)) continue;
+      if (isValid(rule, value)) return undefined;
       const details = schemaFailureReasons(rule, value);
-      failingDependencies.push(bsonDocumentFromFields({ conditionalProperty, details }));
-    } else {
-      const missingProperties = missing(rule, value);
-      if (missingProperties.length === 0) continue;
-      failingDependencies.push(bsonDocumentFromFields({ conditionalProperty, missingProperties }));
+      return bsonDocumentFromFields({ conditionalProperty, details });
     }
-  }
+    const missingProperties = missing(rule, value);
+    if (missingProperties.length === 0) return undefined;
+    return bsonDocumentFromFields({ conditionalProperty, missingProperties });
+  });
   return { failingDependencies };
 };
 
-/** Describes the first array item that does not satisfy the schema. */
-function badItem(reason: string, schema: BsonDocument, parts: readonly Part[]): BsonFieldValues {
-  const itemIndex = parts.findIndex((part) => !isValid(schema, part));
-  const details = schemaFailureReasons(schema, parts[itemIndex] as Part);
-  return { ...schemaAnnotations(schema), reason, itemIndex, details };
+function itemReason(
+  schema: BsonValue | undefined,
+  part: Part,
+  itemIndex: number,
+): BsonDocument | undefined {
+  if (!isDocument(schema) || isValid(schema, part)) return undefined;
+  return bsonDocumentFromFields({ itemIndex, details: schemaFailureReasons(schema, part) });
 }
 
-const items: Describe = ({ wanted, value }) => {
-  const parts = partsOf(value);
-  if (isDocument(wanted)) {
-    return badItem("At least one item did not match the sub-schema", wanted, parts);
-  }
-  const schemas = isArray(wanted) ? wanted : [];
-  const details = schemas.flatMap((schema, itemIndex) => {
-    const part = parts[itemIndex];
-    if (part === undefined || !isDocument(schema) || isValid(schema, part)) return [];
-    return [bsonDocumentFromFields({ itemIndex, details: schemaFailureReasons(schema, part) })];
-  });
-  return { details };
+/** Describes the first array item from the index `from` on that does not satisfy the schema. */
+function badItem(reason: string, { wanted, value }: Failure, from: number): BsonFieldValues {
+  const describe = (part: Part, index: number) => itemReason(wanted, part, from + index);
+  const [first = []] = collectReasons(() => partsOf(value).slice(from), describe, 1);
+  return { ...schemaAnnotations(documentOrEmpty(wanted)), reason, ...Object.fromEntries(first) };
+}
+
+const items: Describe = (failure) => {
+  const { wanted, value } = failure;
+  if (!isArray(wanted))
+    return badItem("At least one item did not match the sub-schema", failure, 0);
+  const describe = (part: Part, index: number) => itemReason(wanted[index], part, index);
+  return { details: collectReasons(() => partsOf(value), describe) };
 };
 
 const additionalItems: Describe = (failure) => {
   const { schema, value, wanted } = failure;
   const known = schema.get("items");
   const from = isArray(known) ? known.length : 0;
-  const others = partsOf(value).slice(from);
-  if (isDocument(wanted)) {
-    const reason = "At least one additional item did not match the sub-schema";
-    const bad = badItem(reason, wanted, others);
-    return { ...bad, itemIndex: Number(bad["itemIndex"]) + from };
-  }
+  if (isDocument(wanted))
+    return badItem("At least one additional item did not match the sub-schema", failure, from);
   return {
     specifiedAs: specified(failure),
     reason: "found additional items",
-    additionalItems: others.map(readValue),
+    additionalItems: partsOf(value).slice(from).map(readValue),
   };
 };
 
@@ -254,25 +251,20 @@ function duplicatedValue(value: RawValue): BsonValue | undefined {
 
 const schemasNotSatisfied: Describe = ({ wanted, value }) => {
   const schemas = isArray(wanted) ? wanted : [];
-  const failed = schemas.flatMap((schema, index) => {
-    if (!isDocument(schema) || isValid(schema, value)) return [];
-    return [
-      bsonDocumentFromFields({
-        index,
-        ...schemaAnnotations(schema),
-        details: schemaFailureReasons(schema, value),
-      }),
-    ];
-  });
-  return { schemasNotSatisfied: failed };
+  const describe = (schema: BsonValue, index: number): BsonDocument | undefined => {
+    if (!isDocument(schema) || isValid(schema, value)) return undefined;
+    const details = schemaFailureReasons(schema, value);
+    return bsonDocumentFromFields({ index, ...schemaAnnotations(schema), details });
+  };
+  return { schemasNotSatisfied: collectReasons(() => schemas, describe) };
 };
 
 const oneOf: Describe = (failure) => {
   const { wanted, value } = failure;
   const schemas = isArray(wanted) ? wanted : [];
-  const matchingSchemaIndexes = schemas.flatMap((schema, index) => {
-    return isDocument(schema) && isValid(schema, value) ? [index] : [];
-  });
+  const indexIfValid = (schema: BsonValue, index: number): number | undefined =>
+    isDocument(schema) && isValid(schema, value) ? index : undefined;
+  const matchingSchemaIndexes = collectReasons(() => schemas, indexIfValid);
   if (matchingSchemaIndexes.length === 0) return schemasNotSatisfied(failure);
   return { reason: "more than one subschema matched", matchingSchemaIndexes };
 };

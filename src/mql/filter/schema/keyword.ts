@@ -7,13 +7,21 @@ import { formatFieldForError } from "../../format-value-for-error.ts";
 import { isWholeNumber, truncateToInt64 } from "../../whole-number.ts";
 import type { ValueTest } from "../value-test.ts";
 
+export type NameTest = (name: string) => boolean;
+
+/** Compiles the parts of which a keyword can have any number, at once or when they are first used. */
+export interface SchemaPartCompiler {
+  /** Compiles a subschema. */
+  readonly compile: (schema: BsonDocument) => ValueTest;
+  /** Compiles a pattern of `patternProperties`. */
+  readonly compileNameTest: (pattern: string) => NameTest;
+}
+
 /** A keyword with its value, and the schema that it is in. */
-export interface SchemaKeyword {
+export interface SchemaKeyword extends SchemaPartCompiler {
   readonly name: string;
   readonly value: BsonValue;
   readonly schema: BsonDocument;
-  /** Compiles a subschema. */
-  compile(schema: BsonDocument): ValueTest;
 }
 
 /** Compiles a keyword. Returns undefined if the keyword does not constrain values. */

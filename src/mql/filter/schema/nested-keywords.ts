@@ -1,8 +1,9 @@
 /** Implements the $jsonSchema keywords for the fields of objects and the elements of arrays. */
 import { ElementCursor } from "../../../bson/read.ts";
-import { BsonRegex, bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
+import { bsonTypes, isArray, isDocument, typeNameOfValue } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { compilePattern } from "../../pattern.ts";
+import { interruptibleLoop, isInResumableCall, makeOperatorResumable } from "../../pauses.ts";
+import { countPassing } from "../condition-list.ts";
 import { matchAlways, matchNever } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { canonicalEqualityKey } from "./canonical.ts";
@@ -22,9 +23,22 @@ type ElementTest = (element: ElementCursor, index: number) => boolean;
 function forEach(type: number, test: ElementTest): ValueTest {
   return restrictToTypes([type], (bytes, _type, at) => {
     const elements = new ElementCursor(bytes, at);
+    if (isInResumableCall()) return everyWithPauses(elements, test);
     for (let index = 0; elements.next(); index++) if (!test(elements, index)) return false;
     return true;
   });
+}
+
+/** Keeps its position, so that it need not replay the earlier elements after each pause. */
+function everyWithPauses(elements: ElementCursor, test: ElementTest): boolean {
+  let hasElement = elements.next();
+  const endsAt = (index: number): boolean => {
+    if (!hasElement || !test(elements, index)) return true;
+    hasElement = elements.next();
+    return false;
+  };
+  const loop = () => interruptibleLoop(Number.POSITIVE_INFINITY, endsAt, () => !hasElement);
+  return makeOperatorResumable(loop)(undefined) === true;
 }
 
 /** Declares a keyword that limits the number of fields or elements. */
@@ -84,15 +98,16 @@ function patternProperties(keyword: SchemaKeyword): ValueTest {
   const tests = schemasOf(keyword, (name) => {
     return keywordError(keyword, `has property '${name}' which is not an object`, "TypeMismatch");
   });
-  const patterns = [...tests].map(([name, test]) => ({ matches: propertyNameMatcher(name), test }));
+  const patterns = [...tests].map(([name, test]) => ({
+    matches: keyword.compileNameTest(name),
+    test,
+  }));
   return forEach(bsonTypes.document, ({ name, bytes, type, at }) => {
-    return patterns.every(({ matches, test }) => !matches(name) || test(bytes, type, at));
+    return (
+      countPassing(patterns, ({ matches, test }) => matches(name) && !test(bytes, type, at), 1) ===
+      0
+    );
   });
-}
-
-export function propertyNameMatcher(pattern: string): (name: string) => boolean {
-  const compiled = compilePattern(new BsonRegex(pattern, ""));
-  return (name) => compiled.test(name);
 }
 
 /** Tests the fields that neither `properties` nor `patternProperties` covers. */
@@ -101,10 +116,10 @@ function additionalProperties(keyword: SchemaKeyword): ValueTest {
   const { schema } = keyword;
   const known = documentOrEmpty(schema.get("properties"));
   const patterns = [...documentOrEmpty(schema.get("patternProperties")).keys()].map(
-    propertyNameMatcher,
+    keyword.compileNameTest,
   );
   return forEach(bsonTypes.document, ({ name, bytes, type, at }) => {
-    if (known.has(name) || patterns.some((matches) => matches(name))) return true;
+    if (known.has(name) || countPassing(patterns, (matches) => matches(name), 1) > 0) return true;
     return test(bytes, type, at);
   });
 }
@@ -129,7 +144,13 @@ function dependencies(keyword: SchemaKeyword): ValueTest {
     return { exists: hasAll([name]), test: dependency(keyword, name, value) };
   });
   return restrictToTypes([bsonTypes.document], (bytes, type, at) => {
-    return rules.every(({ exists, test }) => !exists(bytes, type, at) || test(bytes, type, at));
+    return (
+      countPassing(
+        rules,
+        ({ exists, test }) => exists(bytes, type, at) && !test(bytes, type, at),
+        1,
+      ) === 0
+    );
   });
 }
 

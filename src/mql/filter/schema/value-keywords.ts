@@ -13,6 +13,7 @@ import {
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileComparisonTest } from "../compare-test.ts";
+import { countPassing } from "../condition-list.ts";
 import { compileTypeTest } from "../property-tests.ts";
 import { compileRegexTest } from "../regex-test.ts";
 import { allOf, anyOf, textAt, valueAt } from "../value-test.ts";
@@ -146,7 +147,7 @@ function combined(join: (tests: readonly ValueTest[]) => ValueTest): KeywordComp
 }
 
 function oneOf(tests: readonly ValueTest[]): ValueTest {
-  return (bytes, type, at) => tests.filter((test) => test(bytes, type, at)).length === 1;
+  return (bytes, type, at) => countPassing(tests, (test) => test(bytes, type, at), 2) === 1;
 }
 
 function not(keyword: SchemaKeyword): ValueTest {

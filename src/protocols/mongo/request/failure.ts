@@ -217,13 +217,14 @@ const INFO_BYTES_MAX = 1024 * 1024;
 
 /** Removes `errInfo` from the remaining write errors once its total size reaches the limit. */
 export function limitErrInfoSize(errors: readonly BsonDocument[]): readonly BsonDocument[] {
+  // If there is only one error, it keeps its `errInfo` whatever the size.
+  if (errors.length === 1) return errors;
   let bytes = 0;
   return errors.map((error) => {
     const info = error.get("errInfo");
     if (!isDocument(info)) return error;
-    // If there is only one error, it keeps its `errInfo` whatever the size.
     if (bytes < INFO_BYTES_MAX) bytes += encodeDocument(info).length;
-    if (bytes < INFO_BYTES_MAX || errors.length === 1) return error;
+    if (bytes < INFO_BYTES_MAX) return error;
     return new Map([...error].filter(([name]) => name !== "errInfo"));
   });
 }
