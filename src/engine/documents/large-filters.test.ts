@@ -321,3 +321,36 @@ test("the conditions of a prepared $match still move separately", async (t) => {
   assert.equal((await aggregate({ $set: { b: -1 } }, { $match: { $or, b: -1 } })).length, 5);
   assert.equal((await aggregate({ $match: { $or } }, { $match: { b: 2 } })).length, 1);
 });
+
+test("branches that use a variable of let are compiled in steps", async (t) => {
+  const { engine, documents, session, clock, aggregate } = await fixture();
+  t.after(() => engine.close());
+  const { context } = session;
+  const $match = { $or: list(3_000, (n) => ({ $expr: { $eq: ["$b", { $add: ["$$x", n] }] } })) };
+  const request = { bucket: "b", let: documentOf({ x: 5 }) };
+  const pipeline = bson([{ $match }]) as BsonArray;
+  const $lookup = { from: "b", let: { x: { $add: ["$a", 5] } }, pipeline: [{ $match }], as: "r" };
+  for (const count of [
+    async () => documents.count(context, { ...request, filter: documentOf($match) }),
+    async () =>
+      (await drainCursor(await documents.aggregate(context, { ...request, pipeline }))).length,
+    async () => (await aggregate({ $limit: 1 }, { $lookup }, { $unwind: "$r" })).length,
+  ]) {
+    clock.reset();
+    assert.equal(await count(), 5);
+    assert.ok(clock.longestStep < 150_000, `${clock.longestStep} units`);
+  }
+});
+
+test("a branch whose validity depends on a variable fails although no document reaches it", async (t) => {
+  const { engine, documents, session } = await fixture();
+  t.after(() => engine.close());
+  const percentile = { $percentile: { input: [1], p: "$$p", method: "approximate" } };
+  const branches = [...list(1_000, (n) => ({ a: n })), { $expr: { $gt: [percentile, "$$q"] } }];
+  const filter = documentOf({ $or: branches });
+  const count = async (variables: Record<string, unknown>) =>
+    documents.count(session.context, { bucket: "b", filter, let: documentOf(variables) });
+  assert.equal(await count({ p: [0.5], q: 1 }), 10);
+  await assert.rejects(count({ p: [2], q: 1 }), /must be an array of numbers/);
+  await assert.rejects(count({ p: [0.5] }), /undefined variable: q/);
+});

@@ -37,10 +37,8 @@ type FilteredRequest = FindRequest &
   Partial<Pick<AggregateRequest, "pipeline"> & Pick<ScanRequest, "node">>;
 type Call<Request, T> = (context: SessionCallContext, request: Request) => MaybePromise<T>;
 
-interface RequestFilter {
+interface RequestFilter extends Omit<PipelineFilter, "filter"> {
   readonly filter: BsonDocument | FilterNode;
-  /** The bucket whose indexes the filter may use. */
-  readonly collection: string | undefined;
 }
 
 /**
@@ -184,11 +182,13 @@ function* prepareRequest(
     const spec = request.collation ?? own?.settings.collation;
     const collation = spec && collationOf(spec);
     const checksShapes = own !== undefined || request.pipeline !== undefined;
-    const planned = filters.map(({ filter, collection }) => {
-      return { filter, bucket: plans && collection !== undefined ? find(collection) : undefined };
-    });
-    for (const { filter, bucket } of planned) {
-      const node = yield* prepareFilter(filter, checksShapes);
+    const planned = filters.map(({ filter, collection, variables = [] }) => ({
+      filter,
+      bucket: plans && collection !== undefined ? find(collection) : undefined,
+      variables: [...(request.let?.keys() ?? []), ...variables],
+    }));
+    for (const { filter, bucket, variables } of planned) {
+      const node = yield* prepareFilter(filter, checksShapes, variables);
       if (bucket === undefined) continue;
       yield* prepareSources(node, { bucket, collation, sort: sortFieldsOf(request) });
     }

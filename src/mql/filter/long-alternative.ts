@@ -20,14 +20,15 @@ const BRANCH_WORK = 100;
 export function compileLongAlternative<T extends Condition>(
   branches: readonly FilterNode[],
   compile: (chunk: readonly FilterNode[]) => T,
-  { isKnownValid = false }: Pick<QueryContext, "isKnownValid">,
+  context: QueryContext,
 ): T {
   if (branches.length <= CHUNK_LENGTH) return compile(branches);
   const tests: Condition[] = [];
   for (let at = 0; at < branches.length; at += CHUNK_LENGTH) {
     const chunk = branches.slice(at, at + CHUNK_LENGTH);
     // An invalid filter must fail even if no document reaches the invalid part.
-    const mayWait = isKnownValid || chunk.every(isKnownToCompile);
+    const mayWait =
+      context.isKnownValid === true || chunk.every((each) => isKnownToCompile(each, context));
     tests.push(mayWait ? compileOnUse(() => compile(chunk), CHUNK_LENGTH) : compile(chunk));
   }
   return combineConditions(tests, true) as T;
@@ -45,11 +46,11 @@ export function compileOnUse(compile: () => Condition, branchCount = 1): Conditi
   };
 }
 
-function isKnownToCompile(node: FilterNode): boolean {
-  if ("filters" in node) return node.filters.every(isKnownToCompile);
-  if ("filter" in node) return isKnownToCompile(node.filter);
+function isKnownToCompile(node: FilterNode, context: QueryContext): boolean {
+  if ("filters" in node) return node.filters.every((each) => isKnownToCompile(each, context));
+  if ("filter" in node) return isKnownToCompile(node.filter, context);
   if (node.kind === "regex") return isPatternPrepared(node.regex);
   if (node.kind === "in") return node.regexes.every(isPatternPrepared);
-  if (node.kind === "expression") return preparedExpressionOf(node) !== undefined;
+  if (node.kind === "expression") return preparedExpressionOf(node, context) !== undefined;
   return "path" in node && node.kind !== "geo";
 }

@@ -78,10 +78,12 @@ function remainderAfterSchema(value: BsonValue, allowed: number): number {
 /**
  * Returns the parsed filter, or throws if it is not valid. Shapes are only validated with
  * `checksShapes`, because a query on a bucket that does not exist accepts more of them.
+ * `variables` are the names that `let` defines for the filter.
  */
 export function* prepareFilter(
   filter: BsonDocument | FilterNode,
   checksShapes: boolean,
+  variables: readonly string[] = [],
 ): Pausable<FilterNode> {
   const root = "kind" in filter ? filter : yield* parseFilterInSteps(filter);
   const shapes: BsonDocument[] = [];
@@ -89,7 +91,7 @@ export function* prepareFilter(
     if (node.kind === "geo") shapes.push(node.shape);
     if (node.kind === "schema") yield* prepareSchema(node.schema);
     if (node.kind === "expression") {
-      prepareExpression(node);
+      prepareExpression(node, variables);
       if (shouldYieldAfter(EXPRESSION_WORK)) yield;
     }
     if (node.kind !== "regex" && node.kind !== "in") continue;

@@ -25,7 +25,7 @@ export function fieldsReadByFilter(
     else if (each.kind === "expression") {
       const own =
         context &&
-        (preparedExpressionOf(each) ?? compileExpression(each.expression, context)).fields;
+        (preparedExpressionOf(each, context) ?? compileExpression(each.expression, context)).fields;
       for (const field of own ?? []) fields.add(field);
       return own !== undefined;
     }

@@ -6,6 +6,8 @@ export interface PipelineFilter {
   readonly filter: BsonDocument;
   /** The collection whose indexes the filter may use. */
   readonly collection: string | undefined;
+  /** The variables that the enclosing $lookup stages define. */
+  readonly variables?: readonly string[];
 }
 
 /** The option of each stage that holds a filter. */
@@ -60,5 +62,11 @@ function filtersInStage(
     return filter !== undefined && isDocument(filter) ? [{ filter, collection }] : [];
   }
   if (collectionOption === undefined) return [];
-  return filtersInPipeline(argument.get("pipeline"), collection, sources);
+  const inner = filtersInPipeline(argument.get("pipeline"), collection, sources);
+  const defined = argument.get("let");
+  if (!isDocument(defined)) return inner;
+  return inner.map((each) => ({
+    ...each,
+    variables: [...defined.keys(), ...(each.variables ?? [])],
+  }));
 }
