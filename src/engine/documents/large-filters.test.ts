@@ -354,3 +354,16 @@ test("a branch whose validity depends on a variable fails although no document r
   await assert.rejects(count({ p: [2], q: 1 }), /must be an array of numbers/);
   await assert.rejects(count({ p: [0.5] }), /undefined variable: q/);
 });
+
+test("an invalid large shape is reported without validating it again in one step", async (t) => {
+  const { engine, clock, find } = await fixture();
+  t.after(() => engine.close());
+  const [ring = []] = circle(30_000).coordinates;
+  const crossed = ring.with(29_970, ring[29_997]).with(29_997, ring[29_970]);
+  const $geometry = { type: "Polygon", coordinates: [crossed] };
+  clock.reset();
+  await assert.rejects(find({ at: { $geoWithin: { $geometry } } }), /edges cross/);
+  // The last step ends here.
+  clock.monotonic();
+  assert.ok(clock.longestStep < 50_000, `${clock.longestStep} units`);
+});

@@ -5,6 +5,7 @@
  * Validation cannot pause in every place, for example while a filter is compiled. Its work is linear
  * unless very many edges have overlapping boxes, and a budget ends that case.
  */
+import { isCronosError } from "../../../base/errors.ts";
 import { wrapEachStep } from "../../../base/steps.ts";
 import { cpuWorkMeter } from "../../../base/work-meter.ts";
 import { isDocument } from "../../../bson/types.ts";
@@ -74,6 +75,14 @@ export class PolygonValidationBudget {
  */
 const validOperands = new WeakSet<BsonDocument>();
 
+interface FailedValidation {
+  readonly operands: ReadonlySet<BsonDocument>;
+  readonly error: Error;
+}
+
+/** A request reports the error that its preparation has found. The key is the first operand. */
+const failures = new WeakMap<BsonDocument, FailedValidation>();
+
 /** Validates the GeoJSON in a query. Each shape is a geo operator with its argument. */
 export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
   if (shapes.length > 0) runWithoutYielding(checkQueryGeometriesInSteps(shapes));
@@ -82,9 +91,18 @@ export function checkQueryGeometries(shapes: readonly BsonDocument[]): void {
 export function* checkQueryGeometriesInSteps(shapes: readonly BsonDocument[]): Pausable<void> {
   const budget = new PolygonValidationBudget();
   const unchecked = new Set(geometryOperandsOf(shapes).filter((each) => !validOperands.has(each)));
-  for (const value of unchecked) {
-    yield* checkParsed(value, yield* parseQueryGeometryInSteps(value), budget);
-    if (countWorkAndCheckYield()) yield;
+  const [first] = unchecked;
+  if (first === undefined) return;
+  const failed = failures.get(first);
+  if (failed && [...failed.operands].every((each) => unchecked.has(each))) throw failed.error;
+  try {
+    for (const value of unchecked) {
+      yield* checkParsed(value, yield* parseQueryGeometryInSteps(value), budget);
+      if (countWorkAndCheckYield()) yield;
+    }
+  } catch (error) {
+    if (isCronosError(error)) failures.set(first, { operands: unchecked, error });
+    throw error;
   }
   // The shapes share the budget, so after an error they must all be validated again.
   for (const value of unchecked) validOperands.add(value);
