@@ -21,6 +21,14 @@ const families = [
   ["σ", "ς", "Σ"],
   ["1", "01", "١"],
   ["か", "カ", "が", "かー"],
+  ["きゃ", "キャー", "きや", "きゝ", "ぎゞ", "ｷﾔ"],
+  ["가", "각", "가\u11a8", "\u1100\u1161", "家", "伽"],
+  ["中", "重", "重庆", "㊥"],
+  ["ب", "\u0628\u064e", "ﺑ", "\u0640\u0628", "ة", "ت", "\u0648\u0654", "\u0624"],
+  ["כ", "ך", "\u05db\u05bc", "\u05f3"],
+  ["क", "क\u093c", "क्ष", "कं"],
+  ["ก", "เก", "ก่", "กๆ", "ฤๅ"],
+  ["ե", "Ե", "և", "եւ", "ა"],
   ["", "\u0301", "\u00ad", "\0", "-"],
   ...[..."  hzя😀เ中\ufffe"].map((each) => [each]),
 ];
@@ -29,7 +37,8 @@ const pairs = fc.constantFrom(...families).chain((family) => {
   const same = member.map((each) => [each, each]);
   return fc.oneof(same, same, fc.tuple(member, member));
 });
-const locales = "en ru da hu cs br hr tr lt vi el ja zh th fr fr-CA de-u-co-phonebk es-u-co-trad";
+const locales =
+  "en ru da hu cs br hr tr lt vi el ja zh ko ar fa he hi hy th fr fr-CA de-u-co-phonebk es-u-co-trad";
 const levels = fc.record({
   locale: fc.constantFrom(...locales.split(" ")),
   hidesSpace: fc.constant(false),
@@ -75,6 +84,10 @@ test("no collator call reads all of a long text", (t) => {
   for (const word of ["ёж", "Maß, ", "café "]) {
     const text = word.repeat(30_000);
     assert.equal(runWithinWorkBudget(pieces.compare(`${text}b`, `${text.toUpperCase()}a`)), 1);
+  }
+  for (const word of ["中文", "かな", "한글 ", "مرحبا ", "שלום ", "नमस्ते ", "สวัสดี"]) {
+    const text = word.repeat(30_000);
+    assert.equal(runWithinWorkBudget(pieces.compare(`A${text}`, `a${text}`)), 1);
   }
   assert.ok(longest < 20_000, `${longest} characters`);
 });

@@ -17,8 +17,12 @@ import type { CollationLevel, Sensitivity } from "./collation-order.ts";
 import { shouldYieldToEventLoop } from "./pauses.ts";
 import type { Pausable } from "./steps.ts";
 
-/** Latin, Greek and Cyrillic letters, which no locale ignores. */
-const letter = /[A-Za-zÀ-ÖØ-öø-žΑ-ΡΣ-Ωα-ωЀ-џ]/g;
+/**
+ * Letters that no locale ignores: Latin, Greek, Cyrillic, Armenian, Hebrew, Arabic, Devanagari, Thai,
+ * Georgian, kana, Chinese characters and Hangul.
+ */
+const letter =
+  /[A-Za-zÀ-ÖØ-öø-žΑ-ΡΣ-Ωα-ωЀ-џԱ-Ֆա-ֆ\u05d0-\u05ea\u0628-\u063a\u0641-\u0648क-हก-ฮა-ჰぁ-ゖァ-ヺ一-龥가-힣]/g;
 const CUT_ATTEMPTS_MAX = 16;
 const WORD_LENGTH_MAX = 64;
 
