@@ -61,8 +61,10 @@ const patternCache = new Map<string, CompiledRegex>();
 const preparedPatterns = new WeakMap<BsonRegex, CompiledRegex>();
 
 /** Compiles a pattern in advance, for all calls of compilePattern() with the same object. */
-export function preparePattern(regex: BsonRegex): void {
-  preparedPatterns.set(regex, compilePattern(regex));
+export function preparePattern(regex: BsonRegex): CompiledRegex {
+  const compiled = compilePattern(regex);
+  preparedPatterns.set(regex, compiled);
+  return compiled;
 }
 
 export function isPatternPrepared(regex: BsonRegex): boolean {

@@ -1,6 +1,7 @@
 /** The commands that compile a filter outside of a query prepare a large one in slices. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { BsonRegex } from "../../src/bson/types.ts";
 import { bucketScenario } from "../support/bucket-client.ts";
 import { serveHttpDocuments } from "../support/http-documents.ts";
 import { withLongestStep } from "../support/metered-clock.ts";
@@ -38,6 +39,18 @@ test("create and collMod check a large validator or view in steps", async (t) =>
   }
   const documents = [{ s: "s499" }, { s: "s500" }];
   assert.equal((await run({ insert: "a", documents, ordered: false, $db: "t" }))["n"], 1);
+});
+
+test("createIndexes checks a large partial filter in steps", async (t) => {
+  const run = await mongoCommandRunner(t);
+  await run({ insert: "a", documents: [{ a: 1, s: "s499" }], $db: "t" });
+  const $in = Array.from({ length: 500 }, (_, n) => new BsonRegex(`^S${n}$`, "i"));
+  const index = { key: { a: 1 }, name: "a", unique: true, partialFilterExpression: { s: { $in } } };
+  const reply = await inSteps(() => run({ createIndexes: "a", indexes: [index], $db: "t" }));
+  assert.equal(reply["errmsg"], undefined);
+  const documents = ["s498", "s500"].map((s) => ({ a: 1, s }));
+  const inserted = await inSteps(() => run({ insert: "a", documents, ordered: false, $db: "t" }));
+  assert.equal(inserted["n"], 1);
 });
 
 test("PUT of a bucket checks a large validator in steps", async (t) => {

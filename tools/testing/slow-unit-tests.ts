@@ -41,6 +41,8 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/documents/index-rebuild-scheduler.test.ts",
   "src/engine/documents/inline-index-build.test.ts",
   "src/engine/documents/large-filters.test.ts",
+  "src/engine/documents/large-partial-filters.test.ts",
+  "src/engine/documents/large-validators.test.ts",
   "src/engine/documents/large-write-preparer.test.ts",
   "src/engine/documents/modify-documents.test.ts",
   "src/engine/documents/pausable-evaluator.test.ts",

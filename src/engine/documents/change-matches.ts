@@ -2,6 +2,7 @@
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { tryWithoutYielding, workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
@@ -11,7 +12,11 @@ import type { LargeWritePreparer } from "./large-write-preparer.ts";
 import type { ShardKeyChange } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { precomputeUpdate, OPERATION_WORK_UNITS_MAX } from "./pausable-evaluator.ts";
-import type { MatchedDocument, CompiledUpdateOrDelete } from "./pausable-evaluator.ts";
+import type {
+  MatchedDocument,
+  CompiledUpdateOrDelete,
+  UpdateAndFilters,
+} from "./pausable-evaluator.ts";
 import type { PreparedBatch } from "./prepared-batch.ts";
 
 /** An operation is slow if its first documents predict a higher BucketWriter.load than this. */
@@ -76,21 +81,30 @@ export function changeTogether(
   const { modification, bucket, prepared } = target;
   const { preparer } = modification;
   const batch = preparer.batchOf(bucket);
-  // A slow schema must not count as a slow expression, because it can be prepared.
-  const validator = prepared.validator?.pausingPart;
+  const { update } = prepared;
+  const isLarge = prepared.filters?.isLarge === true && update !== undefined;
+  // A schema, the compilation of a large validator and the description of an error must not count as
+  // slow expressions, because they can be prepared.
+  const preparesFirst = isLarge && batch === undefined && preparer.mayPause;
+  const validator =
+    preparesFirst || update === undefined ? undefined : prepared.filters?.pausingPart;
+  let isRejected = false;
+  const filters = validator && {
+    prepare: (after: Buffer | undefined, before?: Buffer): void => {
+      if (after && !validator.prepareIfAccepted(after, before)) isRejected = true;
+    },
+  };
   // Expressions can take minutes, and the client's other calls would wait for their preparation.
   const matches =
-    prepared.update?.hasExpressions || validator
-      ? withYieldingEnabled(deps.memory, () =>
-          quickMatches({ ...prepared, validator }, found, batch),
-        )
+    update?.hasExpressions || filters
+      ? withYieldingEnabled(deps.memory, () => quickMatches({ update, filters }, found, batch))
       : found.map((document) => batch?.find(document) ?? { document });
   if (batch?.covers(matches) || batch?.isContended(matches) || !preparer.mayPause)
     return changeMatches(deps, tx, { ...target, matches, batch });
   const onSlow = (): never => preparer.prepareBatch(bucket, prepared, matches);
-  if (prepared.update !== undefined && prepared.validator?.isLarge === true) onSlow();
+  if (isLarge || isRejected || compiledRulesOfBucket(bucket).slowFilters.length > 0) onSlow();
   const large = found.filter((document) => preparer.accepts(prepared, document));
-  if (large.length > 0 && (prepared.validator || preparer.mayBeSlow(bucket, prepared, large)))
+  if (large.length > 0 && (prepared.filters || preparer.mayBeSlow(bucket, prepared, large)))
     onSlow();
   return changeMatches(deps, tx, { ...target, matches, batch, onSlow });
 }
@@ -100,7 +114,7 @@ export function changeTogether(
  * to finish without yielding to the event loop.
  */
 export function quickMatches(
-  rules: CompiledUpdateOrDelete,
+  rules: UpdateAndFilters,
   documents: readonly Buffer[],
   batch?: PreparedBatch,
 ): readonly MatchedDocument[] {

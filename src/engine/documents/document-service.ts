@@ -80,7 +80,11 @@ import type { DroppedHistoryDependencies } from "./dropped-history.ts";
 import { IndexBuilder } from "./index-builder.ts";
 import type { CreateIndexesRequest, CreateIndexesResult } from "./index-definitions.ts";
 import { IndexRebuildScheduler } from "./index-rebuild-scheduler.ts";
-import { defineWithPreparedFilters, routeWithPreparedFilters } from "./large-filters.ts";
+import {
+  defineWithPreparedFilters,
+  indexWithPreparedFilters,
+  routeWithPreparedFilters,
+} from "./large-filters.ts";
 import { createLocalDocumentOperations } from "./local-calls.ts";
 import { tryInOwnTransaction } from "./own-transaction.ts";
 import { runStatementsInSlices } from "./sliced-statements.ts";
@@ -443,7 +447,9 @@ export class DocumentService extends BucketDefinitionService {
     request: CreateIndexesRequest,
   ): MaybePromise<CreateIndexesResult> {
     const create = () => createIndexes(this.#parts, context, request);
-    return this.creating(context, request.bucket, create);
+    return indexWithPreparedFilters({ deps: this.#parts, context }, request, () =>
+      this.creating(context, request.bucket, create),
+    );
   }
 
   /** Like createIndexes(), but lets long builds continue in the background. */
@@ -453,7 +459,9 @@ export class DocumentService extends BucketDefinitionService {
     indexes: readonly IndexRequest[],
   ): MaybePromise<void> {
     const begin = () => startIndexBuilds(this.#parts, context, { bucket, indexes });
-    return this.creating(context, bucket, begin);
+    return indexWithPreparedFilters({ deps: this.#parts, context }, { bucket, indexes }, () =>
+      this.creating(context, bucket, begin),
+    );
   }
 
   /**

@@ -39,7 +39,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { writeInOpenTransaction } from "../sessions/sliced-write.ts";
 import type { BackfillIndexesRequest } from "./document-calls.ts";
-import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
+import type { BaseBucketRequest, IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
 import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
 import { withConflictChecks } from "./bucket-manager.ts";
 import type { IndexBuilder } from "./index-builder.ts";
@@ -202,7 +202,7 @@ export function backfillIndexesOnShard(
   });
 }
 
-export interface CreateIndexesRequest {
+export interface CreateIndexesRequest extends Pick<BaseBucketRequest, "pausesIfLarge"> {
   readonly bucket: string;
   readonly indexes: readonly IndexRequest[];
   readonly keepsFailed?: boolean;

@@ -9,6 +9,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Steps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
+import type { CompiledIndexRules } from "../../models/documents/bucket-rules.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import {
   INLINE_INDEX_BUILD_BYTES_MAX,
@@ -99,7 +100,9 @@ export function* addAllEntries(
   const findBucket = (): Bucket => must(buckets.findIn(tx, namespace, name));
   const { start, end } = rowRangeOfPrefix(documentRowPrefix(findBucket().id));
   const documents = Array.from(tx.range(start, end), ([, value]) => asBuffer(value));
-  const isLarge = (at: number): boolean => must(documents[at]).length > LARGE_VALUE_BYTES;
+  const hasSlowFilter = rulesOf(findBucket(), index)?.slowFilter !== undefined;
+  const isLarge = (at: number): boolean =>
+    hasSlowFilter || must(documents[at]).length > LARGE_VALUE_BYTES;
   for (let at = 0; at < documents.length;) {
     const bucket = findBucket();
     if (isLarge(at)) yield* prepareKeys(bucket, index, must(documents[at]));
@@ -115,8 +118,12 @@ export function* addAllEntries(
   buckets.write(tx, { namespace, bucket: findBucket() }, (writer) => writer.checkEntries(index.id));
 }
 
-function* prepareKeys(bucket: Bucket, { id }: Index, document: Buffer): Steps<void> {
-  const rules = compiledRulesOfBucket(bucket).withEntries.find(({ index }) => index.id === id);
+function rulesOf(bucket: Bucket, { id }: Index): CompiledIndexRules | undefined {
+  return compiledRulesOfBucket(bucket).withEntries.find(({ index }) => index.id === id);
+}
+
+function* prepareKeys(bucket: Bucket, index: Index, document: Buffer): Steps<void> {
+  const rules = rulesOf(bucket, index);
   try {
     if (rules !== undefined) yield* rules.prepare(undefined, document);
   } catch (error) {

@@ -10,11 +10,10 @@ import { partlyAppliedError } from "../../base/outcome.ts";
 import type { Steps } from "../../base/steps.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { validatorOf } from "../../models/documents/bucket-rules.ts";
 import { idFieldName, withIdFirst, withNewId } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import type { DocumentValidator } from "../../models/documents/validator.ts";
+import { FILTER_CHANGES_MAX, StoredFilters } from "../../models/documents/stored-filters.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { SharedMemoryBudget } from "../../mql/query-context.ts";
 import type { Pausable } from "../../mql/steps.ts";
@@ -209,6 +208,9 @@ class InsertExecution {
   readonly #repeated: number[] = [];
   /** The documents that were validated or prepared in advance, with _id as their first field. */
   readonly #validated: (Buffer | undefined)[];
+  /** The filters that those documents were validated with, and how many versions of them there were. */
+  #filters: StoredFilters | undefined;
+  #filterVersions = 0;
   #inserted = 0;
   /** BucketWriter.movedBytes after the previous batch of an atomic insert. */
   #movedBytes = 0;
@@ -240,18 +242,26 @@ class InsertExecution {
   }
 
   /**
-   * Runs the bucket's validator on the documents in advance, yielding to the event loop as needed.
-   * A validation error is thrown later, when its document is written.
+   * Runs the bucket's stored filters on the remaining documents in advance, yielding to the event loop
+   * as needed. A validation error is thrown later, when its document is written.
    */
   validate(): MaybePromise<void> {
     const context = this.#context;
-    if (context.isAtomic) return undefined;
-    const { buckets } = this.#deps;
+    const steps = this.#validationSteps();
+    const done =
+      steps && runSyncOrInTimeSlices(steps, this.#deps, { context, deadline: this.deadline });
+    return done instanceof Promise ? done.then(() => this.validate()) : undefined;
+  }
+
+  /** Returns undefined unless the bucket has filters that this insert has not evaluated yet. */
+  #validationSteps(): Pausable<void> | undefined {
+    if (this.#context.isAtomic || this.#filterVersions > FILTER_CHANGES_MAX) return undefined;
     const bucket = this.#findBucket();
-    const validator = validatorOf(bucket, this.#deps.clock, this.#request.bypassValidation);
-    const { deadline } = this;
-    const validating = validator && this.#validating(validator, buckets.localIdGenerator(bucket));
-    return validating && runSyncOrInTimeSlices(validating, this.#deps, { context, deadline });
+    const filters = StoredFilters.of(bucket, this.#deps.clock, this.#request.bypassValidation);
+    if (filters === undefined || filters.arePreparedBy(this.#filters)) return undefined;
+    this.#filters = filters;
+    this.#filterVersions++;
+    return this.#validating(filters, this.#deps.buckets.localIdGenerator(bucket));
   }
 
   #findBucket(): Bucket | undefined {
@@ -270,11 +280,12 @@ class InsertExecution {
     return after && { bucket, before: undefined, after };
   }
 
-  *#validating(validator: DocumentValidator, newId: () => BsonValue): Pausable<void> {
-    for (const [at, given] of this.#request.documents.entries()) {
+  *#validating(filters: StoredFilters, newId: () => BsonValue): Pausable<void> {
+    const { documents } = this.#request;
+    for (let at = this.#at; at < documents.length; at++) {
       try {
-        const document = this.#validated[at] ?? withIdFirst(given, newId);
-        yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
+        const document = this.#validated[at] ?? withIdFirst(documents[at] as Buffer, newId);
+        yield* computeYieldingIfSlow((each) => filters.prepare(each), document);
         this.#validated[at] = document;
       } catch (error) {
         // Ignore an error that concerns only this document, because it is thrown again when the
@@ -403,6 +414,11 @@ class InsertExecution {
       if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.deadline);
       this.#locked = undefined;
       await this.#context.room();
+      // The bucket may have got other filters during the pause.
+      for (let done = this.validate(); done instanceof Promise; done = this.validate()) {
+        await done;
+        await this.#context.room();
+      }
     }
     return this.result;
   }

@@ -27,6 +27,7 @@ import type {
   FindRequest,
   MaybePromise,
 } from "./documents-api.ts";
+import type { CreateIndexesRequest } from "./index-definitions.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { andThen } from "./maybe-promise.ts";
 import { runSyncOrInTimeSlices } from "./slow-values.ts";
@@ -95,6 +96,21 @@ export function defineWithPreparedFilters<T>(
   // A definition is not planned, so the request names no bucket.
   const request = { bucket: "", pipeline, pausesIfLarge: true };
   return withFilterPreparation(deps, "write", define)(context, request);
+}
+
+/** Runs a write that compiles the partial filters of new indexes in order to check them. */
+export function indexWithPreparedFilters<T>(
+  { deps, context }: { deps: DocumentWriteDependencies; context: SessionCallContext },
+  { indexes, maxTimeMs, pausesIfLarge = true }: CreateIndexesRequest,
+  create: () => MaybePromise<T>,
+): MaybePromise<T> {
+  const pipeline = indexes.flatMap(({ partialFilter }) =>
+    partialFilter ? [new Map([["$match", partialFilter]])] : [],
+  );
+  const request = { bucket: "", pipeline, maxTimeMs, pausesIfLarge };
+  // The result is wrapped, so that closing the database does not wait for a build in the background.
+  const begin = withFilterPreparation(deps, "write", () => ({ created: create() }));
+  return andThen(begin(context, request), ({ created }) => created);
 }
 
 interface PausedWrite<T> {

@@ -2,9 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
-import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import {
+  bson,
+  documentOf,
+  drainCursor,
+  encodeObject,
+} from "../../../test/support/documents-fixture.ts";
 import { MeteredClock } from "../../../test/support/metered-clock.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { BsonRegex } from "../../bson/types.ts";
+import type { BsonArray } from "../../bson/types.ts";
+import { prepareFilter } from "../../mql/filter/prepare-filter.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 
 /** Compiling all patterns takes more than 4,000,000 units. */
 const STEP_WORK_MAX = 1_200_000;
@@ -16,6 +25,13 @@ const patterns = (from: number, length: number) =>
 /** Both accept "s0" to "s499". */
 const validators = {
   "one list": { s: { $in: patterns(0, 500) } },
+  schema: {
+    $jsonSchema: {
+      properties: {
+        s: { anyOf: patterns(0, 500).map(({ pattern }) => ({ pattern: `(?i)${pattern}` })) },
+      },
+    },
+  },
   "short lists": {
     $or: Array.from({ length: 10 }, (_, n) => ({ s: { $in: patterns(50 * n, 50) } })),
   },
@@ -40,7 +56,15 @@ async function fixture(t: TestContext, validator: Readonly<Record<string, unknow
     clock.monotonic();
     assert.ok(clock.longestStep < STEP_WORK_MAX, `${clock.longestStep} units`);
   };
-  return { ...database, setAll, checkSteps };
+  /** Works like collMod, whose own preparation does not count as a step. */
+  const replaceValidator = (fields: Readonly<Record<string, unknown>>): void => {
+    const next = documentOf(fields);
+    checkSteps();
+    finishSteps(prepareFilter(next, true));
+    clock.reset();
+    documents.changeBucket(engine.openSession().context, "b", { validator: next });
+  };
+  return { ...database, clock, setAll, checkSteps, replaceValidator };
 }
 
 for (const [name, validator] of Object.entries(validators)) {
@@ -49,7 +73,12 @@ for (const [name, validator] of Object.entries(validators)) {
     assert.equal((await find({ s: "s1" })).length, 1);
     const { inserted, failed } = await insert({ s: "s499" }, { s: "s500" });
     assert.equal(inserted, 1);
-    assert.match(String(failed[0]?.error), /s is "s500": no matching value/);
+    assert.match(
+      String(failed[0]?.error),
+      name === "schema"
+        ? /s is "s500": regular expression did not/
+        : /s is "s500": no matching value/,
+    );
     checkSteps();
   });
 }
@@ -96,4 +125,85 @@ test("a write that has paused keeps its compiled validator if an index is create
   await documents.createIndexes(session.context, "b", [{ key: documentOf({ z: 1 }) }]);
   assert.equal((await inserting).inserted, 1);
   checkSteps();
+});
+
+type Fixture = Awaited<ReturnType<typeof fixture>>;
+
+const setOne = async ({ documents, session }: Fixture, _id: number) => {
+  const change = { filter: documentOf({ _id }), update: documentOf({ $set: { s: "s499" } }) };
+  const request = { bucket: "b", ...change, isMulti: false, isUpsert: true, pausesIfLarge: true };
+  return documents.update(session.context, request);
+};
+
+/** Each writes "s499" into one document. */
+const writes: Readonly<Record<string, (database: Fixture) => Promise<unknown>>> = {
+  insert: ({ insert }) => insert({ s: "s499" }),
+  update: (database) => setOne(database, 1),
+  upsert: (database) => setOne(database, 3),
+  $merge: async ({ documents, session }) => {
+    const pipeline = bson([{ $limit: 1 }, { $set: { s: "s499" } }, { $merge: "b" }]) as BsonArray;
+    return drainCursor(await documents.aggregate(session.context, { bucket: "b", pipeline }));
+  },
+};
+
+for (const [name, write] of Object.entries(writes)) {
+  test(`a validator that is replaced during a write is compiled in steps: ${name}`, async (t) => {
+    const database = await fixture(t, validators["one list"]);
+    const writing = write(database);
+    for (let slices = 0; slices < 5; slices++) await nextSlice(database.clock);
+    assert.deepEqual(await database.find({ s: "s499" }), []);
+    database.replaceValidator({ s: { $in: [...patterns(1_000, 500), ...patterns(499, 1)] } });
+    await writing;
+    database.checkSteps();
+    assert.equal((await database.find({ s: "s499" })).length, 1);
+  });
+}
+
+for (const isAtomic of [false, true]) {
+  test(`a long insert compiles a new validator in steps: ${isAtomic ? "atomic" : "in parts"}`, async (t) => {
+    const { documents, session, replaceValidator, checkSteps, find } = await fixture(t, {});
+    const rows = Array.from({ length: 12_000 }, (_, n) =>
+      encodeObject({ s: n < 11_999 ? "s0" : "s500" }),
+    );
+    const request = { bucket: "b", documents: rows, isAtomic, mayPause: true };
+    const inserting = Promise.resolve(documents.insert(session.context, request));
+    replaceValidator(validators["one list"]);
+    if (isAtomic) await assert.rejects(inserting, hasMongoCode(VALIDATION_FAILED));
+    else assert.equal((await inserting).inserted, rows.length - 1);
+    checkSteps();
+    assert.deepEqual(await find({ s: "s500" }), []);
+  });
+}
+
+test("an update of several documents stays atomic while a validator with $expr is compiled", async (t) => {
+  const $or = [{ $expr: { $eq: ["$s", "other"] } }, validators.schema];
+  const { documents, session, insert, find, replaceValidator } = await fixture(t, {});
+  await insert(
+    ...Array.from({ length: 40 }, (_, n) => ({ _id: 3 + n, t: n < 39 ? "s499" : "no" })),
+  );
+  replaceValidator({ $or });
+  const update = documentOf({ $rename: { t: "s" }, $set: { seen: true } });
+  const request = { bucket: "b", filter: documentOf({}), update, isMulti: true };
+  await assert.rejects(
+    async () => documents.update(session.context, { ...request, pausesIfLarge: true }),
+    hasMongoCode(VALIDATION_FAILED),
+  );
+  assert.deepEqual(await find({ seen: true }), []);
+});
+
+test("an update of several documents stays atomic if describing its error takes long", async (t) => {
+  const $and = [
+    { $expr: { $ne: ["$s", "no"] } },
+    ...Array.from({ length: 1_000 }, (_, n) => ({ n: { $ne: n } })),
+  ];
+  const { documents, session, insert, find, replaceValidator } = await fixture(t, {});
+  await insert(...Array.from({ length: 40 }, (_, n) => ({ _id: 3 + n, t: n < 39 ? "yes" : "no" })));
+  replaceValidator({ $and });
+  const update = documentOf({ $rename: { t: "s" }, $set: { seen: true } });
+  const request = { bucket: "b", filter: documentOf({}), update, isMulti: true };
+  await assert.rejects(
+    async () => documents.update(session.context, { ...request, pausesIfLarge: true }),
+    hasMongoCode(VALIDATION_FAILED),
+  );
+  assert.deepEqual(await find({ seen: true }), []);
 });

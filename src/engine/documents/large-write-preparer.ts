@@ -410,8 +410,9 @@ export function* prepareWrite(write: DocumentWrite, keys = prepareKeys(write)): 
 
 /** Prepares the write if it takes little work. Otherwise it returns the remaining steps. */
 export function beginPreparingWrite(write: DocumentWrite): WritePreparation | undefined {
-  const { before, after } = write;
-  if (Math.max(before?.length ?? 0, after?.length ?? 0) < LARGE_DOCUMENT_BYTES) return undefined;
+  const { bucket, before, after } = write;
+  const isSmall = Math.max(before?.length ?? 0, after?.length ?? 0) < LARGE_DOCUMENT_BYTES;
+  if (isSmall && compiledRulesOfBucket(bucket).slowFilters.length === 0) return undefined;
   const keys = remainingSteps(prepareKeys(write));
   return keys || hasManyEntries([write]) ? prepareWrite(write, keys) : undefined;
 }

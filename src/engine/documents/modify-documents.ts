@@ -117,11 +117,16 @@ function modifyUnlocked(
         return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
       };
       if (context.isAtomic) {
-        const matches = find().map((document) => ({ document }));
+        const documents = find();
         const { slowDocumentBytes = Number.POSITIVE_INFINITY } = modification;
-        if (matches.some(({ document }) => document.length >= slowDocumentBytes))
+        if (documents.some(({ length }) => length >= slowDocumentBytes))
           throw new TimeSliceExceeded();
         const onSlow = modification.slowDocumentBytes === undefined ? undefined : abandonOperation;
+        // A caller that can run the write again in slices must not compile large filters here.
+        const matches =
+          onSlow && prepared.filters?.isLarge === true
+            ? withYieldingEnabled(deps.memory, () => quickMatches(prepared, documents))
+            : documents.map((document) => ({ document }));
         return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
       }
       let found = withYieldingEnabled(deps.memory, find);
@@ -463,7 +468,9 @@ class TimeSlicedUpdateOrDelete {
           prepared = { ...prepared, update: large.update };
           document = large.document;
         }
-        const match = isOver ? workBudgetExceeded : this.#evaluator.evaluate(document, judge);
+        const match = isOver
+          ? workBudgetExceeded
+          : this.#evaluator.evaluate(document, judge, prepared.filters);
         if (match === workBudgetExceeded) {
           done = at;
           break;

@@ -3,7 +3,8 @@
  * loop, so slow expressions are evaluated between operations, and the result is used if the
  * document has not changed meanwhile.
  */
-import type { DocumentValidator } from "../../models/documents/validator.ts";
+import { FILTER_CHANGES_MAX } from "../../models/documents/stored-filters.ts";
+import type { StoredFilters } from "../../models/documents/stored-filters.ts";
 import {
   tryWithoutYielding,
   UNYIELDING_WORK_UNITS_MAX,
@@ -40,30 +41,40 @@ export interface CompiledUpdateOrDelete {
   readonly update?: CompiledUpdate | undefined;
   /** Whether the update can make a small document large. */
   readonly hasLargeValues?: boolean | undefined;
-  readonly validator?: DocumentValidator | undefined;
+  readonly filters?: StoredFilters | undefined;
+}
+
+export interface UpdateAndFilters extends Pick<CompiledUpdateOrDelete, "update"> {
+  readonly filters?: Pick<StoredFilters, "prepare"> | undefined;
 }
 
 /**
- * Computes and validates the update of a matching document. An update without expressions or a
- * validator is deferred until the write: it is fast, or large-write-preparer.ts has computed it.
+ * Computes and validates the update of a matching document. An update without expressions or
+ * stored filters is deferred until the write: it is fast, or large-write-preparer.ts has computed it.
  */
 export function precomputeUpdate(
-  { update, validator }: CompiledUpdateOrDelete,
+  { update, filters }: UpdateAndFilters,
   document: Buffer,
 ): MatchedDocument {
-  if (update === undefined || (!update.hasExpressions && !validator)) return { document };
+  if (update === undefined) filters?.prepare(undefined, document);
+  if (update === undefined || (!update.hasExpressions && !filters)) return { document };
   const changed = update.apply(document);
-  if (changed !== undefined) validator?.prepare(changed.document, document);
+  if (changed !== undefined) filters?.prepare(changed.document, document);
   return { document, applied: { changed } };
 }
 
 type Evaluate<T> = (document: Buffer) => T;
 
+interface Evaluation {
+  readonly document: Buffer;
+  readonly filters: StoredFilters | undefined;
+}
+
 export class PausableEvaluator<T> {
   readonly #deps: TimeSlicingDependencies;
   readonly #deadline: number;
-  #slow: { readonly document: Buffer; readonly judge: Evaluate<T> } | undefined;
-  #known: { readonly document: Buffer; readonly verdict: T } | undefined;
+  #slow: (Evaluation & { readonly judge: Evaluate<T> }) | undefined;
+  #known: (Evaluation & { readonly verdict: T }) | undefined;
   #tries = 0;
 
   constructor(deps: TimeSlicingDependencies, deadline = Number.POSITIVE_INFINITY) {
@@ -78,11 +89,17 @@ export class PausableEvaluator<T> {
 
   /**
    * Evaluates a document. If the result is `workBudgetExceeded`, the caller must await finish() and
-   * call again.
+   * call again. `filters` are the stored filters that `judge` prepares.
    */
-  evaluate(document: Buffer, judge: Evaluate<T>): T | typeof workBudgetExceeded {
+  evaluate(
+    document: Buffer,
+    judge: Evaluate<T>,
+    filters?: StoredFilters,
+  ): T | typeof workBudgetExceeded {
     const known = this.#known;
-    if (known?.document.equals(document) === true) {
+    const isOutdated =
+      this.#tries <= FILTER_CHANGES_MAX && filters?.arePreparedBy(known?.filters) === false;
+    if (known?.document.equals(document) === true && !isOutdated) {
       this.#tries = 0;
       return known.verdict;
     }
@@ -91,7 +108,7 @@ export class PausableEvaluator<T> {
     const verdict = withYieldingEnabled(this.#deps.memory, () =>
       tryWithoutYielding(judge, document, workMax),
     );
-    if (verdict === workBudgetExceeded) this.#slow = { document, judge };
+    if (verdict === workBudgetExceeded) this.#slow = { document, judge, filters };
     else this.#tries = 0;
     return verdict;
   }
@@ -102,11 +119,11 @@ export class PausableEvaluator<T> {
    */
   async finish(check: () => void): Promise<void> {
     if (this.#slow === undefined) return;
-    const { document, judge } = this.#slow;
+    const { document, judge, filters } = this.#slow;
     this.#slow = undefined;
     this.#tries++;
     const limits = { check, deadline: this.#deadline };
     const verdict = await runInTimeSlices(computeInSlices(judge, document), this.#deps, limits);
-    this.#known = { document, verdict };
+    this.#known = { document, verdict, filters };
   }
 }

@@ -10,7 +10,7 @@ import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { writeEntries } from "../../models/documents/prepared-entries.ts";
 import type { EntryChange } from "../../models/documents/prepared-entries.ts";
-import type { DocumentValidator } from "../../models/documents/validator.ts";
+import type { StoredFilters } from "../../models/documents/stored-filters.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { CompiledUpdate } from "../../mql/update/update.ts";
@@ -45,7 +45,7 @@ export class PreparedBatch {
   /** Matches that come from `earlier` are not computed again. */
   *prepare(
     matches: readonly MatchedDocument[],
-    { update, validator }: CompiledUpdateOrDelete,
+    { update, filters }: CompiledUpdateOrDelete,
     earlier: PreparedBatch | undefined,
   ): Pausable<void> {
     let bytes = 0;
@@ -54,7 +54,7 @@ export class PreparedBatch {
       // The store may keep its own Buffer object for long, and the prepared keys with it.
       let match = known ?? { ...given, document: given.document.subarray() };
       if (bytes < RESULT_BYTES_MAX) {
-        if (update && !known?.applied) match = yield* withResult(match, update, validator);
+        if (update && !known?.applied) match = yield* withResult(match, update, filters);
         const after = match.applied?.changed?.document;
         earlier?.lendKeys(match.document, after);
         if (!update || after) yield* this.#prepareEntries(match.document, after);
@@ -135,15 +135,15 @@ export class PreparedBatch {
 function* withResult(
   match: MatchedDocument,
   update: CompiledUpdate,
-  validator: DocumentValidator | undefined,
+  filters: StoredFilters | undefined,
 ): Pausable<MatchedDocument> {
   const { document, applied } = match;
   try {
     const { changed } = applied ?? {
       changed: update.applyInSteps ? yield* update.applyInSteps(document) : update.apply(document),
     };
-    if (validator && changed)
-      yield* computeYieldingIfSlow((after) => validator.prepare(after, document), changed.document);
+    if (filters && changed)
+      yield* computeYieldingIfSlow((after) => filters.prepare(after, document), changed.document);
     return { document, applied: { changed } };
   } catch (error) {
     // The operation reports the error if it finds this version of the document.

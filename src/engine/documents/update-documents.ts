@@ -16,7 +16,7 @@ import type { Pausable } from "../../mql/steps.ts";
 import type { CompiledUpdate } from "../../mql/update/update.ts";
 import { checkUpsertFilter } from "../../mql/update/upsert-fields.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { validatorOf } from "../../models/documents/bucket-rules.ts";
+import { FILTER_CHANGES_MAX, StoredFilters } from "../../models/documents/stored-filters.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
 import type {
   RetryableWriteReceipt,
@@ -280,8 +280,8 @@ class UpdateOrDeleteExecution {
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedUpdateOrDelete => {
         const { selection, update, hasLargeValues } = this.#compile(current);
-        const validator = validatorOf(current, this.#deps.clock, this.#request.bypassValidation);
-        return { selection, change, update, hasLargeValues, validator };
+        const filters = StoredFilters.of(current, this.#deps.clock, this.#request.bypassValidation);
+        return { selection, change, update, hasLargeValues, filters };
       },
       onChanged: once && ((tx) => this.#putReceipt(tx, once)),
     });
@@ -352,9 +352,7 @@ class UpdateOrDeleteExecution {
       const bucket = buckets.findOrCreate(tx, namespace, name);
       const compiled = this.#compile(bucket);
       const { document, isGenerated } = (compiled.inserted ??= this.#newDocument(bucket));
-      const validator = validatorOf(bucket, this.#deps.clock, skipsValidator);
-      if (validator)
-        this.#deps.slowValues?.getOrCompute("validator", () => validator.prepare(document));
+      this.#prepareFilters(StoredFilters.of(bucket, this.#deps.clock, skipsValidator), document);
       if (document.length >= LARGE_DOCUMENT_BYTES) this.#preparer.prepareInsert(bucket, document);
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => writer.insert(document));
       this.#request.newIds?.check(document, isGenerated);
@@ -362,6 +360,18 @@ class UpdateOrDeleteExecution {
       if (once !== undefined) this.#putReceipt(tx, once);
       return document;
     });
+  }
+
+  /** Evaluates the filters on a new document, and again if they have changed during a pause. */
+  #prepareFilters(filters: StoredFilters | undefined, document: Buffer): void {
+    const { slowValues } = this.#deps;
+    if (filters === undefined || slowValues === undefined) return;
+    const prepare = (): StoredFilters => {
+      filters.prepare(document);
+      return filters;
+    };
+    for (let changes = 0; changes <= FILTER_CHANGES_MAX; changes++)
+      if (filters.arePreparedBy(slowValues.getOrCompute(`filters ${changes}`, prepare))) return;
   }
 
   #newDocument(bucket: Bucket): NewDocument {

@@ -22,7 +22,7 @@ import { compileUpdate } from "../../mql/update/compile-update.ts";
 import type { ChangedDocument } from "../../mql/update/update.ts";
 import { withIndexBuildOutcome } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { validatorOf } from "../../models/documents/bucket-rules.ts";
+import { StoredFilters } from "../../models/documents/stored-filters.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import { defaultBucketSettings } from "../../models/documents/catalog.ts";
@@ -238,10 +238,10 @@ class OutWriter implements ResultWriter {
 
   *#validate(documents: readonly Buffer[]): Pausable<void> {
     const { parts, skipsValidator } = this.#target;
-    const validator = validatorOf(this.#find(parts.shard.tip), parts.clock, skipsValidator);
-    if (validator === undefined) return;
+    const filters = StoredFilters.of(this.#find(parts.shard.tip), parts.clock, skipsValidator);
+    if (filters === undefined) return;
     for (const document of documents)
-      yield* computeYieldingIfSlow((each) => validator.prepare(each), document);
+      yield* computeYieldingIfSlow((each) => filters.prepare(each), document);
   }
 
   end(): void {
@@ -392,14 +392,18 @@ class MergeWriter implements ResultWriter {
     old = known ? known.old : old?.subarray();
     // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.
     const replaced = this.#argument.get("whenMatched") === "fail" ? undefined : old;
-    const validator = validatorOf(bucket, this.#target.parts.clock, skipsValidator);
+    const filters = StoredFilters.of(bucket, this.#target.parts.clock, skipsValidator);
     const merged =
       known?.merged ??
-      source.verdicts.evaluate(old ?? noMatch, () => {
-        const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
-        if (result) validator?.prepare(result.document, replaced);
-        return result;
-      });
+      source.verdicts.evaluate(
+        old ?? noMatch,
+        () => {
+          const result = old ? this.#matched(old, source, selection) : this.#notMatched(source);
+          if (result) filters?.prepare(result.document, replaced);
+          return result;
+        },
+        filters,
+      );
     if (merged === workBudgetExceeded) return false;
     if (merged === undefined) return true;
     const steps =

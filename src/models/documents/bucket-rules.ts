@@ -4,8 +4,6 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { Collation } from "../../mql/collation.ts";
-import { compileFilter } from "../../mql/filter/compile-filter.ts";
-import type { Filter } from "../../mql/filter/filter.ts";
 import { LARGE_VALUE_BYTES } from "../../mql/large-values.ts";
 import { makeCollation } from "../../mql/make-collation.ts";
 import type { TextAndGeoIndexes } from "../../mql/filter/search-indexes.ts";
@@ -15,12 +13,12 @@ import { indexStoresEntryRows } from "./bucket.ts";
 import type { Bucket, Index } from "./bucket.ts";
 import { KEY_WORK, IndexKeyExtractor } from "./index-keys.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
+import { PartialFilter } from "./partial-filter.ts";
 import type { PreparedEntries } from "./prepared-entries.ts";
 import { usableTextAndGeoIndexes } from "./search-definition.ts";
 import { createFieldsEqualPredicate } from "./search/same-fields.ts";
 import { createSearchKeyExtractor } from "./search/search-keys.ts";
 import type { SearchKeyExtractor } from "./search/search-keys.ts";
-import type { Clock } from "../../ports/clock.ts";
 import { DocumentValidator } from "./validator.ts";
 import { VectorRowWriter } from "./vector/vector-row-writer.ts";
 
@@ -47,7 +45,9 @@ export class CompiledIndexRules {
   readonly collation: Collation | undefined;
   /** The key extractor of a text or geo index. Such an index has no `fields`. */
   readonly search: SearchKeyExtractor | undefined;
-  readonly #partial: Filter | undefined;
+  /** The partial filter, if it should be evaluated in steps. */
+  readonly slowFilter: PartialFilter | undefined;
+  readonly #partial: PartialFilter | undefined;
   #hasSameFields: ((a: Buffer, b: Buffer) => boolean) | undefined;
   /** The results of prepare(). The changes are keyed by the new document. */
   #preparedKeys: WeakMap<Buffer, DocumentIndexKeys> | undefined;
@@ -61,7 +61,8 @@ export class CompiledIndexRules {
     this.finder = new IndexKeyExtractor(index, fold && ((text) => fold.foldText(text)));
     this.search = createSearchKeyExtractor(index);
     // A partial filter uses the collation of its index.
-    this.#partial = partialFilter && compileFilter(partialFilter, { now: 0, collation: fold });
+    this.#partial = partialFilter && PartialFilter.of(partialFilter, fold);
+    this.slowFilter = this.#partial?.isSlow === true ? this.#partial : undefined;
   }
 
   /** Returns the document's keys in the index, or no keys if the index excludes the document. */
@@ -74,7 +75,8 @@ export class CompiledIndexRules {
   }
 
   *keysInSteps(document: Buffer): Pausable<DocumentIndexKeys> {
-    const { search } = this;
+    const { search, slowFilter } = this;
+    if (slowFilter !== undefined) yield* slowFilter.prepareInSteps(document);
     if (this.#excludes(document)) return noKeys;
     if (search !== undefined) return searchKeys(yield* search.keysInSteps(document));
     const found = this.finder.keysOrSteps(document);
@@ -83,7 +85,8 @@ export class CompiledIndexRules {
 
   /** Works like keysInSteps(), but throws if a new index rejects the stored document. */
   *checkedKeysInSteps(document: Buffer): Pausable<DocumentIndexKeys> {
-    const { search, index } = this;
+    const { search, index, slowFilter } = this;
+    if (slowFilter !== undefined) yield* slowFilter.prepareInSteps(document);
     if (search !== undefined && index.isRebuilding !== true) {
       if (search.prepareCheck) yield* search.prepareCheck(document);
       search.check(document);
@@ -115,6 +118,8 @@ export class CompiledIndexRules {
    * as long as these Buffer objects do.
    */
   *prepare(before: Buffer | undefined, after: Buffer | undefined): Pausable<void> {
+    if (before && this.slowFilter) yield* this.slowFilter.prepareInSteps(before);
+    if (after && this.slowFilter) yield* this.slowFilter.prepareInSteps(after);
     if (before && after && this.hasSameKeys(before, after)) return;
     if (after && this.search?.prepareCheck) yield* this.search.prepareCheck(after);
     for (const document of [after, before]) {
@@ -210,6 +215,7 @@ export class CompiledBucketRules {
   /** The index definitions that $text, $near and $geoNear need. */
   readonly searchIndexes: TextAndGeoIndexes;
   readonly validator: DocumentValidator | undefined;
+  readonly slowFilters: readonly PartialFilter[];
   /** It is only set during the synchronous call that may use it. */
   preparedEntries: PreparedEntries | undefined;
   #plain: ReadonlyMap<string, Index> | undefined;
@@ -224,6 +230,7 @@ export class CompiledBucketRules {
     this.vectors = VectorRowWriter.of(indexes);
     this.searchIndexes = usableTextAndGeoIndexes(indexes);
     this.validator = DocumentValidator.of(bucket);
+    this.slowFilters = this.withEntries.flatMap(({ slowFilter }) => slowFilter ?? []);
   }
 
   /**
@@ -263,16 +270,6 @@ export function compiledRulesOfBucket(bucket: Bucket): CompiledBucketRules {
     rulesCache.set(bucket, rules);
   }
   return rules;
-}
-
-/** Returns the validator that a write at this time has to pass, if any. */
-export function validatorOf(
-  bucket: Bucket | undefined,
-  clock: Pick<Clock, "now">,
-  isBypassed = false,
-): DocumentValidator | undefined {
-  if (bucket === undefined || isBypassed) return undefined;
-  return compiledRulesOfBucket(bucket).validator?.at(clock);
 }
 
 /** Up to this many keys are searched linearly instead of through a Set. */

@@ -243,6 +243,10 @@ export class BucketWriter {
     };
   }
 
+  hasSlowFilter(indexId: number): boolean {
+    return this.#rulesOf(indexId).slowFilter !== undefined;
+  }
+
   /** Works like keysToAdd(). The steps may outlast this writer; pass their result to acceptKeys(). */
   keysToAddInSteps(indexId: number, document: Buffer): Pausable<DocumentIndexKeys> {
     return this.#rulesOf(indexId).checkedKeysInSteps(document);

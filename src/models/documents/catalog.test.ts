@@ -37,6 +37,23 @@ test("the catalog returns the definition that is stored in the given view", asyn
   await shard.close();
 });
 
+test("a definition keeps its objects while reads of an older snapshot alternate with newer ones", async () => {
+  const { shard } = await openTestShard();
+  const catalog = new BucketCatalog();
+  const made = shard.run((tx) => catalog.create(tx, { namespaceId: 1, name: "b", uuid }));
+  await shard.tipDurable();
+  const snapshot = shard.snapshot();
+  const settings = { ...made.settings, validator: documentOf({ a: 1 }) };
+  shard.run((tx) => catalog.save(tx, { ...made, settings }));
+  const newer = catalog.find(shard.tip, 1, "b");
+  const older = catalog.find(snapshot, 1, "b");
+  assert.deepEqual([older, newer], [made, { ...made, settings }]);
+  assert.equal(catalog.find(shard.tip, 1, "b"), newer);
+  assert.equal(catalog.find(snapshot, 1, "b"), older);
+  snapshot.release();
+  await shard.close();
+});
+
 test("ids are never reused, and the length of names is limited", async () => {
   const { shard } = await openTestShard();
   const catalog = new BucketCatalog();

@@ -7,6 +7,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { must } from "../../base/assert.ts";
 import { unpooledCopy } from "../../base/unpooled-copy.ts";
 import type { Key } from "../../base/key.ts";
+import { areEqual } from "../../bson/compare.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -17,7 +18,7 @@ import {
   haveSameSettings,
   mergeMultikeyAndLongKeyFlags,
 } from "./bucket.ts";
-import type { Bucket, BucketSettings } from "./bucket.ts";
+import type { Bucket, BucketSettings, Index } from "./bucket.ts";
 import { readBucketTotals } from "./bucket-totals.ts";
 import { checkBucketShardLayout, bucketAndIndexIdsOf } from "./placement-rules.ts";
 import { bucketMovedError, placementOf } from "./placement.ts";
@@ -57,6 +58,11 @@ export const defaultBucketSettings: BucketSettings = {
 interface CachedDefinition {
   readonly bytes: Buffer;
   readonly bucket: Bucket;
+  /**
+   * The version that this one has displaced. After a change, reads of older snapshots alternate with
+   * writes, and a paused write must find the definition whose filters it has compiled.
+   */
+  readonly other?: { readonly bytes: Buffer; readonly bucket: WeakRef<Bucket> } | undefined;
 }
 
 /** It gets the bucket unless only the flags of its indexes have changed. */
@@ -107,12 +113,12 @@ export class BucketCatalog {
     const known = this.#cache.get(key);
     if (known !== undefined && known.bytes.equals(bytes)) return known.bucket;
     const { namespaceId, name } = parseBucketDefinitionKey(key);
-    const decoded = decodeBucket(bytes, namespaceId, name);
-    // The compiled validator and the prepared filters of a view are found by object identity.
-    const keepsSettings = known !== undefined && haveSameSettings(known.bytes, bytes);
-    const bucket = keepsSettings ? { ...decoded, settings: known.bucket.settings } : decoded;
+    const displaced = known?.other?.bytes.equals(bytes) ? known.other.bucket.deref() : undefined;
+    const bucket =
+      displaced ?? withKnownFilters(decodeBucket(bytes, namespaceId, name), bytes, known);
     if (this.#cache.size >= CACHED_DEFINITIONS_MAX) this.#cache.clear();
-    this.#cache.set(key, { bytes: unpooledCopy(bytes), bucket });
+    const other = known && { bytes: known.bytes, bucket: new WeakRef(known.bucket) };
+    this.#cache.set(key, { bytes: unpooledCopy(bytes), bucket, other });
     return bucket;
   }
 
@@ -199,6 +205,25 @@ export class BucketCatalog {
     tx.useReserve();
     tx.onApplied(this.onRemoved);
   }
+}
+
+/**
+ * Takes over the unchanged parts of another version, because compiled validators, partial filters and
+ * the prepared filters of a view are found by object identity.
+ */
+function withKnownFilters(
+  decoded: Bucket,
+  bytes: Buffer,
+  known: CachedDefinition | undefined,
+): Bucket {
+  if (known === undefined) return decoded;
+  const { settings } = haveSameSettings(known.bytes, bytes) ? known.bucket : decoded;
+  const indexes = decoded.indexes.map((index): Index => {
+    if (index.partialFilter === undefined) return index;
+    const partialFilter = known.bucket.indexes.find(({ id }) => id === index.id)?.partialFilter;
+    return areEqual(partialFilter, index.partialFilter) ? { ...index, partialFilter } : index;
+  });
+  return { ...decoded, settings, indexes };
 }
 
 /** Deletes the rows of every bucket id and index id that is used in `before` but not in `after`. */

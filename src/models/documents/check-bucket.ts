@@ -71,6 +71,7 @@ export function* checkBucketIntegrity(
     if (documentIdKey(document) !== idKey) misplaced++;
     if (rules.validator && !(yield* computeYieldingIfSlow(rules.validator.matches, document)))
       invalid++;
+    for (const filter of rules.slowFilters) yield* filter.prepareInSteps(document);
     for (const each of expected) lookForEntries(view, each, { document, idKey });
   }
   const indexes: IndexCheckResult[] = [];

@@ -62,7 +62,8 @@ export class GeoFieldValidator {
     return indexes.flatMap(({ key, others, partialFilter }) => {
       return [...key].flatMap(([path, kind]) => {
         if (kind !== "2dsphere" && kind !== "2d") return [];
-        const partial = partialFilter && compileFilter(partialFilter, { now: 0 });
+        const partial =
+          partialFilter && compileFilter(partialFilter, { now: 0, isKnownValid: true });
         if (kind === "2dsphere") return new GeoFieldValidator(path, checkOnSphere, partial);
         const interval = coordinateRangeOf2dIndex(others);
         return new GeoFieldValidator(path, (value) => checkOnPlane(value, interval), partial);

@@ -129,6 +129,7 @@ export class IndexBackfillBatch {
     const head = documentRowPrefix(bucketId);
     const start = this.#lastRead === undefined ? head : `${head}${this.#lastRead}\0`;
     const keysOf = writer.keysToAdd(indexId);
+    const hasSlowFilter = writer.hasSlowFilter(indexId);
     const add = (document: Buffer): void => {
       const idKey = documentIdKey(document);
       for (const key of keysOf(document)) this.#entries.add(key, idKey);
@@ -139,7 +140,7 @@ export class IndexBackfillBatch {
     // including any document that throws.
     const where = (value: Uint8Array): boolean => {
       bytes += value.length;
-      if (++count >= CHECKED_DOCUMENTS || bytes >= CHECKED_BYTES) return true;
+      if (hasSlowFilter || ++count >= CHECKED_DOCUMENTS || bytes >= CHECKED_BYTES) return true;
       try {
         add(asBuffer(value));
         return false;
@@ -150,7 +151,7 @@ export class IndexBackfillBatch {
     const scan = new TombstoneLimitedScan(start, rowRangeOfPrefix(head).end);
     for (const [row, value] of scan.rows(tx, Infinity, where)) {
       const document = asBuffer(value);
-      if (document.length > LARGE_VALUE_BYTES) {
+      if (hasSlowFilter || document.length > LARGE_VALUE_BYTES) {
         this.#large = {
           idKey: documentIdKey(document),
           steps: writer.keysToAddInSteps(indexId, document),

@@ -6,10 +6,8 @@
 import { isError } from "../../base/any-realm.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { areEqual } from "../../bson/compare.ts";
-import { readDocument } from "../../bson/read.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { encodeDocument } from "../../bson/write.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
@@ -72,8 +70,9 @@ export class DocumentValidator {
     if (!this.#usesTime) return this;
     const now = clock.now();
     if (this.#latest !== undefined && this.#latest.#now === now) return this.#latest;
-    // Compiled parts are cached by the identity of their filter.
-    const spec = readDocument(encodeDocument(this.#spec));
+    // The explanation of errors is cached by the identity of its filter. Patterns and schemas do not
+    // depend on the time, and stay shared.
+    const spec = new Map(this.#spec);
     const shared = { now, prepared: this.#prepared };
     return (this.#latest = new DocumentValidator(spec, this.#settings, shared));
   }
@@ -92,6 +91,11 @@ export class DocumentValidator {
     return (this.#withoutSchema = new DocumentValidator(rest, this.#settings, { now: this.#now }));
   }
 
+  /** Whether both are the same validator, perhaps for different times. */
+  sharesResultsWith(other: DocumentValidator | undefined): boolean {
+    return other !== undefined && other.#prepared === this.#prepared;
+  }
+
   readonly matches = (document: Buffer): boolean => this.#filter.matches(document);
 
   /**
@@ -100,6 +104,13 @@ export class DocumentValidator {
    */
   prepare(document: Buffer, before?: Buffer): void {
     this.#prepared.set(document, this.#evaluate(document, before));
+  }
+
+  /** Works like prepare(), but returns false instead of describing why it rejects the document. */
+  prepareIfAccepted(document: Buffer, before?: Buffer): boolean {
+    if (resultOrError(() => this.#accepts(document, before)) !== true) return false;
+    this.#prepared.set(document, null);
+    return true;
   }
 
   /** Throws unless the document may be inserted, or may replace `before`. */
@@ -119,18 +130,27 @@ export class DocumentValidator {
   }
 
   #evaluate(document: Buffer, before: Buffer | undefined): Outcome {
-    const { validationAction, validationLevel } = this.#settings;
-    try {
-      if (validationAction === "warn" || this.matches(document)) return null;
-      // At the "moderate" validation level, accept an update of a document that was already
-      // invalid.
-      const isModerate = validationLevel === "moderate" && before !== undefined;
-      if (isModerate && !this.matches(before)) return null;
+    return resultOrError(() => {
+      if (this.#accepts(document, before)) return null;
       return explainMismatch(this.#spec, document, { now: this.#now, collation: this.#collation });
-    } catch (error) {
-      if (isError(error) && mongoCodeOf(error) !== undefined) return error;
-      throw error;
-    }
+    });
+  }
+
+  #accepts(document: Buffer, before: Buffer | undefined): boolean {
+    const { validationAction, validationLevel } = this.#settings;
+    if (validationAction === "warn" || this.matches(document)) return true;
+    // At the "moderate" validation level, accept an update of a document that was already invalid.
+    return validationLevel === "moderate" && before !== undefined && !this.matches(before);
+  }
+}
+
+/** Returns the error of an expression instead of throwing it. */
+function resultOrError<T>(evaluate: () => T): T | Error {
+  try {
+    return evaluate();
+  } catch (error) {
+    if (isError(error) && mongoCodeOf(error) !== undefined) return error;
+    throw error;
   }
 }
 

@@ -8,6 +8,7 @@ import { readDocument } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
+import { preparePattern } from "../pattern.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compileComparisonTest } from "./compare-test.ts";
 import { combineConditions } from "./condition-list.ts";
@@ -179,8 +180,9 @@ class FilterCompiler {
         return anyOf([values, compileLongAlternative(patterns, compile, this.#context)]);
       }
       case "regex":
+        // A stored filter is compiled more than once, as for error messages, and keeps its patterns.
         return this.#context.isKnownValid === true
-          ? compileOnUse(() => compileRegexTest(node.regex))
+          ? compileOnUse(() => compileRegexTest(node.regex, preparePattern(node.regex)))
           : compileRegexTest(node.regex);
       case "exists":
         return (_bytes, type) => type !== MISSING_TYPE;

@@ -15,6 +15,8 @@ import { preparedExpressionOf } from "./prepared-expressions.ts";
 export const CHUNK_LENGTH = 64;
 /** The cost of compiling a branch, in `cpuWorkMeter` units. */
 const BRANCH_WORK = 100;
+/** The cost of running one part of a filter that is too large for the processor's caches. */
+export const PART_WORK = 30;
 
 /** Returns a test that passes if any branch does. `compile` does the same for a chunk. */
 export function compileLongAlternative<T extends Condition>(
@@ -42,6 +44,7 @@ export function compileOnUse(compile: () => Condition, branchCount = 1): Conditi
       countCpuWork(branchCount * BRANCH_WORK);
       test = runOutsideResumableCall(compile) as Condition;
     }
+    countCpuWork(PART_WORK);
     return test(bytes, second, third);
   };
 }

@@ -6,7 +6,7 @@ import { endOfValue, int32At } from "../../bson/read.ts";
 import type { BsonRegex } from "../../bson/types.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import { compilePattern, parseLiteralPattern } from "../pattern.ts";
-import type { LiteralPattern } from "../pattern.ts";
+import type { CompiledRegex, LiteralPattern } from "../pattern.ts";
 import { RegexSubject } from "../regex/subject.ts";
 import { hasBytesAt, isStringType, valueAt } from "./value-test.ts";
 import type { ValueTest } from "./value-test.ts";
@@ -15,8 +15,8 @@ import type { ValueTest } from "./value-test.ts";
  * Returns a test that matches strings by the pattern. A stored regular expression matches if it is
  * identical to `regex`.
  */
-export function compileRegexTest(regex: BsonRegex): ValueTest {
-  const text = textTest(regex);
+export function compileRegexTest(regex: BsonRegex, compiled = compilePattern(regex)): ValueTest {
+  const text = textTest(regex, compiled);
   return (bytes, type, at) => {
     if (isStringType(type)) return text(bytes, type, at);
     if (type !== bsonTypes.regex) return false;
@@ -25,8 +25,7 @@ export function compileRegexTest(regex: BsonRegex): ValueTest {
   };
 }
 
-function textTest(regex: BsonRegex): ValueTest {
-  const compiled = compilePattern(regex);
+function textTest(regex: BsonRegex, compiled: CompiledRegex): ValueTest {
   const plain = parseLiteralPattern(regex);
   if (plain !== undefined) return plainTest(plain);
   return (bytes, type, at) => {

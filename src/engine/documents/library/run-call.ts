@@ -84,7 +84,7 @@ const calls: Readonly<Record<Exclude<BucketCallName, "insert" | "insertMany">, R
     const request = { ...bucketRequest(call), pausesIfLarge: call.pausesIfLarge };
     return runSearchVectorsCall({ documents, context }, call.args, request);
   },
-  createIndex: ({ documents, context, bucket, args }) => {
+  createIndex: ({ documents, context, bucket, args, pausesIfLarge = false }) => {
     const key = args.document("key") ?? nothing;
     const { options } = args;
     const name = options.text("name") ?? defaultIndexName(key);
@@ -99,7 +99,11 @@ const calls: Readonly<Record<Exclude<BucketCallName, "insert" | "insertMany">, R
       collation: options.document("collation"),
       others: withVectorDefaults(key, searchOptionsIn(args.document("options"))),
     };
-    const created = documents.createIndexes(context, bucket, [index]);
+    const created = documents.createIndexesWithin(context, {
+      bucket,
+      indexes: [index],
+      pausesIfLarge,
+    });
     return andThen(created, () => encodeReply({ name }));
   },
   listIndexes: ({ documents, context, bucket }) => {

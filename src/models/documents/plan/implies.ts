@@ -5,7 +5,7 @@ import { typeSortRankOf, typeSortRanks } from "../../../bson/ordered-key.ts";
 import { bsonTypes, isDocument, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
-import { compileFilter } from "../../../mql/filter/compile-filter.ts";
+import { parseFilter } from "../../../mql/filter/parse-filter.ts";
 import { collectFilterConditions } from "./conditions.ts";
 import type { FieldPathCondition, FilterConditions } from "./conditions.ts";
 import type { CollationRules } from "./field-bounds.ts";
@@ -20,7 +20,7 @@ export function impliesPartialFilter(
   text: CollationRules,
 ): boolean {
   const partial = getOrCreate(parsed, partialFilter, () => {
-    return collectFilterConditions(compileFilter(partialFilter, { now: 0 }).node);
+    return collectFilterConditions(parseFilter(partialFilter));
   });
   return impliesAll(query, partial, text);
 }

@@ -6,6 +6,7 @@
  * subschema is compiled when a value first reaches it, which spreads the work over the pauses.
  */
 import { getOrCreate } from "../../../base/maps.ts";
+import { countCpuWork } from "../../../base/work-meter.ts";
 import { BsonRegex } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { compilePattern } from "../../pattern.ts";
@@ -13,7 +14,7 @@ import type { CompiledRegex } from "../../pattern.ts";
 import { shouldYieldAfter, shouldYieldToEventLoop } from "../../pauses.ts";
 import type { Pausable } from "../../steps.ts";
 import { withPauseAfter } from "../condition-list.ts";
-import { compileOnUse } from "../long-alternative.ts";
+import { compileOnUse, PART_WORK } from "../long-alternative.ts";
 import { allOf, matchAlways } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { schemaError } from "./keyword.ts";
@@ -107,7 +108,10 @@ export class ValidSchema {
   nameTest(pattern: string): NameTest {
     return getOrCreate((this.#nameTests ??= new Map()), pattern, (): NameTest => {
       let compiled: CompiledRegex | undefined;
-      return (name) => (compiled ??= compileNamePattern(pattern)).test(name);
+      return (name) => {
+        countCpuWork(PART_WORK);
+        return (compiled ??= compileNamePattern(pattern)).test(name);
+      };
     });
   }
 }
