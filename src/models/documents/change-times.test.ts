@@ -29,6 +29,29 @@ test("beyond the limit, the times of all scopes collapse into a single time", as
   await shard.close();
 });
 
+test("an operation collapses the times once, however many scopes it changes", async (t) => {
+  const { shard, clock } = await openTestShard();
+  const times = new LastChangeTimes(shard.tip, -1);
+  shard.run((tx) => {
+    for (let at = 0; at < CHANGE_TIME_ROWS_MAX; at++) times.note(tx, `n\0${at}`);
+  });
+  await clock.advance(1);
+  shard.run((tx) => {
+    const deleteRange = t.mock.method(tx, "deleteRange");
+    for (const scope of ["n\0a", "n\0b", "n\x001"]) times.note(tx, scope);
+    assert.equal(deleteRange.mock.callCount(), 1);
+  });
+  const collapsedAt = clock.now();
+  await clock.advance(1);
+  shard.run((tx) => times.note(tx, "n\0b"));
+  for (const each of [times, new LastChangeTimes(shard.tip, -1)])
+    assert.deepEqual(
+      [each.defaultTime, each.byScope],
+      [collapsedAt, new Map([["n\0b", clock.now()]])],
+    );
+  await shard.close();
+});
+
 test("an operation writes a scope's row once, and again after that was undone", async (t) => {
   const { shard, clock } = await openTestShard();
   const times = new LastChangeTimes(shard.tip, -1);

@@ -75,22 +75,26 @@ export class LastChangeTimes {
    */
   note(tx: Transaction, changed: WatchedScope): void {
     const { now } = tx;
-    if (this.#times.get(changed) === now || this.#noted.has(changed)) return;
+    if (this.#times.get(changed) === now || this.#noted.has(changed) || this.#noted.has("")) return;
     const row = rowOf(changed);
     if (changed === "" || row.length > keyBytesMax || this.#times.size >= CHANGE_TIME_ROWS_MAX) {
       if (this.#times.size > 0) tx.deleteRange(allKey, end);
       this.#putAll(tx, now);
-      tx.onApplied(() => this.#times.clear());
+      this.#markNoted(tx, "", () => this.#times.clear());
       return;
     }
     if (!this.#isAllStored) this.#putAll(tx, this.#all);
     if (!this.#times.has(changed)) this.#foldOld(tx);
     put(tx, row, now);
-    this.#noted.add(changed);
-    tx.onUndone(() => this.#noted.delete(changed));
+    this.#markNoted(tx, changed, () => this.#times.set(changed, now));
+  }
+
+  #markNoted(tx: Transaction, scope: WatchedScope, apply: () => void): void {
+    this.#noted.add(scope);
+    tx.onUndone(() => this.#noted.delete(scope));
     tx.onApplied(() => {
-      this.#noted.delete(changed);
-      this.#times.set(changed, now);
+      this.#noted.delete(scope);
+      apply();
     });
   }
 
