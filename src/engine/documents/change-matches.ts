@@ -1,6 +1,7 @@
 /** Writes the documents that an update or delete has matched, within one operation. */
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { withoutPartWork } from "../../mql/filter/part-work.ts";
 import { tryWithoutYielding, workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -94,10 +95,12 @@ export function changeTogether(
       if (after && !validator.prepareIfAccepted(after, before)) isRejected = true;
     },
   };
+  const evaluate = () =>
+    withoutPartWork("compiling", () => quickMatches({ update, filters }, found, batch));
   // Expressions can take minutes, and the client's other calls would wait for their preparation.
   const matches =
     update?.hasExpressions || filters
-      ? withYieldingEnabled(deps.memory, () => quickMatches({ update, filters }, found, batch))
+      ? withYieldingEnabled(deps.memory, evaluate)
       : found.map((document) => batch?.find(document) ?? { document });
   if (batch?.covers(matches) || batch?.isContended(matches) || !preparer.mayPause)
     return changeMatches(deps, tx, { ...target, matches, batch });

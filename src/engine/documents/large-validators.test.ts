@@ -207,3 +207,23 @@ test("an update of several documents stays atomic if describing its error takes 
   );
   assert.deepEqual(await find({ seen: true }), []);
 });
+
+const withExpression = {
+  "one list": { $expr: { $ne: ["$s", "other"] }, ...validators["one list"] },
+  schema: { $or: [{ $expr: { $eq: ["$s", "other"] } }, validators.schema] },
+};
+
+for (const [name, validator] of Object.entries(withExpression)) {
+  test(`an update of several documents that cannot pause stays atomic: $expr and ${name}`, async (t) => {
+    const { insert, update, find, replaceValidator } = await fixture(t, {});
+    await insert(
+      ...Array.from({ length: 100 }, (_, n) => ({ _id: 3 + n, t: n < 99 ? "s499" : "no" })),
+    );
+    replaceValidator(validator);
+    for (const state of ["not compiled", "compiled"]) {
+      const updating = update({}, { $rename: { t: "s" }, $set: { seen: true } });
+      await assert.rejects(updating, hasMongoCode(VALIDATION_FAILED));
+      assert.equal((await find({ seen: true })).length, 0, state);
+    }
+  });
+}

@@ -12,6 +12,7 @@ import type { Steps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
+import { withoutPartWork } from "../../mql/filter/part-work.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import { workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
@@ -96,64 +97,9 @@ function modifyUnlocked(
   context: SessionCallContext,
   modification: UpdateOrDeleteTask,
 ): MaybePromise<number> {
+  const found = tryOneOperation(deps, context, modification);
+  if (found !== undefined) return found;
   const isInTransaction = !context.isAutocommit;
-  try {
-    return writeOrForget(deps, { context, modification }, (tx) => {
-      const bucket = deps.buckets.findIn(tx, modification.namespace, modification.bucket);
-      if (bucket === undefined) return 0;
-      let prepared = modification.prepare(bucket);
-      const { clock } = deps;
-      // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
-      const { maxTimeMs = 0 } = modification;
-      const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
-      const searchMs = modification.preparer.batchOf(bucket) ? REPEATED_SEARCH_MS : TIME_SLICE_MS;
-      const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : searchMs);
-      const isLate = (): boolean => clock.monotonic() > deadline;
-      const isTooMuch = (count: number, bytes: number): boolean => {
-        if (!isInTransaction) return count > BATCH_DOCUMENTS || bytes > BATCH_BYTES;
-        return bytes > BATCH_BYTES && modification.preparer.mayPause;
-      };
-      const find = (): readonly Buffer[] => {
-        return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
-      };
-      if (context.isAtomic) {
-        const documents = find();
-        const { slowDocumentBytes = Number.POSITIVE_INFINITY } = modification;
-        if (documents.some(({ length }) => length >= slowDocumentBytes))
-          throw new TimeSliceExceeded();
-        const onSlow = modification.slowDocumentBytes === undefined ? undefined : abandonOperation;
-        // A caller that can run the write again in slices must not compile large filters here.
-        const matches =
-          onSlow && prepared.filters?.isLarge === true
-            ? withYieldingEnabled(deps.memory, () => quickMatches(prepared, documents))
-            : documents.map((document) => ({ document }));
-        return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
-      }
-      let found = withYieldingEnabled(deps.memory, find);
-      const { preparer } = modification;
-      if (found.length > 1 && !isInTransaction)
-        return changeTogether(deps, tx, { modification, bucket, prepared, found });
-      if (found.length > 1 && preparer.mayBeSlow(bucket, prepared, found)) abandonOperation();
-      const only = found.length === 1 ? found[0] : undefined;
-      if (only !== undefined && preparer.accepts(prepared, only)) {
-        const large = preparer.prepare(bucket, prepared.update, only);
-        if (large !== undefined) {
-          prepared = { ...prepared, update: large.update };
-          found = [large.document];
-        }
-      }
-      let matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found));
-      const match = matches.length === 1 ? matches[0] : undefined;
-      if (match !== undefined && isLargePipelineResult(prepared, match))
-        matches = [preparer.prepareComputed(bucket, prepared, match)];
-      const onSlow = preparer.mayPause ? abandonOperation : undefined;
-      return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
-    });
-  } catch (error) {
-    const isTooLarge = !isInTransaction && modification.isMulti && isRecordTooLarge(error);
-    if (!(error instanceof TimeSliceExceeded) && !isTooLarge) throw error;
-    if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
-  }
   // The search must see what the undone attempt saw, such as the client's writes in other sessions.
   if (!isInTransaction) context.seeNewest();
   return context.interruptions.during((checkInterrupt) => {
@@ -162,6 +108,76 @@ function modifyUnlocked(
       ? later.inTransaction()
       : deps.shard.longWrites.run(() => later.inParts());
   });
+}
+
+/** Returns undefined if the modification needs more than one operation. It has then changed nothing. */
+function tryOneOperation(
+  deps: DocumentWriteDependencies,
+  context: SessionCallContext,
+  modification: UpdateOrDeleteTask,
+): number | undefined {
+  const isInTransaction = !context.isAutocommit;
+  const operation = (tx: Transaction): number => {
+    const bucket = deps.buckets.findIn(tx, modification.namespace, modification.bucket);
+    if (bucket === undefined) return 0;
+    let prepared = modification.prepare(bucket);
+    const { clock } = deps;
+    // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
+    const { maxTimeMs = 0 } = modification;
+    const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
+    const searchMs = modification.preparer.batchOf(bucket) ? REPEATED_SEARCH_MS : TIME_SLICE_MS;
+    const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : searchMs);
+    const isLate = (): boolean => clock.monotonic() > deadline;
+    const isTooMuch = (count: number, bytes: number): boolean => {
+      if (!isInTransaction) return count > BATCH_DOCUMENTS || bytes > BATCH_BYTES;
+      return bytes > BATCH_BYTES && modification.preparer.mayPause;
+    };
+    const find = (): readonly Buffer[] => {
+      return collect(modification, prepared.selection.documents(tx), { isLate, isTooMuch });
+    };
+    if (context.isAtomic) {
+      const documents = find();
+      const { slowDocumentBytes = Number.POSITIVE_INFINITY } = modification;
+      if (documents.some(({ length }) => length >= slowDocumentBytes))
+        throw new TimeSliceExceeded();
+      const onSlow = modification.slowDocumentBytes === undefined ? undefined : abandonOperation;
+      // A caller that can run the write again in slices must not compile large filters here.
+      const matches =
+        onSlow && prepared.filters?.isLarge === true
+          ? withYieldingEnabled(deps.memory, () => quickMatches(prepared, documents))
+          : documents.map((document) => ({ document }));
+      return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
+    }
+    let found = withYieldingEnabled(deps.memory, find);
+    const { preparer } = modification;
+    if (found.length > 1 && !isInTransaction)
+      return changeTogether(deps, tx, { modification, bucket, prepared, found });
+    if (found.length > 1 && preparer.mayBeSlow(bucket, prepared, found)) abandonOperation();
+    const only = found.length === 1 ? found[0] : undefined;
+    if (only !== undefined && preparer.accepts(prepared, only)) {
+      const large = preparer.prepare(bucket, prepared.update, only);
+      if (large !== undefined) {
+        prepared = { ...prepared, update: large.update };
+        found = [large.document];
+      }
+    }
+    let matches = withYieldingEnabled(deps.memory, () => quickMatches(prepared, found));
+    const match = matches.length === 1 ? matches[0] : undefined;
+    if (match !== undefined && isLargePipelineResult(prepared, match))
+      matches = [preparer.prepareComputed(bucket, prepared, match)];
+    const onSlow = preparer.mayPause ? abandonOperation : undefined;
+    return changeMatches(deps, tx, { modification, bucket, prepared, matches, onSlow });
+  };
+  const write = (): number => writeOrForget(deps, { context, modification }, operation);
+  try {
+    // A statement of a transaction stays atomic if it is divided.
+    return isInTransaction || context.isAtomic ? write() : withoutPartWork("running", write);
+  } catch (error) {
+    const isTooLarge = !isInTransaction && modification.isMulti && isRecordTooLarge(error);
+    if (!(error instanceof TimeSliceExceeded) && !isTooLarge) throw error;
+    if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+    return undefined;
+  }
 }
 
 /**

@@ -10,13 +10,12 @@ import type { QueryContext } from "../query-context.ts";
 import { combineConditions } from "./condition-list.ts";
 import type { Condition } from "./condition-list.ts";
 import type { FilterNode } from "./filter-node.ts";
+import { compilePart, countPartWork } from "./part-work.ts";
 import { preparedExpressionOf } from "./prepared-expressions.ts";
 
 export const CHUNK_LENGTH = 64;
 /** The cost of compiling a branch, in `cpuWorkMeter` units. */
 const BRANCH_WORK = 100;
-/** The cost of running one part of a filter that is too large for the processor's caches. */
-export const PART_WORK = 30;
 
 /** Returns a test that passes if any branch does. `compile` does the same for a chunk. */
 export function compileLongAlternative<T extends Condition>(
@@ -40,11 +39,11 @@ export function compileLongAlternative<T extends Condition>(
 export function compileOnUse(compile: () => Condition, branchCount = 1): Condition {
   let test: Condition | undefined;
   return (bytes, second, third) => {
-    if (test === undefined) {
+    test ??= compilePart(() => {
       countCpuWork(branchCount * BRANCH_WORK);
-      test = runOutsideResumableCall(compile) as Condition;
-    }
-    countCpuWork(PART_WORK);
+      return runOutsideResumableCall(compile) as Condition;
+    });
+    countPartWork();
     return test(bytes, second, third);
   };
 }

@@ -6,7 +6,6 @@
  * subschema is compiled when a value first reaches it, which spreads the work over the pauses.
  */
 import { getOrCreate } from "../../../base/maps.ts";
-import { countCpuWork } from "../../../base/work-meter.ts";
 import { BsonRegex } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { compilePattern } from "../../pattern.ts";
@@ -14,7 +13,8 @@ import type { CompiledRegex } from "../../pattern.ts";
 import { shouldYieldAfter, shouldYieldToEventLoop } from "../../pauses.ts";
 import type { Pausable } from "../../steps.ts";
 import { withPauseAfter } from "../condition-list.ts";
-import { compileOnUse, PART_WORK } from "../long-alternative.ts";
+import { compileOnUse } from "../long-alternative.ts";
+import { compilePart, countPartWork } from "../part-work.ts";
 import { allOf, matchAlways } from "../value-test.ts";
 import type { ValueTest } from "../value-test.ts";
 import { schemaError } from "./keyword.ts";
@@ -109,8 +109,8 @@ export class ValidSchema {
     return getOrCreate((this.#nameTests ??= new Map()), pattern, (): NameTest => {
       let compiled: CompiledRegex | undefined;
       return (name) => {
-        countCpuWork(PART_WORK);
-        return (compiled ??= compileNamePattern(pattern)).test(name);
+        countPartWork();
+        return (compiled ??= compilePart(() => compileNamePattern(pattern))).test(name);
       };
     });
   }
