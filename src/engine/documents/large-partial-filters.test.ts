@@ -247,3 +247,16 @@ test("a transaction pauses while it evaluates a compiled partial filter on many 
   assert.equal((await updating).modified, 40);
   await session.commit(session.transaction ?? assert.fail());
 });
+
+test("writers that compete for the first match all get one while a partial filter is compiled", async (t) => {
+  const { engine, documents, session, insert, change } = await fixture(t);
+  await insert(...numberedDocuments(30, (a) => ({ a, s: "s0", isFree: true })));
+  // These documents have reached only the first pattern.
+  await documents.createIndexes(session.context, "b", [uniqueIndex()]);
+  await session.settled();
+  const request = change({ isFree: true }, { $set: { isFree: false, s: "s499" } });
+  const claims = Array.from({ length: 30 }, async () =>
+    documents.findAndModify(engine.openSession().context, request),
+  );
+  assert.equal((await Promise.all(claims)).filter(({ matched }) => matched === 1).length, 30);
+});

@@ -323,8 +323,27 @@ class TimeSlicedUpdateOrDelete {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       await this.#finish(this.#once());
       if (isMulti || this.#found > 0 || !this.#hadCandidates) break;
+      const found = await this.#searchAndWriteAtOnce();
+      if (found !== undefined) return found;
     }
     return this.#found;
+  }
+
+  /**
+   * Writers that compete for the first match all find the same one, so only one of them succeeds in
+   * each try. If the write was slow only because it compiled a filter, one operation now avoids that.
+   */
+  async #searchAndWriteAtOnce(): Promise<number | undefined> {
+    const modification = this.#modification;
+    await new WriteThrottle(this.#deps).next();
+    modification.checkInterrupt();
+    try {
+      return tryOneOperation(this.#deps, this.#context, modification);
+    } catch (error) {
+      // The next try waits for the lock. LargeWritePreparer.run() starts again after a preparation.
+      if (error instanceof DocumentLockedError) return undefined;
+      throw error;
+    }
   }
 
   async #finish(steps: Promise<void>): Promise<void> {
