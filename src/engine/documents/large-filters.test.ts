@@ -7,6 +7,7 @@ import {
 } from "../../../test/support/documents-database.ts";
 import { bson, documentOf, drainCursor } from "../../../test/support/documents-fixture.ts";
 import { MeteredClock } from "../../../test/support/metered-clock.ts";
+import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { BsonRegex } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { CallGate } from "../common/call-gate.ts";
@@ -367,3 +368,39 @@ test("an invalid large shape is reported without validating it again in one step
   clock.monotonic();
   assert.ok(clock.longestStep < 50_000, `${clock.longestStep} units`);
 });
+
+/** Both match the documents with s: "last", in their last branch. */
+const compiledOnUse = {
+  schema: {
+    $jsonSchema: {
+      properties: { s: { anyOf: list(400, (n) => ({ pattern: n < 399 ? `^t${n}$` : "^last$" })) } },
+    },
+  },
+  let: {
+    $or: [...list(400, (n) => ({ k: n, $expr: { $eq: ["$b", "$$x"] } })), { s: "last" }],
+  },
+};
+
+for (const [name, fields] of Object.entries(compiledOnUse)) {
+  test(`compiling its filter does not divide an update of several documents: ${name}`, async (t) => {
+    const { engine, documents, session, insert, find } = await documentsDatabase(
+      new TickingClock(undefined, 2),
+    );
+    t.after(() => engine.close());
+    const { context } = session;
+    await documents.createIndexes(context, "b", [{ key: documentOf({ b: 1 }), isUnique: true }]);
+    // The last document gets the same key as the first.
+    await insert(...numberedDocuments(17, (b) => ({ b, next: 100 + (b % 16), s: "last" })));
+    const updating = async () =>
+      documents.update(context, {
+        bucket: "b",
+        filter: documentOf(fields),
+        let: documentOf({ x: 0 }),
+        update: documentOf({ $rename: { next: "b" } }),
+        isMulti: true,
+        pausesIfLarge: true,
+      });
+    await assert.rejects(updating, hasMongoCode(11_000));
+    assert.deepEqual(await find({ b: 100 }), []);
+  });
+}

@@ -26,6 +26,7 @@ import type {
   BucketOptions,
   FindRequest,
   MaybePromise,
+  UpdateRequest,
 } from "./documents-api.ts";
 import type { CreateIndexesRequest } from "./index-definitions.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
@@ -35,7 +36,9 @@ import { viewDefinitionOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
 
 type FilteredRequest = FindRequest &
-  Partial<Pick<AggregateRequest, "pipeline"> & Pick<ScanRequest, "node">>;
+  Partial<
+    Pick<AggregateRequest, "pipeline"> & Pick<ScanRequest, "node"> & Pick<UpdateRequest, "isMulti">
+  >;
 type Call<Request, T> = (context: SessionCallContext, request: Request) => MaybePromise<T>;
 
 interface RequestFilter extends Omit<PipelineFilter, "filter"> {
@@ -203,8 +206,11 @@ function* prepareRequest(
       bucket: plans && collection !== undefined ? find(collection) : undefined,
       variables: [...(request.let?.keys() ?? []), ...variables],
     }));
+    // Such a write is atomic only if its search is quick, which it is not if it compiles these parts.
+    const mayBeDivided = request.isMulti === true && context.isAutocommit;
     for (const { filter, bucket, variables } of planned) {
-      const node = yield* prepareFilter(filter, checksShapes, variables);
+      const options = mayBeDivided ? { skipsSchemas: true } : { variables };
+      const node = yield* prepareFilter(filter, checksShapes, options);
       if (bucket === undefined) continue;
       yield* prepareSources(node, { bucket, collation, sort: sortFieldsOf(request) });
     }

@@ -75,21 +75,27 @@ function remainderAfterSchema(value: BsonValue, allowed: number): number {
   return left;
 }
 
+interface PreparationOptions {
+  /** The names that `let` defines for the filter. */
+  readonly variables?: readonly string[];
+  /** An unprepared schema is compiled together with its filter, instead of on use. */
+  readonly skipsSchemas?: boolean;
+}
+
 /**
  * Returns the parsed filter, or throws if it is not valid. Shapes are only validated with
  * `checksShapes`, because a query on a bucket that does not exist accepts more of them.
- * `variables` are the names that `let` defines for the filter.
  */
 export function* prepareFilter(
   filter: BsonDocument | FilterNode,
   checksShapes: boolean,
-  variables: readonly string[] = [],
+  { variables = [], skipsSchemas = false }: PreparationOptions = {},
 ): Pausable<FilterNode> {
   const root = "kind" in filter ? filter : yield* parseFilterInSteps(filter);
   const shapes: BsonDocument[] = [];
   for (const node of nodesIn(root)) {
     if (node.kind === "geo") shapes.push(node.shape);
-    if (node.kind === "schema") yield* prepareSchema(node.schema);
+    if (node.kind === "schema" && !skipsSchemas) yield* prepareSchema(node.schema);
     if (node.kind === "expression") {
       prepareExpression(node, variables);
       if (shouldYieldAfter(EXPRESSION_WORK)) yield;
