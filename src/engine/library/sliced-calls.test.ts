@@ -7,6 +7,7 @@ import { Inbox } from "../../../test/support/sharded-topics.ts";
 import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { must } from "../../base/assert.ts";
 import { REPUBLISHED_EVENTS_MAX } from "../../models/events/changes/fired-event-editor.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "../../models/events/deliveries/leases.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { Publisher } from "../../models/events/publish/publish.ts";
 import { WaitingReplacementTracker } from "../../models/events/publish/waiting-replacement-tracker.ts";
@@ -626,6 +627,58 @@ for (const [name, call, expected] of lateCalls) {
     void commits.afterSlice(5, () => ((reply = codeOf(call(db.events, idOf("job")))), pass()));
     await commit(() => db.events.publish(eventOf("t", "old", 1e6)));
     assert.deepEqual([await done(must(reply)), commits.attempts], [expected, 2]);
+  });
+}
+
+test("a handler of a cancelled event keeps its slot if it extends during a commit's second attempt", async (t) => {
+  const { db, done, pass, commits, commit, subscribe } = await start(t);
+  await done(db.events.configureTopic("t", { ackTimeoutMs: 1000 }));
+  await done(db.events.limitGroup("g", "t", { concurrency: 1 }));
+  const { inbox, idOf } = await subscribe("t", "job", "next");
+  await done(db.events.cancel({ topic: "t", ids: ["job"] }));
+  const heartbeat = async (): Promise<void> => {
+    for (let left = 10; left > 0; left--) {
+      await codeOf(db.events.extendEncoded(idOf("job")));
+      await pass(300);
+    }
+  };
+  void commits.afterSlice(5, () => (void heartbeat(), pass(2000)));
+  await commit(() => db.events.publish(eventOf("t", "old", 1e6)));
+  assert.deepEqual([inbox.ids, commits.attempts], [["job"], 2]);
+});
+
+for (const [name, call] of lateCalls.filter(([it]) =>
+  ["acknowledgement", "extension"].includes(it),
+)) {
+  test(`an ${name} of a lease from before a restart counts during a commit's second attempt`, async (t) => {
+    const { lives, db, done, pass, commits } = await start(t);
+    await done(db.events.configureTopic("t", { retryBackoffMs: 0 }));
+    await done(db.events.publish(eventOf("t", "job")));
+    const inbox = new Inbox();
+    await done(
+      db.events.subscribeEncoded({ topic: "t", group: "g", handlers: 1, heldIds: [] }, inbox),
+    );
+    await lives.advance(200);
+    await done(lives.close());
+    await done(lives.open());
+    await lives.advance(CONSUMER_RECONNECT_TIMEOUT_MS - 1000);
+    const { events } = lives.db;
+    let reply: Promise<string> | undefined;
+    const id = must(inbox.deliveries[0]).deliveryId;
+    void commits.afterSlice(3, () => events.publish(eventOf("t", "old", 1e6)));
+    void commits.afterSlice(5, () => ((reply = codeOf(call(events, id))), pass(2000)));
+    await done(
+      lives.db.transactAsync(async (tx) => {
+        for (const each of "ab") {
+          await tx.events.cancel({ topic: "t", prefix: "old" });
+          await tx.events.publish(eventOf("t", each, 1e6));
+        }
+      }),
+    );
+    const other = new Inbox();
+    await done(events.subscribeEncoded({ topic: "t", group: "g", handlers: 1 }, other));
+    await lives.advance(100);
+    assert.deepEqual([await done(must(reply)), other.ids, commits.attempts], ["ok", [], 2]);
   });
 }
 

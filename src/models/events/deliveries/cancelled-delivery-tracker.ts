@@ -63,6 +63,10 @@ export class CancelledDeliveryTracker {
     for (const delivery of this.#all.keys()) if (delivery.group === group) count(delivery);
   }
 
+  has(id: string): boolean {
+    return this.#byId.has(id);
+  }
+
   /** Extends the lease of a tracked delivery. Other deliveries are ignored. */
   extend(which: Delivery | string, ms?: number): void {
     const delivery = this.#find(which);

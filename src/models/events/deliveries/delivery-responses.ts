@@ -121,11 +121,19 @@ export class DeliveryResponseHandler {
     return leaseMs;
   }
 
-  /** Returns a promise if a late response with this id must wait for a sliced commit. */
+  /**
+   * Returns a promise if a late response with this id must wait for a sliced commit. It does only if
+   * its event may be queued. Otherwise the event may have a lease, which would expire meanwhile.
+   */
   whenRecallable(id: string): Promise<void> | undefined {
-    const { repetitionEnded } = this.#deps.shard.sliced;
-    if (repetitionEnded === undefined || this.#dispatcher.open.find(id)) return undefined;
-    return this.#dispatcher.whenQueueThaws(this.topicOf(id));
+    if (this.#deps.shard.sliced.repetitionEnded === undefined) return undefined;
+    const { open, cancelledWork } = this.#dispatcher;
+    if (open.find(id) !== undefined || cancelledWork.has(id)) return undefined;
+    const place = open.decodeId(id);
+    const group = place && groupOfDelivery(this.#deps, place);
+    if (place === undefined || group === undefined || findOpenDelivery(open, group, place))
+      return undefined;
+    return this.#dispatcher.whenQueueThaws(group.topic);
   }
 
   /** Returns the delivery, if its consumer still has it and has given no outcome. */
