@@ -40,7 +40,7 @@ export function createEncodedSubscription(
     allow: (credits) => consumers.allow(member, credits),
     occupied: (count) => dispatcher.occupy(member, count),
     close: async (error: string = noResponseErrorMessages.gone, held?: readonly string[]) => {
-      const frozen = dispatcher.whenQueueThaws(member.group.topic);
+      const frozen = dispatcher.whenRemovable(member);
       if (frozen !== undefined) await frozen;
       if (held !== undefined) dispatcher.keepOnly(member, new Set(held));
       return consumers.leave(member, { kind: "gone", error });

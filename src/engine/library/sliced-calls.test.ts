@@ -682,6 +682,31 @@ for (const [name, call] of lateCalls.filter(([it]) =>
   });
 }
 
+test("an event that a consumer returns during a commit's second attempt loses no attempt", async (t) => {
+  const { db, done, pass, commits, commit, subscribe } = await start(t);
+  await done(db.events.configureTopic("t", { ackTimeoutMs: 1000, maxAttempts: 1 }));
+  const { subscription } = await subscribe("t", "job");
+  void commits.afterSlice(5, () => (void subscription.close("gone", []), pass(2000)));
+  await commit(() => db.events.publish(eventOf("t", "old", 1e6)));
+  const { inbox } = await subscribe("t");
+  assert.deepEqual(inbox.ids, ["job"]);
+});
+
+test("a consumer that disconnects during a commit's second attempt has its time to reconnect", async (t) => {
+  const { lives, db, done, pass, commits, commit } = await start(t);
+  await done(db.events.configureTopic("t", { ackTimeoutMs: 1000, maxAttempts: 1 }));
+  await done(db.events.publish(eventOf("t", "job")));
+  const options = { topic: "t", group: "g", handlers: 1, subscriptionId: "worker" };
+  const inbox = new Inbox();
+  const first = await done(db.events.subscribeEncoded({ ...options, heldIds: [] }, inbox));
+  await lives.advance(20);
+  const heldIds = inbox.deliveries.map(({ deliveryId }) => deliveryId);
+  void commits.afterSlice(5, () => (void first.close(), pass(2000)));
+  await commit(() => db.events.publish(eventOf("t", "old", 1e6)));
+  const second = await done(db.events.subscribeEncoded({ ...options, heldIds }, new Inbox()));
+  assert.deepEqual([heldIds.length, second.heldIds], [1, heldIds]);
+});
+
 test("a stuck consumer keeps its buffered events until the second attempt of a commit has ended", async (t) => {
   const { db, done, pass, commits, commit, subscribe } = await start(t);
   await done(db.events.configureTopic("t", { ackTimeoutMs: 1000, retryBackoffMs: 1e6 }));

@@ -182,7 +182,10 @@ export class ConsumerManager {
   async leave(member: GroupMember, ending: SubscriptionEndReason): Promise<void> {
     const { group } = member;
     // The member gets no events meanwhile, because its topic is held.
-    const frozen = this.#dispatcher.whenQueueThaws(group.topic);
+    const frozen =
+      ending.kind === "gone"
+        ? this.#dispatcher.whenRemovable(member)
+        : this.#dispatcher.whenQueueThaws(group.topic);
     if (frozen !== undefined) await frozen;
     if (group.members.get(member.id) !== member) return;
     this.#outcomeWriter.flush(member.group);

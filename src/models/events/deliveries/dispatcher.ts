@@ -547,6 +547,19 @@ export class DeliveryDispatcher {
     return topic?.isHeld === true ? this.#shard.sliced.repetitionEnded : undefined;
   }
 
+  /**
+   * Works like whenQueueThaws() for a member that has disconnected. Its deliveries do not time out
+   * meanwhile, because its removal decides which of them lose an attempt.
+   */
+  whenRemovable(member: GroupMember): Promise<void> | undefined {
+    const frozen = this.whenQueueThaws(member.group.topic);
+    if (frozen === undefined) return undefined;
+    const deliveries = Array.from(member.deliveries);
+    for (const delivery of deliveries) delivery.slicedCommits++;
+    void frozen.then(() => deliveries.forEach((delivery) => delivery.slicedCommits--));
+    return frozen;
+  }
+
   /** A paused commit has seen which events are delivered, and no row records that. */
   #changesQueueOf({ topic }: Group): void {
     if (topic.isHeld) this.#shard.sliced.invalidate();

@@ -536,7 +536,7 @@ export class Delivery implements AlarmTarget {
    * durable.
    */
   isSettledInTransaction = false;
-  /** The number of sliced commits that are going to store its outcome. */
+  /** The number of sliced commits that are going to store its outcome, or that delay it. */
   slicedCommits = 0;
   /** The monotonic time at which the delivery was assigned to its member. */
   sentAt = 0;
