@@ -1,15 +1,22 @@
 /** Tries a faster way to apply calls. If it fails, the caller applies them in the usual way. */
 import { assert } from "../base/assert.ts";
 import { isCronosError } from "../base/errors.ts";
+import type { ErrorCode } from "../base/errors.ts";
 import type { Steps } from "../base/steps.ts";
 import { isInternalError, OperationTransaction } from "./operation.ts";
 import { LongCommitError } from "./sliced-operations.ts";
 import type { Transaction } from "./transaction.ts";
 
+interface TryOptions {
+  readonly bytesMax: number;
+  /** An error with this code is thrown, because the usual way would only fail too. */
+  readonly finalCode?: ErrorCode | undefined;
+}
+
 /** Returns false, and changes nothing, if the steps return false, are refused or write too much. */
 export function* tryToApply(
   tx: Transaction,
-  { bytesMax, throwsTooLarge = false }: { bytesMax: number; throwsTooLarge?: boolean },
+  { bytesMax, finalCode }: TryOptions,
   steps: Steps<boolean>,
 ): Steps<boolean> {
   assert(tx instanceof OperationTransaction, "Calls must be applied in an operation");
@@ -18,9 +25,8 @@ export function* tryToApply(
   try {
     if ((yield* steps) && tx.writtenBytes - before <= bytesMax) return true;
   } catch (error) {
-    const isFinal =
-      error instanceof LongCommitError || (throwsTooLarge && isCronosError(error, "TOO_LARGE"));
-    if (isFinal || !isCronosError(error) || isInternalError(error)) throw error;
+    if (!isCronosError(error) || isInternalError(error)) throw error;
+    if (error instanceof LongCommitError || error.code === finalCode) throw error;
   }
   rollBack();
   return false;

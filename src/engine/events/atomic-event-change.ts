@@ -105,7 +105,7 @@ export class AtomicEventChange implements CommitPreparation {
   /**
    * Applies a large change from its draft, or without it if that is not useful, usually because
    * others have changed the same events. If the change is small, or fails without a draft, it
-   * returns undefined and changes nothing.
+   * returns undefined and changes nothing. The refusal of a quota is thrown.
    */
   *applyInSteps(tx: Transaction, omitsRows = false): Steps<number | undefined> {
     const { changes } = this.#model;
@@ -125,7 +125,8 @@ export class AtomicEventChange implements CommitPreparation {
     }
     const result = { count: 0 };
     const steps = this.#changeInSteps(tx, result);
-    return (yield* tryToApply(tx, { bytesMax: Infinity }, steps)) ? result.count : undefined;
+    const options = { bytesMax: Infinity, finalCode: "LIMIT_EXCEEDED" } as const;
+    return (yield* tryToApply(tx, options, steps)) ? result.count : undefined;
   }
 
   *#changeInSteps(tx: Transaction, result: { count: number }): Steps<boolean> {

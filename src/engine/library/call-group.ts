@@ -91,8 +91,8 @@ export abstract class CallGroup implements CommitPreparation {
   *apply(tx: Transaction, bytesMax = Infinity): Steps<void> {
     if (!this.mayApply) return;
     // Single changes of events would write even more, and take seconds to fail.
-    const throwsTooLarge = this.first.operation.kind !== "run";
-    if (!(yield* tryToApply(tx, { bytesMax, throwsTooLarge }, this.applyTogether(tx)))) return;
+    const finalCode = this.first.operation.kind === "run" ? undefined : "TOO_LARGE";
+    if (!(yield* tryToApply(tx, { bytesMax, finalCode }, this.applyTogether(tx)))) return;
     this.isApplied = true;
     tx.onUndone(
       () => (this.isApplied = false),

@@ -140,3 +140,24 @@ test("a drafted reschedule that a quota refuses is not repeated", async (t) => {
   );
   assert.equal(refusals, 1);
 });
+
+test("a reschedule that a quota refuses in its steps is not repeated in one step", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  await db.events.publishBatch(
+    Array.from({ length: 1600 }, (_, n) => ({ topic: "t", id: String(n), payload: "x" })),
+  );
+  const { model } = db.shardParts.topics;
+  t.mock.method(model.changes.preparer, "isUseful", () => false);
+  let refusals = 0;
+  model.onStored = () => {
+    refusals++;
+    throw new CronosError("LIMIT_EXCEEDED", "Too many pending events");
+  };
+  const at = db.clock.now() + 60_000;
+  await assert.rejects(
+    db.transactAsync((tx) => tx.events.reschedule({ topic: "t", prefix: "" }, at)),
+    { code: "LIMIT_EXCEEDED" },
+  );
+  assert.deepEqual([refusals, (await db.stats()).eventsPending], [1, 0]);
+});
