@@ -164,8 +164,8 @@ export class DraftedTopicChanges implements CommitPreparation {
         return {};
       },
       *applyInSteps(tx, omitsRows) {
-        // The caller handles a group that fails, or that needs several operations.
-        const limit = { bytesMax: shard.operationBytesMax };
+        // The caller handles a group that fails for another reason, or that needs several operations.
+        const limit = { bytesMax: shard.operationBytesMax, finalCode: "LIMIT_EXCEEDED" } as const;
         return (yield* tryToApply(tx, limit, publish(tx, omitsRows))) ? {} : undefined;
       },
       release: () => replacement.release(),

@@ -152,3 +152,24 @@ for (const [place, topic, crashes] of [
     assert.equal(await world.done(world.events.cancel({ topic, prefix: topic })), length);
   });
 }
+
+for (const topic of ["t", "u"]) {
+  test(`replacing publishes to "${topic}" that a quota refuses in slices do not run again`, async (t) => {
+    const { world, pending } = await start(t);
+    const subject = { kind: "namespaces", name: "global" } as const;
+    await world.done(world.all.engine(0).limits.set(subject, { pendingEvents: 2500 }));
+    await world.rest(1000);
+    const chunks = t.mock.method(EventsModel.prototype, "publishReplacing");
+    const committing = world.transact(async (tx) => {
+      await tx.publish({ topic: topic === "t" ? "u" : "t", id: "new", payload: "1", in: 1e7 });
+      for (let n = 0; n < 3000; n++)
+        await tx.publish(
+          { topic, id: `${n}`, payload: "1", in: 1e7 },
+          { replace: true, keepTime: true },
+        );
+    });
+    await assert.rejects(world.done(committing), { code: "LIMIT_EXCEEDED" });
+    // The first chunk shows that the commit is long, and the third exceeds the quota.
+    assert.deepEqual([chunks.mock.callCount(), await pending()], [1 + 3, before]);
+  });
+}
