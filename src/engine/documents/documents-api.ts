@@ -257,7 +257,7 @@ export interface DeleteRequest extends BaseBucketRequest {
   readonly isListed?: boolean | undefined;
   readonly filter: BsonDocument;
   readonly isMulti: boolean;
-  /** Restricts the request to documents with these ids. */
+  /** Restricts the request to documents that the caller has found. `$rand` is not drawn again. */
   readonly ids?: readonly BsonValue[] | undefined;
   readonly once?: RetryableWriteAttempt | undefined;
 }

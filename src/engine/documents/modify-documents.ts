@@ -479,7 +479,7 @@ class TimeSlicedUpdateOrDelete {
       if (bucket === undefined) return 0;
       let prepared = modification.prepare(bucket);
       const judge = (document: Buffer): MatchedDocument | undefined => {
-        if (!prepared.selection.filter.matches(document)) return undefined;
+        if (!prepared.recheck.matches(document)) return undefined;
         return precomputeUpdate(prepared, document);
       };
       const matches: MatchedDocument[] = [];

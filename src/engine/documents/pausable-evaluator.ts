@@ -5,6 +5,7 @@
  */
 import { FILTER_CHANGES_MAX } from "../../models/documents/stored-filters.ts";
 import type { StoredFilters } from "../../models/documents/stored-filters.ts";
+import type { Filter } from "../../mql/filter/filter.ts";
 import {
   tryWithoutYielding,
   UNYIELDING_WORK_UNITS_MAX,
@@ -37,6 +38,8 @@ export interface MatchedDocument {
 
 export interface CompiledUpdateOrDelete {
   readonly selection: DocumentQueryExecutor;
+  /** Checks that a selected document still matches, without drawing random numbers again. */
+  readonly recheck: Filter;
   /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: CompiledUpdate | undefined;
   /** Whether the update can make a small document large. */

@@ -8,6 +8,8 @@ import { areEqual } from "../../bson/compare.ts";
 import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
+import type { Filter } from "../../mql/filter/filter.ts";
+import { withoutRandomConditions } from "../../mql/filter/random-conditions.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compileUpdate, isReplacement } from "../../mql/update/compile-update.ts";
@@ -279,9 +281,9 @@ class UpdateOrDeleteExecution {
       isDeletion: this.#request.update === undefined,
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedUpdateOrDelete => {
-        const { selection, update, hasLargeValues } = this.#compile(current);
+        const { selection, recheck, update, hasLargeValues } = this.#compile(current);
         const filters = StoredFilters.of(current, this.#deps.clock, this.#request.bypassValidation);
-        return { selection, change, update, hasLargeValues, filters };
+        return { selection, recheck, change, update, hasLargeValues, filters };
       },
       onChanged: once && ((tx) => this.#putReceipt(tx, once)),
     });
@@ -297,7 +299,7 @@ class UpdateOrDeleteExecution {
   isLimitedClaim(after: Buffer): boolean {
     const { shard } = this.#deps;
     if (shard.guard === undefined && shard.cause === undefined) return false;
-    const { matches } = must(this.#prepared).compiled.selection.filter;
+    const { matches } = must(this.#prepared).compiled.recheck;
     return tryOrUndefined(() => tryWithoutYielding(matches, after)) === false;
   }
 
@@ -390,8 +392,8 @@ class UpdateOrDeleteExecution {
 
   project(document: Buffer, projection: BsonDocument | undefined): Buffer {
     if (projection === undefined || projection.size === 0) return document;
-    const { environment, selection } = this.#compile(this.#prepared?.bucket);
-    const apply = compileProjection(projection, { ...environment, filter: selection.filter });
+    const { environment, recheck } = this.#compile(this.#prepared?.bucket);
+    const apply = compileProjection(projection, { ...environment, filter: recheck });
     const compute = (): Buffer => apply?.apply(document) ?? document;
     return this.#deps.slowValues?.getOrCompute("projection", compute, document) ?? compute();
   }
@@ -409,7 +411,7 @@ class UpdateOrDeleteExecution {
     given: BsonDocument,
   ): Pausable<void> {
     const { arrayFilters } = this.#request;
-    const context = { ...query.environment, filter: query.selection.filter, arrayFilters };
+    const context = { ...query.environment, filter: query.recheck, arrayFilters };
     const update = yield* compileOperatorUpdateInSteps(given, context);
     this.#prepared = { bucket, compiled: { ...query, update, hasLargeValues: true } };
   }
@@ -458,6 +460,7 @@ interface Compiled {
   inserted?: NewDocument;
   readonly environment: QueryContext;
   readonly selection: DocumentQueryExecutor;
+  readonly recheck: Filter;
   readonly update: CompiledUpdate | undefined;
   readonly hasLargeValues: boolean;
 }
@@ -470,15 +473,18 @@ function compile(
   const environment = createQueryContext(deps, bucket, request);
   const { isMulti, ids, isListed, update } = request;
   const limit = isMulti ? undefined : 1;
-  const filter =
-    ids === undefined || isListed ? request.filter : restrictFilterToIds(request.filter, ids);
-  const selection = new DocumentQueryExecutor(bucket, { ...request, filter, limit }, environment);
+  const select = (filter: BsonDocument): DocumentQueryExecutor =>
+    new DocumentQueryExecutor(bucket, { ...request, filter, limit }, environment);
+  const fixed = withoutRandomConditions(request.filter);
+  const isWhole = ids === undefined || isListed;
+  const selection = select(isWhole ? request.filter : restrictFilterToIds(fixed, ids));
+  const recheck = (isWhole && fixed !== request.filter ? select(fixed) : selection).filter;
   const { arrayFilters } = request;
   const workBefore = cpuWorkMeter.done;
   const compiled =
-    update && compileUpdate(update, { ...environment, filter: selection.filter, arrayFilters });
+    update && compileUpdate(update, { ...environment, filter: recheck, arrayFilters });
   const hasLargeValues = cpuWorkMeter.done - workBefore >= LARGE_VALUES_WORK;
-  return { environment, selection, update: compiled, hasLargeValues };
+  return { environment, selection, recheck, update: compiled, hasLargeValues };
 }
 
 export function restrictFilterToIds(filter: BsonDocument, ids: readonly BsonValue[]): BsonDocument {

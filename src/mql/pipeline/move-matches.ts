@@ -4,8 +4,9 @@
  * conditions of a filter are moved separately.
  */
 import { isArray, isDocument } from "../../bson/types.ts";
-import type { BsonDocument, BsonValue } from "../../bson/types.ts";
+import type { BsonDocument } from "../../bson/types.ts";
 import { isFilterPrepared, parseFilter } from "../filter/parse-filter.ts";
+import { isRandom } from "../filter/random-conditions.ts";
 import { fieldsReadByFilter } from "./filter-fields.ts";
 import type { StageSpec } from "./parse-stages.ts";
 import type { Stage } from "./stage.ts";
@@ -95,11 +96,4 @@ function partsOf(filter: BsonDocument): readonly BsonDocument[] {
     const isList = name === "$and" && isArray(value);
     return isList ? value.filter(isDocument).flatMap(partsOf) : [new Map([[name, value]])];
   });
-}
-
-/** Returns whether a condition uses $rand or $sampleRate. */
-function isRandom(value: BsonValue): boolean {
-  if (isArray(value)) return value.some(isRandom);
-  if (!isDocument(value)) return false;
-  return value.has("$rand") || value.has("$sampleRate") || [...value.values()].some(isRandom);
 }
