@@ -6,7 +6,7 @@
  * and is prepared in slices (prepared-batch.ts).
  */
 import type { Key } from "../../base/key.ts";
-import { isCronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import { mapInSteps, sortInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
@@ -33,6 +33,7 @@ import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
+import { awaitSearchTurn } from "./search-turns.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import {
   precomputeUpdate,
@@ -51,7 +52,7 @@ const BATCH_BYTES = 1024 * 1024;
 /**
  * The maximum number of searches for a single-document write whose match is changed concurrently.
  */
-const TRIES_MAX = 10;
+const TRIES_MAX = 1_000;
 /** A search that has fitted in one slice gets more time after a preparation, which it would waste. */
 const REPEATED_SEARCH_MS = 10 * TIME_SLICE_MS;
 
@@ -256,6 +257,9 @@ class TimeSlicedUpdateOrDelete {
   #missing: Set<Key> | undefined;
   /** The lock that the next documents are waiting for. */
   #locked: DocumentLockedError | undefined;
+  /** Names the queue of the writes that compete for the first match in this bucket. */
+  readonly #queue: Key;
+  #endTurn: (() => void) | undefined;
 
   constructor(
     deps: DocumentWriteDependencies,
@@ -266,6 +270,7 @@ class TimeSlicedUpdateOrDelete {
     this.#context = context;
     this.#modification = modification;
     this.#deadline = deps.buckets.locks.deadlineOf(modification.maxTimeMs);
+    this.#queue = `search ${modification.namespace.id} ${modification.bucket}`;
     this.#evaluator = new PausableEvaluator(deps, this.#deadline);
     this.#check = () => {
       deps.shard.longWrites.checkTime();
@@ -319,31 +324,29 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async inParts(): Promise<number> {
-    const { isMulti } = this.#modification;
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
-      await this.#finish(this.#once());
-      if (isMulti || this.#found > 0 || !this.#hadCandidates) break;
-      const found = await this.#searchAndWriteAtOnce();
-      if (found !== undefined) return found;
+    const { isMulti, bucket } = this.#modification;
+    if (!isMulti && this.#deps.buckets.locks.hasQueue(this.#queue)) await this.#awaitTurn();
+    for (let tries = 1; ; tries++) {
+      await this.#finish(this.#once()).finally(this.#endTurn);
+      if (isMulti || this.#found > 0 || !this.#hadCandidates) return this.#found;
+      if (tries === TRIES_MAX) {
+        const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
+        throw new CronosError("CONFLICT", `${text}: add an index for the filter and the sort`);
+      }
+      await this.#awaitTurn();
     }
-    return this.#found;
   }
 
-  /**
-   * Writers that compete for the first match all find the same one, so only one of them succeeds in
-   * each try. If the write was slow only because it compiled a filter, one operation now avoids that.
-   */
-  async #searchAndWriteAtOnce(): Promise<number | undefined> {
-    const modification = this.#modification;
-    await new WriteThrottle(this.#deps).next();
-    modification.checkInterrupt();
-    try {
-      return tryOneOperation(this.#deps, this.#context, modification);
-    } catch (error) {
-      // The next try waits for the lock. LargeWritePreparer.run() starts again after a preparation.
-      if (error instanceof DocumentLockedError) return undefined;
-      throw error;
-    }
+  async #awaitTurn(): Promise<void> {
+    const { clock, buckets } = this.#deps;
+    const check = (): void => {
+      this.#check();
+      if (this.#deadline !== undefined && clock.monotonic() > this.#deadline)
+        throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+    };
+    this.#endTurn = await awaitSearchTurn(this.#queue, { locks: buckets.locks, clock, check });
+    // The search must see what the previous turn has written.
+    this.#context.seeNewest();
   }
 
   async #finish(steps: Promise<void>): Promise<void> {
@@ -393,6 +396,8 @@ class TimeSlicedUpdateOrDelete {
       this.#locked = undefined;
       const from = at;
       const next = this.#modification.preparer.run(() => this.#writeFrom(keys, from));
+      // Others must not wait while this write waits for a lock or a preparation.
+      this.#endTurn?.();
       at = typeof next === "number" ? next : await next;
       if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
     }

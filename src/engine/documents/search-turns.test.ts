@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import {
+  documentsDatabase,
+  hasMongoCode,
+  numberedDocuments,
+} from "../../../test/support/documents-database.ts";
+import { documentOf } from "../../../test/support/documents-fixture.ts";
+import { openTestShard } from "../../../test/support/test-shard.ts";
+import { TickingClock } from "../../../test/support/ticking-clock.ts";
+import { until } from "../../../test/support/until.ts";
+import { DocumentLocks } from "./document-locks.ts";
+import { DocumentQueryExecutor } from "./document-query-executor.ts";
+import type { FindAndModifyRequest } from "./documents-api.ts";
+import { awaitSearchTurn } from "./search-turns.ts";
+
+const WRITERS = 25;
+const TIME_LIMIT_EXCEEDED = 50;
+const claim = {
+  bucket: "b",
+  filter: documentOf({ state: "new" }),
+  update: documentOf({ $set: { state: "taken" } }),
+};
+
+/** Only the last 100 documents match, so each search takes several slices. */
+async function fixture(t: TestContext) {
+  const database = await documentsDatabase(new TickingClock());
+  const { engine, documents, session, insert } = database;
+  t.after(() => engine.close());
+  await insert(...numberedDocuments(2_000, (n) => ({ n, state: n < 1_900 ? "done" : "new" })));
+  await session.settled();
+  const compete = (request: FindAndModifyRequest, length = WRITERS) =>
+    Array.from({ length }, async () =>
+      documents.findAndModify(engine.openSession().context, request),
+    );
+  return { ...database, compete };
+}
+
+const requests = {
+  update: claim,
+  "sorted update": { ...claim, sort: documentOf({ n: -1 }) },
+  upsert: { ...claim, isUpsert: true },
+  delete: { ...claim, update: undefined },
+};
+
+for (const [name, request] of Object.entries(requests)) {
+  test(`each competing ${name} with a long search gets a document of its own`, async (t) => {
+    const { compete, find } = await fixture(t);
+    const searches = t.mock.method(DocumentQueryExecutor.prototype, "documents");
+    const results = await Promise.all(compete(request));
+    assert.deepEqual(new Set(results.map(({ matched }) => matched)), new Set([1]));
+    const searchCount = searches.mock.callCount();
+    assert.ok(searchCount > 2 * WRITERS && searchCount <= 5 * WRITERS, `${searchCount} searches`);
+    assert.equal((await find({ state: "new" })).length, 100 - WRITERS);
+  });
+}
+
+test("competing writes report no match only when none is left", async (t) => {
+  const { compete, find } = await fixture(t);
+  const filter = documentOf({ state: "new", n: { $gte: 1_985 } });
+  const results = await Promise.all(compete({ ...claim, filter }));
+  assert.equal(results.filter(({ matched }) => matched === 1).length, 15);
+  assert.equal((await find({ state: "taken" })).length, 15);
+});
+
+test("a competing write that waits for a lock does not keep its turn", async (t) => {
+  const { compete, documents, session, update, find } = await fixture(t);
+  await session.begin();
+  const transaction = session.transaction ?? assert.fail();
+  documents.useSnapshotIsolation(session.context);
+  await update({ _id: 1_901 }, { $set: { state: "locked" } }, false);
+  const waits = t.mock.method(DocumentLocks.prototype, "whenReleased");
+  const blocked = Promise.all(compete(claim, 3));
+  await until(() => waits.mock.callCount() === 2);
+  await Promise.all(compete({ ...claim, sort: documentOf({ n: -1 }) }, 3));
+  await session.commit(transaction);
+  await blocked;
+  assert.equal((await find({ state: "taken" })).length, 6);
+});
+
+test("maxTimeMs includes the wait for a turn", async (t) => {
+  const { compete, find } = await fixture(t);
+  const results = await Promise.allSettled(compete({ ...claim, maxTimeMs: 5_000 }, 100));
+  const errors = results.flatMap((each) => (each.status === "rejected" ? [each.reason] : []));
+  assert.ok(errors.length > 0 && errors.every(hasMongoCode(TIME_LIMIT_EXCEEDED)));
+  assert.equal((await find({ state: "new" })).length, errors.length);
+});
+
+test("awaitSearchTurn() passes over a long turn and a waiter that has failed", async (t) => {
+  const { shard, clock } = await openTestShard();
+  t.after(() => shard.close());
+  const locks = new DocumentLocks(clock, shard);
+  const take = (check = () => {}) => awaitSearchTurn("q", { locks, clock, check });
+  await take();
+  const failed = assert.rejects(take(() => assert.fail("killed")));
+  let end: (() => void) | undefined;
+  const last = take().then((given) => (end = given));
+  await clock.advance(1_999);
+  await failed;
+  assert.equal(end, undefined);
+  await clock.advance(1);
+  (await last)();
+  assert.equal(locks.hasQueue("q"), false);
+});
