@@ -22,6 +22,7 @@ export const MULTIPLEXER_IDLE_TIMEOUT_MS = 250;
 
 export interface ClientCallMultiplexerOptions {
   readonly clock: Clock;
+  readonly target: string;
   plainCall(path: string): GrpcCallStream;
   /** Called if the server is too old to support envelopes. */
   onUnsupported(): void;
@@ -58,6 +59,10 @@ export class ClientCallMultiplexer implements SharedCallStream {
   /** Whether the exchange accepts new calls. */
   get isOpen(): boolean {
     return this.#state === "open";
+  }
+
+  get target(): string {
+    return this.#options.target;
   }
 
   /** Creates a call, which the caller must start immediately. */

@@ -46,6 +46,8 @@ export interface SharedCallStream {
   readonly outer: OuterCall;
   /** Whether the server has confirmed that it supports envelopes. */
   readonly isAccepted: boolean;
+  /** The channel's target, which gRPC reports as the peer of a call that was not sent. */
+  readonly target: string;
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
   plainCall(path: string): GrpcCallStream;
   onEnded(call: number): void;
@@ -69,6 +71,8 @@ export class MultiplexedCall implements GrpcCallStream {
   #hasMessages = false;
   #status: StatusObject | undefined;
   #hasEnded = false;
+  /** Whether the call has failed without reaching a handler, so that the caller may repeat it. */
+  #isUnsent = false;
   #plain: GrpcCallStream | undefined;
 
   constructor(id: number, path: string, carrier: SharedCallStream) {
@@ -122,6 +126,7 @@ export class MultiplexedCall implements GrpcCallStream {
   }
 
   getPeer(): string {
+    if (this.#isUnsent) return this.#sharedStream.target;
     return (this.#plain ?? this.#sharedStream.outer).getPeer();
   }
 
@@ -167,6 +172,7 @@ export class MultiplexedCall implements GrpcCallStream {
     const started = this.#started;
     const plain = this.#canRestart ? this.#plainCall() : undefined;
     if (started === undefined || plain === undefined) {
+      this.#isUnsent = this.#canRestart;
       const details = "Server is shutting down";
       return this.end({ code: status.UNAVAILABLE, details, metadata: new Metadata() });
     }

@@ -7,7 +7,14 @@ import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { serveOnlyHttp2, testOnEachTransport } from "../../test/support/transports.ts";
 import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
-import { exchangeRpcPath } from "../protocols/grpc/envelopes/envelope.ts";
+import {
+  createEnvelope,
+  envelopeKinds,
+  exchangeRpcPath,
+} from "../protocols/grpc/envelopes/envelope.ts";
+import { EnvelopeOutbox } from "../protocols/grpc/envelopes/outbox.ts";
+import { FailoverChannel } from "./failover-channel.ts";
+import { MultiplexedCall } from "./multiplexed-call.ts";
 import { connect } from "./connect.ts";
 import type { RemoteDatabase } from "./connect.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
@@ -46,6 +53,25 @@ testOnEachTransport(
     assert.deepEqual(streams(), expectedStreams[transport]);
   },
 );
+
+test("a write that a stopping server refuses after a failover goes to the next server", async (t) => {
+  const { address } = await serveDatabase(t);
+  const db = await connect([address, address.replace("127.0.0.1", "localhost")]);
+  t.after(() => db.close());
+  await db.keys.set("n", "0");
+  const statuses = t.mock.method(FailoverChannel.prototype, "recordStatus");
+  await db.keys.get("n");
+  const [{ this: channel, arguments: [client] } = assert.fail()] = statuses.mock.calls;
+  // The server never sees this call. Another call's failure closes the channel before the refusal.
+  const { mock } = t.mock.method(MultiplexedCall.prototype, "start");
+  const sending = t.mock.method(EnvelopeOutbox.prototype, "add", () => {});
+  const incrementing = db.keys.increment("n", 1n);
+  await until(() => mock.callCount() === 1);
+  sending.mock.restore();
+  (channel as FailoverChannel).failOver(client);
+  (must(mock.calls[0]).this as MultiplexedCall).receive(createEnvelope(0, envelopeKinds.refused));
+  assert.equal(await incrementing, 1n);
+});
 
 test("with a server of an earlier release each call has its own stream", async (t) => {
   serveOnlyHttp2(t);

@@ -115,6 +115,7 @@ export class MultiplexingChannel implements ChannelInterface {
     const { clock, exchanges, dial } = this.#options;
     const exchange = new ClientCallMultiplexer(this.#link.openOuterCall(), {
       clock,
+      target: this.#link.target,
       onAccepted: (headers) => {
         this.token = headers.get(servingProcessTokenHeader)[0]?.toString();
         onAnswer?.();

@@ -31,6 +31,7 @@ export function fakeExchange() {
   };
   const exchange = new ClientCallMultiplexer(plainCall("/Exchange"), {
     clock,
+    target: "target",
     plainCall,
     onUnsupported: () => {},
     onEnded: () => {},
