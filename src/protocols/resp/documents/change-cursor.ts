@@ -13,7 +13,7 @@ import type { BaseBucketRequest, MaybePromise } from "../../../engine/documents/
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import { mongoCodeOf, mongoErrorCodes } from "../../../mql/mql-error.ts";
 import { mapAsyncInSlices } from "../../../ports/map-in-slices.ts";
-import { LookaheadCursor } from "./lookahead-cursor.ts";
+import type { ChangeCandidates } from "./change-candidates.ts";
 import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import { writeDocumentIdsReply } from "./document-forms.ts";
@@ -30,17 +30,32 @@ const binaryCollation = new Map([["locale", "simple"]]);
 
 export type PauseOptions = Pick<BaseBucketRequest, "pausesIfLarge" | "slowDocumentBytes">;
 
+export interface BatchResult {
+  /** The number of documents that still matched, including those that an update left as they were. */
+  readonly matched: number;
+  readonly changedIds: readonly BsonValue[];
+}
+
+export function combineResults(results: readonly BatchResult[]): BatchResult {
+  const matched = results.reduce((sum, result) => sum + result.matched, 0);
+  return { matched, changedIds: results.flatMap(({ changedIds }) => changedIds) };
+}
+
 /**
- * Changes the documents that still match, and returns their ids. For several documents it runs
- * inside Documents.atomically(), so a batch is all or nothing.
+ * Changes the documents that still match. For several documents it runs inside
+ * Documents.atomically(), so a batch is all or nothing.
  */
 export type DocumentBatchMutator = (
   context: SessionCallContext,
   documents: readonly Buffer[],
   pauses: PauseOptions,
-) => MaybePromise<readonly BsonValue[]>;
+) => MaybePromise<BatchResult>;
 
-export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions, "shape"> {
+export interface UpdateOrDeleteCursorOptions extends Omit<
+  DocumentsCursorOptions,
+  "shape" | "found"
+> {
+  readonly found: ChangeCandidates;
   readonly context: SessionCallContext;
   readonly kind: "UPDATE" | "DELETE";
   /** Whether all batches run in one command, with a single reply (the ALL option). */
@@ -56,12 +71,12 @@ export interface UpdateOrDeleteCursorOptions extends Omit<DocumentsCursorOptions
 
 export class UpdateOrDeleteCursor implements BucketCursor {
   readonly #options: UpdateOrDeleteCursorOptions;
-  readonly #found: LookaheadCursor;
-  #isFirst = true;
+  readonly #found: ChangeCandidates;
+  #mayUpsert = true;
 
   constructor(options: UpdateOrDeleteCursorOptions) {
     this.#options = options;
-    this.#found = new LookaheadCursor(options.found);
+    this.#found = options.found;
   }
 
   get bucket(): string {
@@ -74,13 +89,13 @@ export class UpdateOrDeleteCursor implements BucketCursor {
 
   next(): MaybePromise<CursorBatch> {
     const { context, isAll } = this.#options;
-    if (!isAll) return andThen(this.#change(), (ids) => this.#batch(ids));
+    if (!isAll) return andThen(this.#change(), ({ changedIds }) => this.#batch(changedIds));
     const ids: BsonValue[] = [];
     if (!context.isAtomic) {
       return awaitMultiCommitWrite(context, this.#changeAll(ids), () => ids.length > 0);
     }
     context.atomically(() => {
-      do for (const id of expectSync(this.#change())) ids.push(id);
+      do for (const id of expectSync(this.#change()).changedIds) ids.push(id);
       while (!this.#found.isExhausted);
     });
     return this.#batch(ids);
@@ -88,13 +103,12 @@ export class UpdateOrDeleteCursor implements BucketCursor {
 
   /** Runs all batches, and yields to other clients between them. */
   async #changeAll(ids: BsonValue[]): Promise<CursorBatch> {
-    const { client, context } = this.#options;
+    const { context } = this.#options;
     try {
       for (;;) {
-        for (const id of await this.#change()) ids.push(id);
+        for (const id of (await this.#change()).changedIds) ids.push(id);
         if (this.#found.isExhausted) return this.#batch(ids);
-        await nextSlice(client.server.clock);
-        await waitUntilWritesAllowed(client);
+        await this.#pause();
       }
     } catch (error) {
       if (ids.length === 0) throw error;
@@ -108,24 +122,56 @@ export class UpdateOrDeleteCursor implements BucketCursor {
     }
   }
 
-  /** Changes one batch, and returns the ids of the changed documents. */
-  #change(): MaybePromise<readonly BsonValue[]> {
+  async #pause(): Promise<void> {
+    const { client } = this.#options;
+    await nextSlice(client.server.clock);
+    await waitUntilWritesAllowed(client);
+  }
+
+  /**
+   * Changes one batch. It passes over batches in which nothing matches any more, because clients
+   * take an empty batch for the end.
+   */
+  #change(): MaybePromise<BatchResult> {
+    const { context, client } = this.#options;
+    let result = this.#changeNext();
+    if (context.isAtomic || client.isInForwardedExec === true) {
+      while (!(result instanceof Promise) && this.#isLost(result)) result = this.#changeNext();
+    }
+    return andThen(result, (first) => (this.#isLost(first) ? this.#changeLater() : first));
+  }
+
+  async #changeLater(): Promise<BatchResult> {
+    for (;;) {
+      await this.#pause();
+      const result = await this.#changeNext();
+      if (!this.#isLost(result)) return result;
+    }
+  }
+
+  #isLost({ matched }: BatchResult): boolean {
+    const hasUpsert = this.#mayUpsert && this.#options.onNone !== undefined;
+    return matched === 0 && (hasUpsert || !this.#found.isExhausted);
+  }
+
+  #changeNext(): MaybePromise<BatchResult> {
     const { limit, bucket, change, onNone } = this.#options;
-    const isFirst = this.#isFirst;
-    this.#isFirst = false;
+    const mayUpsert = this.#mayUpsert;
+    this.#mayUpsert = false;
     return runTranslatingBucketErrors(bucket, () => {
       return andThen(this.#found.next(limit), (documents) => {
-        const insert = isFirst && documents.length === 0 ? onNone : undefined;
-        if (documents.length === 0 && insert === undefined) return [];
-        return this.#changeFound(documents, insert ?? change);
+        if (documents.length === 0)
+          return mayUpsert && onNone ? this.#changeFound(documents, onNone) : combineResults([]);
+        return andThen(this.#changeFound(documents, change), (result) => {
+          this.#found.record(documents, result.matched);
+          this.#mayUpsert = mayUpsert && result.matched === 0;
+          return result;
+        });
       });
     });
   }
 
-  #changeFound(
-    found: readonly Buffer[],
-    change: DocumentBatchMutator,
-  ): MaybePromise<readonly BsonValue[]> {
+  #changeFound(found: readonly Buffer[], change: DocumentBatchMutator): MaybePromise<BatchResult> {
     const { client, context, bucket, kind, updateBytes = 0, readsDocuments } = this.#options;
     const service = client.server.engine.documents;
     const run = (inner: SessionCallContext) => change(inner, found, {});
@@ -147,15 +193,15 @@ export class UpdateOrDeleteCursor implements BucketCursor {
   #changeAtOnceUnlessSlow(
     found: readonly Buffer[],
     change: DocumentBatchMutator,
-  ): MaybePromise<readonly BsonValue[]> {
+  ): MaybePromise<BatchResult> {
     const { client, context, bucket, readsDocuments } = this.#options;
     let attempts = 0;
-    const ifSlow = (error: unknown): MaybePromise<readonly BsonValue[]> => {
+    const ifSlow = (error: unknown): MaybePromise<BatchResult> => {
       if (mongoCodeOf(error) !== mongoErrorCodes.MaxTimeMSExpired) throw error;
       return this.#changeInSlices(found, change);
     };
     try {
-      const ids = client.server.engine.documents.atomically(context, bucket, (inner) => {
+      const result = client.server.engine.documents.atomically(context, bucket, (inner) => {
         // A bucket on other shards is already in a transaction, which can pause.
         const pauses = inner.isAtomic
           ? { slowDocumentBytes: OWN_TRANSACTION_BYTES_MIN }
@@ -164,7 +210,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
         const current = isOutdated ? this.#readAgain(inner, found) : found;
         return andThen(current, (documents) => change(inner, documents, pauses));
       });
-      return ids instanceof Promise ? ids.catch(ifSlow) : ids;
+      return result instanceof Promise ? result.catch(ifSlow) : result;
     } catch (error) {
       return ifSlow(error);
     }
@@ -173,19 +219,19 @@ export class UpdateOrDeleteCursor implements BucketCursor {
   #changeInSlices(
     found: readonly Buffer[],
     change: DocumentBatchMutator,
-  ): MaybePromise<readonly BsonValue[]> {
+  ): MaybePromise<BatchResult> {
     const { client, context, bucket, updateBytes = 0, readsDocuments } = this.#options;
     const service = client.server.engine.documents;
-    return service.atomicallyInSlices<readonly BsonValue[]>(context, bucket, (inner, mayPause) => {
+    return service.atomicallyInSlices<BatchResult>(context, bucket, (inner, mayPause) => {
       const current = readsDocuments === true ? this.#readAgain(inner, found) : found;
       return andThen(current, (documents) => {
         if (!mayPause) return change(inner, documents, {});
         // An upsert has no documents.
         const parts = found.length === 0 ? [found] : isolateLarge(documents, updateBytes);
-        const ids = mapAsyncInSlices(client.server.clock, parts, (part) =>
+        const results = mapAsyncInSlices(client.server.clock, parts, (part) =>
           change(inner, part, { pausesIfLarge: true }),
         );
-        return ids.then((all) => all.flat());
+        return results.then(combineResults);
       });
     });
   }

@@ -1,6 +1,5 @@
 /** Implements BUCKET.QUERY, UPDATE and DELETE, and the commands that manage their cursors. */
 import { finishSteps } from "../../../base/steps.ts";
-import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { SessionCallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
@@ -26,8 +25,10 @@ import {
   dependsOnDocument,
 } from "./bucket-update.ts";
 import type { BucketUpdate, UpdateWithDocumentIds } from "./bucket-update.ts";
-import { UpdateOrDeleteCursor, documentIds } from "./change-cursor.ts";
+import { ChangeCandidates } from "./change-candidates.ts";
+import { UpdateOrDeleteCursor, combineResults, documentIds } from "./change-cursor.ts";
 import type {
+  BatchResult,
   DocumentBatchMutator,
   PauseOptions,
   UpdateOrDeleteCursorOptions,
@@ -161,7 +162,7 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
         kind: work.kind,
         bucket: bucket.name,
         query: asked,
-        found,
+        found: new ChangeCandidates(bucket, request, found),
         limit: options.limit || client.attributes.limit,
         tellsEnd: options.total !== undefined || options.isAll === true,
         isAll: options.isAll === true,
@@ -195,7 +196,9 @@ export function handleDeleteDocuments(
       isMulti: true,
       ...pauses,
     };
-    return andThen(documents.delete(context, request), ({ deletedIds }) => deletedIds);
+    return andThen(documents.delete(context, request), ({ deletedIds }) => {
+      return { matched: deletedIds.length, changedIds: deletedIds };
+    });
   };
   return changeInBatches(
     client,
@@ -247,7 +250,7 @@ function updateMatched(
   context: SessionCallContext,
   { client, bucket, asked, options, given, pauses }: Updating,
   found: readonly Buffer[],
-): MaybePromise<readonly BsonValue[]> {
+): MaybePromise<BatchResult> {
   const { filter } = asked;
   const collation = effectiveCollation(bucket, options);
   const steps = toMongoUpdates(found, given, { filter, collation });
@@ -262,14 +265,18 @@ function updateMatched(
     const isMulti = group.ids.length > 1;
     return bucket.documents.update(context, { ...request, isMulti, ...pauses });
   };
-  const results = andThen(groups, (all) => mapInOrder(all, update));
-  return andThen(results, (all) => all.flatMap(({ changedIds }) => changedIds));
+  return andThen(groups, (all) => {
+    // Documents in which the update skips every path are in no group.
+    const matched = all.reduce((left, { ids }) => left - ids.length, found.length);
+    const skipped = { matched, changedIds: [] };
+    return andThen(mapInOrder(all, update), (results) => combineResults([skipped, ...results]));
+  });
 }
 
 function upsert(
   context: SessionCallContext,
   { bucket, asked, options, given, pauses }: Updating,
-): MaybePromise<readonly BsonValue[]> {
+): MaybePromise<BatchResult> {
   const { filter } = asked;
   const { update: changes, arrayFilters } = given;
   const result = bucket.documents.update(context, {
@@ -283,7 +290,7 @@ function upsert(
     ...pauses,
   });
   return andThen(result, ({ upsertedId, changedIds }) => {
-    return upsertedId === undefined ? changedIds : [upsertedId];
+    return { matched: 1, changedIds: upsertedId === undefined ? changedIds : [upsertedId] };
   });
 }
 

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { bucketScenario } from "../../../../test/support/bucket-client.ts";
+import type { BucketClient } from "../../../../test/support/bucket-client.ts";
+
+const isNew = { state: "new" };
+const claim = ["BUCKET.UPDATE", "b", isNew, { $set: { state: "taken" } }];
+const remove = ["BUCKET.DELETE", "b", isNew];
+
+async function insertJobs(client: BucketClient, length: number): Promise<void> {
+  const jobs = Array.from({ length }, (_, n) => ({ _id: `job-${n}`, n, ...isNew }));
+  await client.ask("BUCKET.INSERT", "b", "DOCS", ...jobs);
+}
+
+async function idsOf(client: BucketClient, ...command: readonly unknown[]): Promise<string[]> {
+  return ((await client.ask(...command)) as { readonly object_ids: string[] }).object_ids;
+}
+
+/** A batch is shorter if another client has taken some of its documents, but it is never empty. */
+async function take(client: BucketClient, command: readonly unknown[], count: number) {
+  const ids = await idsOf(client, ...command);
+  assert.notDeepEqual(ids, []);
+  if (ids.length < count) ids.push(...(await idsOf(client, "BUCKET.ADVANCE", "DELETE", 1)));
+  return ids;
+}
+
+for (const [name, command, each] of [
+  ["updates with TOTAL 1", [...claim, "TOTAL", 1], 1],
+  ["sorted updates", [...claim, "SORT", { n: -1 }, "TOTAL", 1], 1],
+  ["updates with LIMIT 1", [...claim, "LIMIT", 1], 1],
+  ["updates with TOTAL 3 ALL", [...claim, "TOTAL", 3, "ALL"], 3],
+  ["upserts", [...claim, "TOTAL", 1, "UPSERT"], 1],
+  ["deletes with TOTAL 2", [...remove, "TOTAL", 2], 2],
+] as const) {
+  bucketScenario(`competing ${name} each get documents of their own`, async (client, connect) => {
+    await insertJobs(client, 40);
+    const clients = await Promise.all(Array.from({ length: 8 }, connect));
+    const batches = await Promise.all(clients.map((own) => take(own, command, each)));
+    assert.deepEqual(new Set(batches.map(({ length }) => length)), new Set([each]));
+    assert.equal(new Set(batches.flat()).size, 8 * each);
+    assert.equal(await client.ask("BUCKET.COUNT", "b", isNew), 40 - 8 * each);
+  });
+}
+
+bucketScenario("a batch is empty only at the end", async (client, connect) => {
+  await insertJobs(client, 10);
+  const other = await connect();
+  assert.deepEqual(await idsOf(client, ...remove, "LIMIT", 2), ["job-0", "job-1"]);
+  await other.ask(...claim, "TOTAL", 4);
+  assert.deepEqual(await idsOf(client, "BUCKET.ADVANCE", "DELETE", 1), ["job-6", "job-7"]);
+  await other.ask(...claim, "ALL");
+  const end = { cursor_id: 1, object_ids: [], exhausted: true };
+  assert.deepEqual(await client.ask("BUCKET.ADVANCE", "DELETE", 1), end);
+});
+
+bucketScenario("a further search changes no document twice", async (client, connect) => {
+  await insertJobs(client, 6);
+  const increment = ["BUCKET.UPDATE", "b", isNew, { $inc: { hits: 1 } }, "TOTAL", 4, "LIMIT", 2];
+  assert.deepEqual(await idsOf(client, ...increment), ["job-0", "job-1"]);
+  await (await connect()).ask("BUCKET.DELETE", "b", { n: { $in: [2, 3] } });
+  assert.deepEqual(await idsOf(client, "BUCKET.ADVANCE", "UPDATE", 1), ["job-4", "job-5"]);
+  assert.equal(await client.ask("BUCKET.COUNT", "b", { hits: 1 }), 4);
+});
+
+bucketScenario("a document that needs no change still counts", async (client) => {
+  await insertJobs(client, 3);
+  for (const update of [{ $set: { n: 0 } }, { $unset: ["absent.0.a"] }])
+    for (const option of ["TOTAL", "LIMIT"])
+      assert.deepEqual(await idsOf(client, "BUCKET.UPDATE", "b", {}, update, option, 1), []);
+  assert.equal(await client.ask("BUCKET.COUNT", "b", { n: 0 }), 1);
+});
