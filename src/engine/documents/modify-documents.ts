@@ -15,6 +15,7 @@ import type { BsonValue } from "../../bson/types.ts";
 import { withoutPartWork } from "../../mql/filter/part-work.ts";
 import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
 import { workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
+import type { SortOrder } from "../../mql/sort-order.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
 import { readDocumentByIdKey, documentIdKey } from "../../models/documents/bucket-writer.ts";
 import { ID_KEY_BYTES_MAX, truncateKeyWithHash } from "../../models/documents/rows.ts";
@@ -53,6 +54,8 @@ const BATCH_BYTES = 1024 * 1024;
  * The maximum number of searches for a single-document write whose match is changed concurrently.
  */
 const TRIES_MAX = 1_000;
+/** Later tries accept a match that has moved back in the sort order, as MongoDB always does. */
+const ORDERED_TRIES_MAX = 5;
 /** A search that has fitted in one slice gets more time after a preparation, which it would waste. */
 const REPEATED_SEARCH_MS = 10 * TIME_SLICE_MS;
 
@@ -260,6 +263,9 @@ class TimeSlicedUpdateOrDelete {
   /** Names the queue of the writes that compete for the first match in this bucket. */
   readonly #queue: Key;
   #endTurn: (() => void) | undefined;
+  #tries = 1;
+  /** The match of a single-document write, as its search has read it. */
+  #first: Buffer | undefined;
 
   constructor(
     deps: DocumentWriteDependencies,
@@ -326,10 +332,10 @@ class TimeSlicedUpdateOrDelete {
   async inParts(): Promise<number> {
     const { isMulti, bucket } = this.#modification;
     if (!isMulti && this.#deps.buckets.locks.hasQueue(this.#queue)) await this.#awaitTurn();
-    for (let tries = 1; ; tries++) {
+    for (; ; this.#tries++) {
       await this.#finish(this.#once()).finally(this.#endTurn);
       if (isMulti || this.#found > 0 || !this.#hadCandidates) return this.#found;
-      if (tries === TRIES_MAX) {
+      if (this.#tries === TRIES_MAX) {
         const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
         throw new CronosError("CONFLICT", `${text}: add an index for the filter and the sort`);
       }
@@ -433,11 +439,21 @@ class TimeSlicedUpdateOrDelete {
     return {
       take: (document: Buffer): "more" | "pause" | "end" => {
         keys.push(documentIdKey(document));
-        if (!isMulti) return "end";
-        return keys.length < max ? "more" : "pause";
+        if (isMulti) return keys.length < max ? "more" : "pause";
+        this.#first = document;
+        return "end";
       },
       clear: (): void => void (keys.length = 0),
     };
+  }
+
+  /** Whether another client has changed the match so that it may no longer be the first. */
+  #hasMovedBack(document: Buffer, order: SortOrder | undefined): boolean {
+    const first = this.#first;
+    if (order === undefined || first === undefined || this.#tries > ORDERED_TRIES_MAX) return false;
+    // A transaction has only one try, and its commit checks what it has read.
+    if (!this.#context.isAutocommit || first.equals(document)) return false;
+    return order.compare(order.keyOf(document), order.keyOf(first)) > 0;
   }
 
   /** Changes documents for one time slice. Returns the position of the first unprocessed key. */
@@ -485,6 +501,7 @@ class TimeSlicedUpdateOrDelete {
       let prepared = modification.prepare(bucket);
       const judge = (document: Buffer): MatchedDocument | undefined => {
         if (!prepared.recheck.matches(document)) return undefined;
+        if (this.#hasMovedBack(document, prepared.selection.order)) return undefined;
         return precomputeUpdate(prepared, document);
       };
       const matches: MatchedDocument[] = [];

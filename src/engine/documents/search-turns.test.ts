@@ -10,6 +10,7 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { until } from "../../../test/support/until.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 import { DocumentLocks } from "./document-locks.ts";
 import { DocumentQueryExecutor } from "./document-query-executor.ts";
 import type { FindAndModifyRequest } from "./documents-api.ts";
@@ -55,6 +56,32 @@ for (const [name, request] of Object.entries(requests)) {
     assert.equal((await find({ state: "new" })).length, 100 - WRITERS);
   });
 }
+
+test("competing sorted writes that move their match back each get another one", async (t) => {
+  const { compete, find } = await fixture(t);
+  const update = documentOf({ $inc: { n: 1_000 } });
+  await Promise.all(compete({ ...claim, update, sort: documentOf({ n: 1 }) }));
+  const moved = await find({ n: { $gte: 2_000 } });
+  const wanted = numberedDocuments(WRITERS, (n) => ({
+    _id: 1_900 + n,
+    n: 2_900 + n,
+    state: "new",
+  }));
+  assert.deepEqual(moved, wanted);
+});
+
+test("a sorted write ends although its only match keeps moving back", async (t) => {
+  const { engine, compete, update } = await fixture(t);
+  const filter = documentOf({ state: "new", n: { $gte: 1_999 } });
+  const state = { isOver: false };
+  const claiming = Promise.all(compete({ ...claim, filter, sort: documentOf({ n: 1 }) }, 1));
+  void claiming.finally(() => (state.isOver = true));
+  while (!state.isOver) {
+    await update({ _id: 1_999 }, { $inc: { n: 1 } }, false);
+    await nextSlice(engine.shardParts.clock);
+  }
+  assert.equal((await claiming)[0]?.matched, 1);
+});
 
 test("competing writes report no match only when none is left", async (t) => {
   const { compete, find } = await fixture(t);
