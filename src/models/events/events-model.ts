@@ -297,6 +297,7 @@ export class EventsModel implements DerivedState {
       reads: this.reads,
       results: () => this.results,
       draftEnds: (target) => this.runs.draftEnds(target),
+      isRunStored,
       affectsRun: (topic, id, change) => this.runs.isAffectedBy(topic, id, change),
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,

@@ -59,25 +59,36 @@ export class ChangeStep {
     return this.#events >= CHANGED_EVENTS || bytes >= CHANGED_BYTES;
   }
 
-  /** `successorOf` may return an event that is changed in place of a finished one. */
+  /** The first unfinished event of `successorsOf` is changed in place of a finished one. */
   add(
     { partition, offsets }: MatchingOffsets,
-    successorOf?: (finished: EventLocation) => EventLocation | undefined,
+    successorsOf?: (finished: EventLocation) => Iterable<EventLocation>,
   ): void {
     this.#events += offsets.length + LOOKUP_EVENTS;
-    for (const offset of offsets) {
-      const location = { partition, offset };
-      if (this.#fired.has(location)) continue;
-      const isPending = !this.#fired.isKnownAsFired(location) && this.#pending.add(location);
-      if (isPending) this.#changed.push({ partition, offset, hasFired: false });
-      if (isPending) continue;
-      this.#events += LOOKUP_EVENTS;
-      const state = this.#fired.add(location);
-      const successor = isUnfinished(state) ? undefined : successorOf?.(location);
-      if (successor === undefined) this.#counts.add(state);
-      else this.addEach([successor]);
-      if (isUnfinished(state)) this.#changed.push({ partition, offset, hasFired: true });
+    // Successors are in other blocks, so they come last. Otherwise each event would read a block.
+    const finished = offsets.filter((offset) => !this.#addIfUnfinished({ partition, offset }));
+    for (const offset of finished)
+      if (!this.#addFirstUnfinished(successorsOf?.({ partition, offset }) ?? []))
+        this.#counts.finished++;
+  }
+
+  #addFirstUnfinished(locations: Iterable<EventLocation>): boolean {
+    for (const location of locations) {
+      this.#events += 1 + LOOKUP_EVENTS;
+      if (this.#addIfUnfinished(location)) return true;
     }
+    return false;
+  }
+
+  #addIfUnfinished(location: EventLocation): boolean {
+    if (this.#fired.has(location)) return true;
+    if (!this.#fired.isKnownAsFired(location) && this.addIfPending(location)) return true;
+    this.#events += LOOKUP_EVENTS;
+    const state = this.#fired.add(location);
+    if (!isUnfinished(state)) return false;
+    this.#counts.add(state);
+    this.#changed.push({ partition: location.partition, offset: location.offset, hasFired: true });
+    return true;
   }
 
   addEach(locations: Iterable<EventLocation>): void {
@@ -93,8 +104,9 @@ export class ChangeStep {
 
   /** Adds the event only if it is pending, and returns whether it is. */
   addIfPending(location: EventLocation): boolean {
+    const { partition, offset } = location;
     const isPending = this.#pending.add(location);
-    if (isPending) this.#changed.push({ ...location, hasFired: false });
+    if (isPending) this.#changed.push({ partition, offset, hasFired: false });
     return isPending;
   }
 

@@ -4,7 +4,8 @@
  * A selector may match a million events. Outside a transaction, the work is therefore split into
  * operations of bounded size, and yields to the event loop after each operation. A bulk change
  * affects only the events that existed when it was called. Each event is checked again just before
- * it is changed, because it may have fired or changed in the meantime, so the count is exact.
+ * it is changed, because it may have fired or changed in the meantime, so the count is exact. An
+ * event that has moved to another offset is followed there (successor-finder.ts).
  *
  * Ids are looked up in the tip (the newest state).
  */
@@ -48,6 +49,8 @@ import type { LocatedIds } from "./located-ids.ts";
 import { rescheduleEach } from "./reschedule-each.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
+import { SuccessorFinder } from "./successor-finder.ts";
+import type { ChangeSearch } from "./successor-finder.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -55,10 +58,8 @@ import type { Topic } from "../topics/topic.ts";
 
 const SLICE_EVENTS = 256;
 
-interface ChangeRun {
+interface ChangeRun extends ChangeSearch {
   readonly change: EventChange;
-  /** The snapshot that the search reads. */
-  readonly view: ReadView;
   readonly pause: EventLoopYield;
   /** The numbers of events, by former state, that the operations completed so far have handled. */
   readonly counts: EventCountsByState;
@@ -89,6 +90,7 @@ export interface CancelRescheduleOptions
   readonly catalog: TopicCatalog;
   readonly dedup: DedupIndex;
   readonly backlog: ChildBacklog;
+  isRunStored(view: ReadView, topic: Topic, id: string): boolean;
   /** Returns whether the change still applies to a run whose event was replaced after the search. */
   affectsRun(topic: Topic, id: string, change: EventChange): boolean;
 }
@@ -100,10 +102,12 @@ export class CancelRescheduleService {
   readonly #catalog: TopicCatalog;
   readonly #dedup: DedupIndex;
   readonly #backlog: ChildBacklog;
+  readonly #isRunStored: CancelRescheduleOptions["isRunStored"];
   readonly #affectsRun: CancelRescheduleOptions["affectsRun"];
   readonly #hooks: StepHooks;
 
   constructor(options: CancelRescheduleOptions) {
+    this.#isRunStored = options.isRunStored;
     this.#affectsRun = options.affectsRun;
     this.#shard = options.shard;
     this.#reads = options.reads;
@@ -203,14 +207,15 @@ export class CancelRescheduleService {
     if (backpressure !== undefined) await backpressure;
     const publishing = this.#backlog.whenPublished(selector.topic);
     if (publishing !== undefined) await publishing;
-    const wanted = this.#resolveSelector(selector);
-    if (wanted instanceof EventCountsByState) return wanted;
+    const resolved = this.#resolveSelector(selector);
+    if (resolved instanceof EventCountsByState) return resolved;
+    const wanted = { ...resolved, foundIds: new Map() };
     const counts = new EventCountsByState();
     const changing = this.#shard.longWrites.run(() =>
       this.#reads.run((view, pause) => {
-        const views = { tip: this.#shard.tip, view };
-        const search = searchEvents(views, this.#dedup, wanted);
-        return this.#changeFound(wanted.topic, search, { change, view, pause, counts });
+        const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
+        const how = { wanted, view, dedup: this.#dedup, used: new Map(), change, pause, counts };
+        return this.#changeFound(wanted.topic, search, how);
       }),
     );
     await changing.catch((error: unknown) => {
@@ -453,11 +458,10 @@ export class CancelRescheduleService {
         // Allow the use of reserved disk space. Cancelling must work on a full disk, but the
         // history entry that it writes may be larger than the event that it removes.
         if (how.change.kind === "cancel") tx.useReserve();
-        const step = new ChangeStep(tx, how.change, this.#hooks);
+        const { step, successorsOf } = this.#beginStep(tx, how);
         let next = at;
-        const successorOf = (event: EventLocation) => this.#successorOf(topic, event, how);
         while (next < batch.length && !step.isFull)
-          step.add(batch[next++] as MatchingOffsets, successorOf);
+          step.add(batch[next++] as MatchingOffsets, successorsOf);
         const result = step.store();
         at = next;
         return result;
@@ -467,24 +471,22 @@ export class CancelRescheduleService {
     }
   }
 
-  /**
-   * A run replaces its event whenever it waits, wakes up or gets its key's slot, also from the change
-   * itself. So a change in several operations follows a selected run to its current event. The tip is
-   * current, because a step writes only after it has collected its events.
-   */
-  #successorOf(
-    topic: Topic,
-    { partition, offset }: EventLocation,
-    how: ChangeRun,
-  ): EventLocation | undefined {
-    if (topic.jobs.hasRunRows !== true) return undefined;
-    // A replaced pending event is only in the snapshot.
-    const event =
-      findStoredEvent(this.#shard.tip, partition, offset) ??
-      findStoredEvent(how.view, partition, offset);
-    const id = event?.bytes.toString("utf8", event.idStart, event.idEnd);
-    if (id === undefined || !this.#affectsRun(topic, id, how.change)) return undefined;
-    return this.locationsOf(topic, id).find((location) => this.isUnfinishedAt(location));
+  #beginStep(tx: Transaction, how: ChangeRun) {
+    const { topic } = how.wanted;
+    const finder = new SuccessorFinder(tx, how);
+    const publish: StepHooks["publish"] = (_, partition, events) => {
+      const offsets = this.#hooks.publish(tx, partition, events);
+      finder.exclude(partition, offsets);
+      return offsets;
+    };
+    const successorsOf = (event: EventLocation): Iterable<EventLocation> => {
+      const id = topic.jobs.hasRunRows === true ? finder.idOf(event) : undefined;
+      if (id === undefined || !this.#isRunStored(tx, topic, id)) return finder.successorsOf(event);
+      // A run replaces its event whenever it waits, wakes up or gets its key's slot, also from the
+      // change itself. So its row decides whether the change applies to its current event.
+      return this.#affectsRun(topic, id, how.change) ? this.locationsOf(topic, id) : [];
+    };
+    return { step: new ChangeStep(tx, how.change, { ...this.#hooks, publish }), successorsOf };
   }
 
   /** Removes the id's entry from the dedup index: its event no longer exists. */

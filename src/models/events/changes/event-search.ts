@@ -7,6 +7,7 @@
  * transaction, continues immediately. An event may be found twice.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { RecentBlocks } from "../topics/lookup.ts";
@@ -41,6 +42,8 @@ export interface EventSearchRequest {
   readonly selection: EventSelection;
   /** The search adds each requested id that it does not find to this set. */
   readonly unknown: Set<string>;
+  /** The search adds the id of each event that it finds in the tip, by partition and offset. */
+  readonly foundIds?: Map<Partition, Map<number, string>>;
 }
 
 type WantedIds = Omit<EventSearchRequest, "selection"> & { readonly ids: ReadonlySet<string> };
@@ -51,9 +54,9 @@ export function searchEvents(
   index: DedupIndex,
   wanted: EventSearchRequest,
 ): EventSearchGenerator {
-  const { topic, selection, unknown } = wanted;
-  if (selection.kind === "matching") return searchAll(views.view, topic, selection.matches);
-  return searchIds(views, index, { topic, ids: selection.ids, unknown });
+  const { selection, ...rest } = wanted;
+  if (selection.kind === "matching") return searchAll(views.view, wanted.topic, selection.matches);
+  return searchIds(views, index, { ...rest, ids: selection.ids });
 }
 
 /**
@@ -84,7 +87,7 @@ export function* lookUpIds(
   index: DedupIndex,
   wanted: WantedIds & { readonly often: Set<string> },
 ): EventSearchGenerator {
-  const { topic, ids, unknown, often } = wanted;
+  const { topic, ids, unknown, often, foundIds } = wanted;
   const found = new Map<Partition, OffsetSet>();
   let looked = 0;
   let blocks = new RecentBlocks();
@@ -98,6 +101,7 @@ export function* lookUpIds(
       let offsets = found.get(partition);
       if (offsets === undefined) found.set(partition, (offsets = new OffsetSet()));
       offsets.add(offset, 1);
+      if (foundIds) getOrCreate(foundIds, partition, () => new Map()).set(offset, id);
     }
     if (++looked % IDS_PER_STEP !== 0) continue;
     yield undefined;

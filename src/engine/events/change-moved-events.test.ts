@@ -1,0 +1,115 @@
+/** A change in several operations follows events that others move to a new offset meanwhile. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import type { EventSelector } from "./events-api.ts";
+
+const HOUR = 3_600_000;
+const meta = { user: "ann" };
+const all = { topic: "t", prefix: "" };
+/** A change of so many events needs several operations. */
+const ids = Array.from({ length: 700 }, (_, n) => `e${n}`);
+const selectors: Record<string, EventSelector> = {
+  ids: { topic: "t", ids },
+  prefix: { topic: "t", prefix: "e" },
+  tag: { topic: "t", meta },
+};
+
+async function openWithDueEvents(t: TestContext): Promise<EngineFixture> {
+  const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
+  await db.events.createGroup("g", "t");
+  await db.events.publishBatch(ids.map((id) => db.event(id, db.now, { meta })));
+  return db;
+}
+
+/** Runs `other` in each pause of the next change, until the returned function is called. */
+function inPauses(t: TestContext, db: EngineFixture, other: (pause: number) => unknown) {
+  const { reads } = db.engine.shardParts.topics.model;
+  const pause = reads.pause.bind(reads);
+  const state = { count: 0, isInside: false };
+  const { mock } = t.mock.method(reads, "pause", async () => {
+    if (state.isInside) return pause();
+    state.isInside = true;
+    await other(state.count++);
+    state.isInside = false;
+  });
+  return () => mock.restore();
+}
+
+const moves: Record<string, (db: EngineFixture) => Promise<unknown>> = {
+  "rescheduled to later": (db) => db.events.reschedule(all, db.now + HOUR),
+  "rescheduled to now": (db) => db.events.reschedule(all, db.now),
+  "replaced in other partitions": async (db) => {
+    const states = await Promise.all(ids.map((id) => db.events.eventState("t", id)));
+    const left = ids.filter((_, n) => states[n] !== undefined);
+    const events = left.map((id) => db.event(id, db.now + HOUR, { meta, priority: 1 }));
+    if (events.length > 0) await db.events.publishBatch(events, { replace: true });
+  },
+};
+
+for (const [by, selector] of Object.entries(selectors)) {
+  for (const [how, move] of Object.entries(moves)) {
+    test(`a cancel by ${by} follows events that are ${how} in every pause`, async (t) => {
+      const db = await openWithDueEvents(t);
+      const stop = inPauses(t, db, () => move(db));
+      const { changed, finished, unknown } = await db.events.cancelEvents(selector);
+      stop();
+      assert.deepEqual([changed, finished, unknown], [ids.length, 0, 0]);
+      assert.equal(await db.events.cancel(all), 0);
+    });
+  }
+
+  test(`a reschedule by ${by} follows moved events, and counts each once`, async (t) => {
+    const db = await openWithDueEvents(t);
+    const stop = inPauses(t, db, (pause) => pause === 0 && db.events.reschedule(all, db.now));
+    assert.equal(await db.events.reschedule(selector, db.now + HOUR), ids.length);
+    stop();
+    const { pending, ready } = await db.events.cancelEvents(all);
+    assert.deepEqual([pending, ready], [ids.length, 0]);
+  });
+
+  test(`a reschedule by ${by} ends although its events keep moving`, async (t) => {
+    const db = await openWithDueEvents(t);
+    inPauses(t, db, () => db.events.reschedule(all, db.now));
+    assert.equal(await db.events.reschedule(selector, db.now), ids.length);
+  });
+}
+
+test("a cancel by tag spares a replacement that has another tag", async (t) => {
+  const db = await openWithDueEvents(t);
+  const events = ids.map((id, n) => db.event(id, db.now, n < 100 ? {} : { meta }));
+  inPauses(t, db, (pause) => pause === 0 && db.events.publishBatch(events, { replace: true }));
+  assert.equal(await db.events.cancel({ topic: "t", meta }), ids.length - 100);
+  assert.equal(await db.events.cancel(all), 100);
+});
+
+async function publishAgain(db: EngineFixture, more: Record<string, string>): Promise<void> {
+  const events = ids.map((id) => db.event(id, db.now, { meta: more }));
+  await db.events.publishBatch(events, { allowDuplicate: true });
+}
+
+test("a cancel follows each of several events with the same id", async (t) => {
+  const db = await openWithDueEvents(t);
+  await publishAgain(db, meta);
+  inPauses(t, db, (pause) => pause === 0 && db.events.reschedule(all, db.now + HOUR));
+  assert.equal(await db.events.cancel(all), 2 * ids.length);
+  assert.equal(await db.events.cancel(all), 0);
+});
+
+test("a reschedule counts an event once that has replaced several", async (t) => {
+  const db = await openWithDueEvents(t);
+  await publishAgain(db, meta);
+  const events = ids.map((id) => db.event(id, db.now + HOUR));
+  inPauses(t, db, (pause) => pause === 0 && db.events.publishBatch(events, { replace: true }));
+  assert.equal(await db.events.reschedule(all, db.now + 2 * HOUR), ids.length);
+});
+
+for (const user of ["ann", "bob"]) {
+  test(`a reschedule takes no other event with the same id for ${user}'s cancelled one`, async (t) => {
+    const db = await openWithDueEvents(t);
+    await publishAgain(db, { user: "bob" });
+    inPauses(t, db, (pause) => pause === 0 && db.events.cancel({ topic: "t", meta: { user } }));
+    assert.equal(await db.events.reschedule(all, db.now + HOUR), ids.length);
+  });
+}
