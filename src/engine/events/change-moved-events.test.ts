@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { EventSelector } from "./events-api.ts";
 
 const HOUR = 3_600_000;
@@ -113,3 +114,21 @@ for (const user of ["ann", "bob"]) {
     assert.equal(await db.events.reschedule(all, db.now + HOUR), ids.length);
   });
 }
+
+test("a cancel repeats the events of an operation that had to wait for a lock", async (t) => {
+  const db = await openWithDueEvents(t);
+  const { shard } = db.engine.shardParts;
+  const run = shard.run.bind(shard);
+  inPauses(t, db, async (pause) => {
+    if (pause > 0) return;
+    await db.events.reschedule(all, db.now + HOUR);
+    const { mock } = t.mock.method(shard, "run", (operation: Parameters<typeof run>[0]) => {
+      mock.restore();
+      return run((tx) => {
+        operation(tx);
+        throw new RowsLockedError((rerun) => rerun());
+      });
+    });
+  });
+  assert.equal(await db.events.cancel(all), ids.length);
+});

@@ -452,20 +452,21 @@ export class CancelRescheduleService {
   ): Promise<void> {
     let at = 0;
     while (at < batch.length) {
+      // The operation may be undone and run again, so `at` advances only after it.
+      let next = at;
       const changed = await this.#shard.execute((tx) => {
+        next = at;
         // The topic may have been deleted meanwhile, and its rows with it.
         if (this.#catalog.find(topic.ref) !== topic) return new EventCountsByState();
         // Allow the use of reserved disk space. Cancelling must work on a full disk, but the
         // history entry that it writes may be larger than the event that it removes.
         if (how.change.kind === "cancel") tx.useReserve();
         const { step, successorsOf } = this.#beginStep(tx, how);
-        let next = at;
         while (next < batch.length && !step.isFull)
           step.add(batch[next++] as MatchingOffsets, successorsOf);
-        const result = step.store();
-        at = next;
-        return result;
+        return step.store();
       });
+      at = next;
       how.counts.addAll(changed);
       await how.pause();
     }
