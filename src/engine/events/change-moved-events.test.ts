@@ -132,3 +132,24 @@ test("a cancel repeats the events of an operation that had to wait for a lock", 
   });
   assert.equal(await db.events.cancel(all), ids.length);
 });
+
+test("a cancel ends if its topic is deleted meanwhile", async (t) => {
+  const db = await openWithDueEvents(t);
+  inPauses(t, db, async (pause) => {
+    assert.ok(pause < 100, "The cancel makes no progress");
+    if (pause === 0) await db.events.deleteTopic("t");
+  });
+  assert.equal(await db.events.cancel(all), 0);
+});
+
+test("a cancel fails if its topic moves to another shard meanwhile", async (t) => {
+  const db = await openWithDueEvents(t);
+  const { shard, topics } = db.engine.shardParts;
+  const { catalog } = topics.model;
+  const { ref, row } = catalog.get("t");
+  inPauses(t, db, async (pause) => {
+    assert.ok(pause < 100, "The cancel makes no progress");
+    if (pause === 0) await shard.execute((tx) => catalog.replace(tx, ref, { ...row, away: 1 }));
+  });
+  await assert.rejects(db.events.cancel(all), { code: "UNAVAILABLE", message: /is moving/ });
+});

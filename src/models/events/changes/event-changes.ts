@@ -54,6 +54,7 @@ import type { ChangeSearch } from "./successor-finder.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "../topics/partition.ts";
+import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
 
 const SLICE_EVENTS = 256;
@@ -456,8 +457,10 @@ export class CancelRescheduleService {
       let next = at;
       const changed = await this.#shard.execute((tx) => {
         next = at;
+        const current = this.#catalog.byId(topic.id);
         // The topic may have been deleted meanwhile, and its rows with it.
-        if (this.#catalog.find(topic.ref) !== topic) return new EventCountsByState();
+        if (current === undefined) return undefined;
+        if (current !== topic) throw topicMovedError(topic.name);
         // Allow the use of reserved disk space. Cancelling must work on a full disk, but the
         // history entry that it writes may be larger than the event that it removes.
         if (how.change.kind === "cancel") tx.useReserve();
@@ -466,6 +469,7 @@ export class CancelRescheduleService {
           step.add(batch[next++] as MatchingOffsets, successorsOf);
         return step.store();
       });
+      if (changed === undefined) return;
       at = next;
       how.counts.addAll(changed);
       await how.pause();
