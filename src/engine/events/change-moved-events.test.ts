@@ -41,12 +41,6 @@ function inPauses(t: TestContext, db: EngineFixture, other: (pause: number) => u
 const moves: Record<string, (db: EngineFixture) => Promise<unknown>> = {
   "rescheduled to later": (db) => db.events.reschedule(all, db.now + HOUR),
   "rescheduled to now": (db) => db.events.reschedule(all, db.now),
-  "replaced in other partitions": async (db) => {
-    const states = await Promise.all(ids.map((id) => db.events.eventState("t", id)));
-    const left = ids.filter((_, n) => states[n] !== undefined);
-    const events = left.map((id) => db.event(id, db.now + HOUR, { meta, priority: 1 }));
-    if (events.length > 0) await db.events.publishBatch(events, { replace: true });
-  },
 };
 
 for (const [by, selector] of Object.entries(selectors)) {
@@ -61,28 +55,51 @@ for (const [by, selector] of Object.entries(selectors)) {
     });
   }
 
-  test(`a reschedule by ${by} follows moved events, and counts each once`, async (t) => {
+  test(`a change by ${by} follows replacements that are not durable yet`, async (t) => {
     const db = await openWithDueEvents(t);
-    const stop = inPauses(t, db, (pause) => pause === 0 && db.events.reschedule(all, db.now));
+    const replacing = replaceAll(db, { meta, priority: 1 });
     assert.equal(await db.events.reschedule(selector, db.now + HOUR), ids.length);
-    stop();
+    await replacing;
     const { pending, ready } = await db.events.cancelEvents(all);
     assert.deepEqual([pending, ready], [ids.length, 0]);
   });
 
   test(`a reschedule by ${by} ends although its events keep moving`, async (t) => {
     const db = await openWithDueEvents(t);
-    inPauses(t, db, () => db.events.reschedule(all, db.now));
-    assert.equal(await db.events.reschedule(selector, db.now), ids.length);
+    const stop = inPauses(t, db, () => db.events.reschedule(all, db.now));
+    const { changed, finished } = await db.events.rescheduleEvents(selector, db.now);
+    stop();
+    assert.deepEqual([changed + finished, await db.events.cancel(all)], [ids.length, ids.length]);
   });
 }
 
-test("a cancel by tag spares a replacement that has another tag", async (t) => {
+function replaceAll(db: EngineFixture, fields: object): Promise<unknown> {
+  const events = ids.map((id) => db.event(id, db.now, fields));
+  return db.events.publishBatch(events, { replace: true });
+}
+
+test("a cancel by tag spares an earlier replacement that has another tag", async (t) => {
   const db = await openWithDueEvents(t);
-  const events = ids.map((id, n) => db.event(id, db.now, n < 100 ? {} : { meta }));
-  inPauses(t, db, (pause) => pause === 0 && db.events.publishBatch(events, { replace: true }));
-  assert.equal(await db.events.cancel({ topic: "t", meta }), ids.length - 100);
-  assert.equal(await db.events.cancel(all), 100);
+  const replacing = replaceAll(db, {});
+  assert.equal(await db.events.cancel({ topic: "t", meta }), 0);
+  await replacing;
+  assert.equal(await db.events.cancel(all), ids.length);
+});
+
+test("a replacement after a cancel that was not awaited survives", async (t) => {
+  const db = await openWithDueEvents(t);
+  await Promise.all([db.events.cancel(all), replaceAll(db, { meta })]);
+  assert.equal(await db.events.cancel(all), ids.length);
+});
+
+test("a reschedule of fired events does not overwrite a later one", async (t) => {
+  const db = await openWithDueEvents(t);
+  const later = { topic: "t", ids: ids.slice(-1) };
+  await Promise.all([
+    db.events.reschedule(all, db.now + HOUR),
+    db.events.reschedule(later, db.now),
+  ]);
+  assert.equal((await db.events.cancelEvents(later)).ready, 1);
 });
 
 async function publishAgain(db: EngineFixture, more: Record<string, string>): Promise<void> {
@@ -101,9 +118,9 @@ test("a cancel follows each of several events with the same id", async (t) => {
 test("a reschedule counts an event once that has replaced several", async (t) => {
   const db = await openWithDueEvents(t);
   await publishAgain(db, meta);
-  const events = ids.map((id) => db.event(id, db.now + HOUR));
-  inPauses(t, db, (pause) => pause === 0 && db.events.publishBatch(events, { replace: true }));
+  const replacing = replaceAll(db, {});
   assert.equal(await db.events.reschedule(all, db.now + 2 * HOUR), ids.length);
+  await replacing;
 });
 
 for (const user of ["ann", "bob"]) {

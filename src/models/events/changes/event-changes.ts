@@ -46,6 +46,7 @@ import type { ChangePreparerDependencies } from "./prepared-change.ts";
 import { changeInSteps, finishDraftedChange } from "./stepped-change.ts";
 import { currentLookups, locateIds } from "./located-ids.ts";
 import type { LocatedIds } from "./located-ids.ts";
+import { MoveTracker } from "./move-tracker.ts";
 import { rescheduleEach } from "./reschedule-each.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
@@ -106,6 +107,7 @@ export class CancelRescheduleService {
   readonly #isRunStored: CancelRescheduleOptions["isRunStored"];
   readonly #affectsRun: CancelRescheduleOptions["affectsRun"];
   readonly #hooks: StepHooks;
+  readonly #moves = new MoveTracker();
 
   constructor(options: CancelRescheduleOptions) {
     this.#isRunStored = options.isRunStored;
@@ -117,7 +119,12 @@ export class CancelRescheduleService {
     this.#backlog = options.backlog;
     const onCancelled = (location: EventLocation, block: EventBlock): void =>
       this.#forgetId(location, block);
-    this.#hooks = { ...options, onCancelled };
+    const publish: StepHooks["publish"] = (tx, partition, events) => {
+      const offsets = options.publish(tx, partition, events);
+      tx.onApplied(() => this.#moves.onCopied(partition, offsets));
+      return offsets;
+    };
+    this.#hooks = { ...options, onCancelled, publish };
     this.preparer = new ChangePreparer({
       ...options,
       onCancelled,
@@ -212,14 +219,15 @@ export class CancelRescheduleService {
     if (resolved instanceof EventCountsByState) return resolved;
     const wanted = { ...resolved, foundIds: new Map() };
     const counts = new EventCountsByState();
+    const moves = this.#moves.begin(wanted.topic, change);
     const changing = this.#shard.longWrites.run(() =>
       this.#reads.run((view, pause) => {
         const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
-        const how = { wanted, view, dedup: this.#dedup, used: new Map(), change, pause, counts };
-        return this.#changeFound(wanted.topic, search, how);
+        const how = { wanted, view, moves, dedup: this.#dedup, used: new Map() };
+        return this.#changeFound(wanted.topic, search, { ...how, change, pause, counts });
       }),
     );
-    await changing.catch((error: unknown) => {
+    await changing.finally(moves.end).catch((error: unknown) => {
       throw counts.changed > 0 ? partlyAppliedError(error) : error;
     });
     counts.unknown = wanted.unknown.size;
@@ -479,11 +487,6 @@ export class CancelRescheduleService {
   #beginStep(tx: Transaction, how: ChangeRun) {
     const { topic } = how.wanted;
     const finder = new SuccessorFinder(tx, how);
-    const publish: StepHooks["publish"] = (_, partition, events) => {
-      const offsets = this.#hooks.publish(tx, partition, events);
-      finder.exclude(partition, offsets);
-      return offsets;
-    };
     const successorsOf = (event: EventLocation): Iterable<EventLocation> => {
       const id = topic.jobs.hasRunRows === true ? finder.idOf(event) : undefined;
       if (id === undefined || !this.#isRunStored(tx, topic, id)) return finder.successorsOf(event);
@@ -491,7 +494,7 @@ export class CancelRescheduleService {
       // change itself. So its row decides whether the change applies to its current event.
       return this.#affectsRun(topic, id, how.change) ? this.locationsOf(topic, id) : [];
     };
-    return { step: new ChangeStep(tx, how.change, { ...this.#hooks, publish }), successorsOf };
+    return { step: new ChangeStep(tx, how.change, this.#hooks), successorsOf };
   }
 
   /** Removes the id's entry from the dedup index: its event no longer exists. */

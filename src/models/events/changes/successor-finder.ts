@@ -6,7 +6,7 @@
  * ends however many events are published meanwhile.
  *
  * Several events can have the same id. So an event is not a successor if the search selects it, if
- * it already stands for another event, or if the change itself has published it.
+ * it already stands for another event, or if it comes from a later call (move-tracker.ts).
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { getOrCreate } from "../../../base/maps.ts";
@@ -20,6 +20,7 @@ import type { StoredEventBytes } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { EventSearchRequest } from "./event-search.ts";
+import type { TrackedMoves } from "./move-tracker.ts";
 
 type OffsetsByPartition = Map<Partition, OffsetSet>;
 
@@ -28,7 +29,8 @@ export interface ChangeSearch {
   /** The snapshot that the search reads. */
   readonly view: ReadView;
   readonly dedup: DedupIndex;
-  /** The events that earlier operations have used as successors, or have published. */
+  readonly moves: TrackedMoves;
+  /** The events that earlier operations have used as successors. */
   readonly used: OffsetsByPartition;
 }
 
@@ -54,16 +56,15 @@ export class SuccessorFinder {
     if (id === undefined) return;
     const untried = getOrCreate(this.#untried, id, () => this.#lookUp(id));
     for (let next = untried.pop(); next !== undefined; next = untried.pop()) {
-      this.exclude(next.partition, [next.offset]);
+      this.#exclude(next);
       yield next;
     }
   }
 
-  /** Keeps later operations from using these events as successors, unless this one is undone. */
-  exclude(partition: Partition, offsets: readonly number[]): void {
+  /** Keeps later operations from using the event as a successor, unless this one is undone. */
+  #exclude({ partition, offset }: EventLocation): void {
     this.#tx.onApplied(() => {
-      const used = getOrCreate(this.#search.used, partition, () => new OffsetSet());
-      for (const offset of offsets) used.add(offset, 1);
+      getOrCreate(this.#search.used, partition, () => new OffsetSet()).add(offset, 1);
     });
   }
 
@@ -73,10 +74,11 @@ export class SuccessorFinder {
   }
 
   #lookUp(id: string): EventLocation[] {
-    const { wanted, dedup, used } = this.#search;
+    const { wanted, dedup, used, moves } = this.#search;
     const views = { tip: this.#tx, view: this.#tx, blocks: this.#blocks };
     return findEventsById(views, dedup, { topic: wanted.topic, id }).places.filter(
       (it) =>
+        moves.mayFollow(it) &&
         used.get(it.partition)?.next(it.offset) !== it.offset &&
         this.#selectedId(it) === undefined &&
         this.#matches(it),
