@@ -61,6 +61,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/events/event-lookup-and-change.test.ts",
   "src/engine/events/resume-position-tracker.fuzz.test.ts",
   "src/engine/keys/attempt-priority.test.ts",
+  "src/engine/keys/key-turns.test.ts",
   "src/engine/keys/namespaces-service.test.ts",
   "src/engine/keys/sliced-key-writer.test.ts",
   "src/engine/keys/transaction-write.test.ts",

@@ -20,6 +20,8 @@ export interface SlicedKeyWrite<T> {
 
 /** The client on whose behalf a sliced write runs. */
 export interface SlicedWriteCaller {
+  /** Whether the client was blocked on the keys. It is then served before the commands that wait. */
+  readonly wasBlocked?: boolean;
   /** Returns the context for an operation that starts now. Throws if the write must end. */
   keys(): KeyOperationContext;
   write<T>(operation: (tx: Transaction) => T): T;

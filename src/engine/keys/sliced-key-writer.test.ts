@@ -59,10 +59,11 @@ async function startLeader(t: TestContext) {
   const { tip } = engine.shardParts.shard;
   /** Writes the key "to", and calls `between` whenever the write has a hidden collection. */
   const write = async (steps: Write, between = () => {}): Promise<void> => {
-    await writeKeysInSlices(session, { keys: ["from", "to"], steps }, () => {
+    const room = (): undefined => {
       if (hiddenCollectionPrefixes(tip).length > 0) between();
       return undefined;
-    });
+    };
+    await writeKeysInSlices(session, { keys: ["from", "to"], steps }, { room });
     assert.deepEqual(hiddenCollectionPrefixes(tip), []);
     assert.deepEqual([...findKeyIntegrityFaults(tip)], []);
   };

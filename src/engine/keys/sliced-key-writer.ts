@@ -6,8 +6,8 @@
  *
  * Invariant: a slice runs only if the write's keys are as its first slice saw them. So the write
  * takes effect as if all of it had run in its last slice. If a key has changed, it starts again.
- * Other writers can avoid causing that by waiting for whenFree(). Those that cannot, such as the
- * commits of transactions, wait for the further attempts (attempt-priority.ts).
+ * Other writers can avoid causing that by waiting for their turn (key-turns.ts). Those that cannot,
+ * such as the commits of transactions, wait for the further attempts (attempt-priority.ts).
  */
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
@@ -22,10 +22,11 @@ import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 import type { KeyRangeSet, RetryPriority } from "../../shard/retry-priorities.ts";
 import { notWritableError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { PackedKeySet } from "../../store/packed-key-set.ts";
 import { rowsOfKeys, takeAttemptPriority } from "./attempt-priority.ts";
 import { HiddenCollectionCleaner } from "./hidden-collection-cleaner.ts";
 import { KeyChangeDetector } from "./key-change-detector.ts";
+import { KeyTurns } from "./key-turns.ts";
+import type { Place, WritePlace } from "./key-turns.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute } from "./sliced-key-write.ts";
 import { SlicedTransaction } from "./sliced-transaction.ts";
 import { abandonSteps, keysAtFixedTime, writeInTransaction } from "./transaction-write.ts";
@@ -81,10 +82,9 @@ type Result<T> = { readonly value: T } | undefined;
 
 export class SlicedKeyWriter {
   enterRoute: (() => SlicedWriteRoute) | undefined;
+  readonly turns: KeyTurns;
   readonly #options: SlicedKeyWriterOptions;
   readonly #cleaner: HiddenCollectionCleaner;
-  /** The end of each write that needs several slices, with the header rows of its keys. */
-  readonly #running = new Map<PackedKeySet, { ended: Promise<void>; delaysReads: boolean }>();
   readonly #delayingExpiry = new Set<RetryPriority>();
   #rollbacks = 0;
   /** Writes in transactions run one at a time, because each holds all its rows in memory. */
@@ -92,22 +92,13 @@ export class SlicedKeyWriter {
 
   constructor(options: SlicedKeyWriterOptions) {
     this.#options = options;
+    this.turns = new KeyTurns(options.shard.reservations);
     this.#cleaner = new HiddenCollectionCleaner(options.shard, options.clock);
     options.shard.attach({ rebuild: () => void this.#rollbacks++ });
   }
 
   get isIdle(): boolean {
-    return this.#running.size === 0 && this.#options.shard.reservations.isEmpty;
-  }
-
-  /**
-   * Returns a promise if a sliced write uses one of these header rows, or a transaction has reserved
-   * it. Ask again afterwards.
-   */
-  whenFree(names: readonly Key[], { isWrite } = { isWrite: true }): Promise<void> | undefined {
-    for (const [used, { ended, delaysReads }] of this.#running)
-      if ((isWrite || delaysReads) && names.some((it) => used.has(it))) return ended;
-    return isWrite ? this.#options.shard.reservations.whenFree(names) : undefined;
+    return this.turns.isIdle;
   }
 
   /** Returns a promise while the removal of expired keys must wait for an attempt. Ask again afterwards. */
@@ -121,25 +112,26 @@ export class SlicedKeyWriter {
     const running: Running<T> = { caller, write, attempts: 0, transaction: "possible" };
     const result = this.#slice(running);
     if (result !== undefined) return result.value;
-    const used = new PackedKeySet();
-    const done = this.#options.shard.longWrites
-      .run(() => this.#continue(running, used))
+    const delaysReads = write.delaysReads === true;
+    const mayQueue = !delaysReads && caller.wasBlocked !== true;
+    const place = this.turns.addWrite({ delaysReads, mayQueue });
+    return this.#options.shard.longWrites
+      .run(() => this.#continue(running, place))
       .finally(() => {
-        this.#running.delete(used);
         this.#endAttempt(running);
+        if (caller.wasBlocked !== true) return this.turns.removeWrite(place);
+        // The key's other blocked clients are served during this pause, before waiting commands.
+        void schedulerOf(this.#options.clock)
+          .nextSlice()
+          .then(() => this.turns.removeWrite(place));
       });
-    this.#running.set(used, {
-      ended: done.then(ignore, ignore),
-      delaysReads: write.delaysReads === true,
-    });
-    return done;
   }
 
   close(): void {
     this.#cleaner.close();
   }
 
-  async #continue<T>(running: Running<T>, used: PackedKeySet): Promise<T> {
+  async #continue<T>(running: Running<T>, place: WritePlace): Promise<T> {
     const { shard, clock } = this.#options;
     const { caller, write } = running;
     const nextSlice = schedulerOf(clock).join();
@@ -168,11 +160,14 @@ export class SlicedKeyWriter {
       return result;
     };
     try {
+      const before = new Set<Place>();
       const add = (row: Key): void => {
-        used.add(row);
+        place.rows.add(row);
+        this.turns.findPlacesBefore(place, row, before);
         if (route !== undefined) names.push(row);
       };
       await runInSlices(visitHeaderRows(write, caller.keys(), add), clock);
+      if (before.size > 0) await this.#queue(running, place, before);
       for (;;) {
         await this.#beforeSlice(running, nextSlice);
         const result = await (running.transaction === "needed"
@@ -182,6 +177,28 @@ export class SlicedKeyWriter {
       }
     } finally {
       route?.leave();
+    }
+  }
+
+  /** Discards the first slice, and waits until no place on the write's keys is before it. */
+  async #queue<T>(running: Running<T>, place: WritePlace, before: Set<Place>): Promise<void> {
+    const { shard, clock } = this.#options;
+    const { caller, write } = running;
+    const nextSlice = schedulerOf(clock).join();
+    const find = (row: Key): void => this.turns.findPlacesBefore(place, row, before);
+    this.#endAttempt(running);
+    running.attempts = 0;
+    // Without this pause, the first slices of all waiting commands would run in one piece.
+    await nextSlice();
+    while (before.size > 0) {
+      await this.turns.queue(place, before);
+      // The commands that the end of a write has woken start during this pause.
+      await caller.room();
+      await nextSlice();
+      shard.longWrites.checkTime();
+      this.turns.resume(place);
+      before.clear();
+      await runInSlices(visitHeaderRows(write, caller.keys(), find), clock);
     }
   }
 
@@ -334,8 +351,6 @@ function* visitHeaderRows<T>(
     });
   }
 }
-
-function ignore(): void {}
 
 function startAttempt<T>(
   tx: SlicedTransaction,

@@ -11,6 +11,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallGate } from "../common/call-gate.ts";
+import type { TurnRequest } from "../keys/key-turns.ts";
 import { abortableWait, withBlockingRetry } from "../keys/key-waits.ts";
 import type { KeyWaitProvider, BlockingCallContext } from "../keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
@@ -54,11 +55,15 @@ export const createNamespaceKeysApi = createApiFromOperations<KeysApi, Target, K
     if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
     const call = createMethodInvoker(name);
     const run = (target: Target, args: OperationArguments): Promise<unknown> => {
-      const busy = whenKeysAreFree(target, operation, args);
-      const gate = busy && target.gate?.();
-      if (busy !== undefined && gate !== undefined) {
+      const turn = findNeededTurn(target, operation, args);
+      const gate = turn && target.gate?.();
+      if (turn !== undefined && gate !== undefined) {
         const copied = copyArguments(args);
-        return gate.after(busy, () => run(target, copied));
+        // The result is wrapped, because the gate opens when the call has started, not when it ends.
+        const { turns } = target.keys.slicedWriter;
+        const started = turns.inTurn(turn, () => ({ result: run(target, copied) }));
+        gate.hold(started);
+        return started.then(({ result }) => result);
       }
       // A call with invalid arguments takes the usual path, which rejects it.
       const stepped = tryOrUndefined(() => findSteppedKeyCall(name, args));
@@ -82,18 +87,19 @@ function runStepped<T>(target: Target, call: SteppedKeyCall<T>): Promise<T> {
   }, gate);
 }
 
-/** Returns a promise if the call would make another client's sliced write start again. */
-function whenKeysAreFree(
+/** Returns a request if the call would make another client's sliced write start again. */
+function findNeededTurn(
   { keys, namespaces, namespace }: Target,
   { reach, writes }: KeyOperation,
   args: OperationArguments,
-): Promise<void> | undefined {
+): TurnRequest | undefined {
   if (keys.slicedWriter.isIdle || !writes(args)) return undefined;
   const found = namespaces.findNewest(namespace);
   if (found === undefined) return undefined;
   const space = keys.spaceOf(found);
   const used = (reach === "keys" ? args : args.slice(0, 1)) as readonly Bytes[];
-  return keys.slicedWriter.whenFree(used.map((key) => space.header(toBinaryKey(key))));
+  const request = { rows: used.map((key) => space.header(toBinaryKey(key))) };
+  return keys.slicedWriter.turns.mustWait(request) ? request : undefined;
 }
 
 /** Implements blocking on keys for a database with a single shard. */

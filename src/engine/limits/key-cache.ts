@@ -275,7 +275,8 @@ export class KeyCache {
     if (expiry === 0 && policy !== "allkeys-lru") return undefined;
     // Evicting the key of a sliced write would make that write start again.
     const { slicedWriter } = keys;
-    if (!slicedWriter.isIdle && slicedWriter.whenFree([this.space.header(key)])) return undefined;
+    if (!slicedWriter.isIdle && slicedWriter.turns.whenFree([this.space.header(key)]))
+      return undefined;
     return policy === "volatile-ttl" ? expiry : recency().lastUse(this.space.namespaceId, key);
   }
 }

@@ -29,7 +29,7 @@ export function callKeyInSlices<T>(
   return session.write((tx) => finishKeyCall(tx, keys, call));
 }
 
-/** Works like callKeyInSlices(), for a caller whose later calls on the same key use whenFree(). */
+/** Works like callKeyInSlices(), for a caller whose later calls on the same key wait (key-turns.ts). */
 export function callKeyOnShard<T>(session: Session, call: SteppedKeyCall<T>): T | Promise<T> {
   if ("read" in call) return callKeyInSlices(session, call);
   return writeKeysInSlices(session, { ...slicedWriteOf(call), delaysReads: true });

@@ -21,7 +21,9 @@ import { continueStepsInTransaction } from "./transaction-pauses.ts";
 export function writeKeysInSlices<T>(
   session: Session,
   write: SlicedKeyWrite<T>,
-  room: SlicedWriteCaller["room"] = () => session.room(),
+  { room, wasBlocked = false }: Pick<SlicedWriteCaller, "room" | "wasBlocked"> = {
+    room: () => session.room(),
+  },
 ): T | Promise<T> {
   const { context } = session;
   const { transaction } = context;
@@ -37,6 +39,7 @@ export function writeKeysInSlices<T>(
     },
     write: (operation) => context.write(operation),
     room,
+    wasBlocked,
   };
   return session.slicedWriter.run(caller, write);
 }

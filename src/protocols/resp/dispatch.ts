@@ -25,6 +25,7 @@ import { checkSubcommand, resolveSubcommand } from "./subcommands.ts";
 import { abortOnFatalError } from "./transaction-failure.ts";
 import { runWriteCommands } from "./workflows/workflow-command-names.ts";
 import { waitForSlicedWrites } from "./sliced-commands.ts";
+import type { CommandWait } from "./sliced-commands.ts";
 
 /** A parsed request. `spec` is undefined if the command is unknown. */
 export interface RespRequest {
@@ -65,7 +66,7 @@ export function dispatchRespCommand(
     const done =
       ready === undefined
         ? queueOrRun(client, request, reply)
-        : queueOrRunWhenReady(client, { request, ready }, reply);
+        : queueOrRunAfter(client, { request, wait: waitFor(ready) }, reply);
     if (done === undefined) return undefined;
     // Earlier replies have been flushed when the promise settles, so this reply starts at offset 0.
     return done.catch((error: unknown) => {
@@ -77,19 +78,24 @@ export function dispatchRespCommand(
   }
 }
 
+function waitFor(ready: Promise<void>): CommandWait {
+  return (retry) => ready.then(retry);
+}
+
 /** A disconnect during the wait ends the transaction. The command must not then run on its own. */
-async function queueOrRunWhenReady(
+function queueOrRunAfter(
   client: RespClient,
-  { request, ready }: { readonly request: RespRequest; readonly ready: Promise<void> },
+  { request, wait }: { readonly request: RespRequest; readonly wait: CommandWait },
   reply: ReplyWriter,
 ): Promise<void> {
   const { queue, session } = client;
   const { transaction } = session;
-  await ready;
-  if (client.queue !== queue || session.transaction !== transaction) {
-    throw new ReplyError("ERR Transaction has ended while the command was waiting");
-  }
-  return queueOrRun(client, request, reply);
+  return wait(() => {
+    if (client.queue !== queue || session.transaction !== transaction) {
+      throw new ReplyError("ERR Transaction has ended while the command was waiting");
+    }
+    return queueOrRun(client, request, reply);
+  });
 }
 
 function queueOrRun(
@@ -100,8 +106,8 @@ function queueOrRun(
   request.counts = client.counts;
   const command = request as CommandWithStats;
   if (client.queue?.take(command, reply) === true) return undefined;
-  const ready = waitForSlicedWrites(client, command);
-  if (ready !== undefined) return queueOrRunWhenReady(client, { request, ready }, reply);
+  const wait = waitForSlicedWrites(client, command);
+  if (wait !== undefined) return queueOrRunAfter(client, { request, wait }, reply);
   const {
     router,
     server: { staleReads },

@@ -85,7 +85,10 @@ export function runSlicedWrite<T>(client: RespClient, write: CommandWrite<T>): T
     return client.runKeySteps((tx, keys) => write.steps(tx, keys));
   if (write.isShort === true || client.isInForwardedExec === true)
     return writeKeysAtOnce(session, write);
-  return writeKeysInSlices(session, write, () => waitUntilWritesAllowed(client));
+  return writeKeysInSlices(session, write, {
+    room: () => waitUntilWritesAllowed(client),
+    wasBlocked: client.cancelWait !== undefined,
+  });
 }
 
 /** Runs a handler on rows fetched from several shards, and passes its steps to `runSteps`. */
@@ -252,20 +255,23 @@ const comparedInSlices = new WeakSet<ParsedCommand>();
 /** The commands that have waited for a reserved namespace, which they do only once. */
 const waitedForNamespace = new WeakSet<ParsedCommand>();
 
+/** Calls `retry` once the command's wait is over. */
+export type CommandWait = (retry: () => void | Promise<void>) => Promise<void>;
+
 /**
- * Returns a promise if the command may change a key that a sliced write is using, which would make
+ * Returns a wait if the command may change a key that a sliced write is using, which would make
  * that write start again, or data that a transaction has reserved. A transaction does not wait,
  * because it may hold locks that the other one needs.
  */
 export function waitForSlicedWrites(
   client: RespClient,
   command: ParsedCommand,
-): Promise<void> | undefined {
+): CommandWait | undefined {
   const { slicedWriter, context } = client.session;
   return slicedWriter.isIdle || !context.isAutocommit ? undefined : waitForKeys(client, command);
 }
 
-function waitForKeys(client: RespClient, command: ParsedCommand): Promise<void> | undefined {
+function waitForKeys(client: RespClient, command: ParsedCommand): CommandWait | undefined {
   const { session, queue } = client;
   const { slicedWriter, context } = session;
   const space = tryOrUndefined(() => session.keys().space);
@@ -278,20 +284,23 @@ function waitForKeys(client: RespClient, command: ParsedCommand): Promise<void> 
   const keys = commands
     .filter((each) => mayWriteOrPublish(each) || each.spec.group === "scripting")
     .map(({ spec, args }) => commandKeys(spec, args));
-  const whenFree = (some: readonly Buffer[]) =>
-    slicedWriter.whenFree(some.map((key) => space.header(keyFromBytes(key))));
+  const rowsOf = (some: readonly Buffer[]) => some.map((key) => space.header(keyFromBytes(key)));
   const all = keys.length === 1 ? must(keys[0]) : keys.flat();
   const waitInSlices = async (): Promise<void> => {
     const nextSlice = schedulerOf(session.sliceClock).join();
     for (let done = 0; done < all.length && !slicedWriter.isIdle; done += COMPARED_KEYS_MAX) {
       await nextSlice();
-      await whenFree(all.slice(done, done + COMPARED_KEYS_MAX));
+      await slicedWriter.turns.whenFree(rowsOf(all.slice(done, done + COMPARED_KEYS_MAX)));
     }
     comparedInSlices.add(command);
   };
-  const busy = reserved ?? (all.length > COMPARED_KEYS_MAX ? waitInSlices() : whenFree(all));
-  return busy?.then(async () => {
+  const ready = async (): Promise<void> => {
     await waitUntilCommandMayStart(client, command);
     if (context.isAbandoned) throw connectionClosedError();
-  });
+  };
+  const busy = reserved ?? (all.length > COMPARED_KEYS_MAX ? waitInSlices() : undefined);
+  if (busy !== undefined) return (retry) => busy.then(ready).then(retry);
+  const request = { rows: rowsOf(all), ready };
+  const { turns } = slicedWriter;
+  return turns.mustWait(request) ? (retry) => turns.inTurn(request, retry) : undefined;
 }

@@ -8,6 +8,7 @@ import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
 import { readExpectedNamespace } from "../../engine/keys/expected-namespace.ts";
 import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-namespace.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
+import type { TurnRequest } from "../../engine/keys/key-turns.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -256,11 +257,13 @@ async function operate(
   session.assumed = request.assumed;
   const reserved = waitForReservedMap(shard, session, request);
   if (reserved !== undefined) await reserved;
-  for (let busy; (busy = waitForSlicedWrite(session, request));) await busy;
-  const result: unknown = await branch.admission.admit(request, (): unknown => {
-    branch.checkTransaction(request.transaction);
-    return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
-  });
+  const start = (): unknown =>
+    branch.admission.admit(request, (): unknown => {
+      branch.checkTransaction(request.transaction);
+      return Reflect.apply(keyOperations[name], undefined, [session, ...args]);
+    });
+  const turn = findNeededTurn(session, request);
+  const result: unknown = await (turn ? session.slicedWriter.turns.inTurn(turn, start) : start());
   await session.settled();
   return request.acceptsPages === true ? branch.resultPages.offer(result) : result;
 }
@@ -286,14 +289,18 @@ function waitForReservedMap(
 }
 
 /** A transaction does not wait, because it may hold locks that the sliced write needs. */
-function waitForSlicedWrite(
+function findNeededTurn(
   session: Session,
   { keys = [], isWrite, transaction, namespace }: KeyOperationRequest,
-): Promise<void> | undefined {
+): TurnRequest | undefined {
   if (session.slicedWriter.isIdle || transaction !== undefined) return undefined;
   const { space } = session.keys();
-  const names = keys.map((key) => space.header(key));
-  return session.slicedWriter.whenFree(names, { isWrite })?.then(() => session.room(namespace));
+  const request: TurnRequest = {
+    rows: keys.map((key) => space.header(key)),
+    ordered: isWrite ? "write" : "read",
+    ready: () => session.room(namespace),
+  };
+  return session.slicedWriter.turns.mustWait(request) ? request : undefined;
 }
 
 function assume(
