@@ -82,3 +82,13 @@ test("delete() and exists() of many keys on one shard use short calls, in the ca
   assert.deepEqual(all.keyCounts(), [0, 1]);
   assert.ok(operate.calls.every((call) => (call.arguments[0]?.keys?.length ?? 0) <= 2_000));
 });
+
+test("exists() sees the client's earlier writes that it has not awaited", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const { keys } = all.engine(0).namespace("global");
+  for (const key of all.keys()) {
+    const calls = [keys.set(key, "1"), keys.exists(key)] as const;
+    assert.equal((await all.until(Promise.all(calls)))[1], 1);
+    assert.deepEqual(await all.until(Promise.all([keys.delete(key), keys.exists(key)])), [1, 0]);
+  }
+});

@@ -71,6 +71,8 @@ export const keyOperations = {
         countInSteps(names, (key) => typeOfKey(view, keys, key) !== undefined),
       );
     }
+    // The client's earlier writes may have come through another session, and not be durable yet.
+    if (session.transaction === undefined) session.context.seeNewest();
     const view = session.view();
     const keys = session.keys();
     return names.filter((key) => typeOfKey(view, keys, key) !== undefined).length;
