@@ -67,9 +67,12 @@ for (const [by, selector] of Object.entries(selectors)) {
   test(`a reschedule by ${by} ends although its events keep moving`, async (t) => {
     const db = await openWithDueEvents(t);
     const stop = inPauses(t, db, () => db.events.reschedule(all, db.now));
-    const { changed, finished } = await db.events.rescheduleEvents(selector, db.now);
+    const { changed, finished, unknown } = await db.events.rescheduleEvents(selector, db.now);
     stop();
-    assert.deepEqual([changed + finished, await db.events.cancel(all)], [ids.length, ids.length]);
+    assert.deepEqual(
+      [changed + finished + unknown, await db.events.cancel(all)],
+      [ids.length, ids.length],
+    );
   });
 }
 
@@ -86,11 +89,13 @@ test("a cancel by tag spares an earlier replacement that has another tag", async
   assert.equal(await db.events.cancel(all), ids.length);
 });
 
-test("a replacement after a cancel that was not awaited survives", async (t) => {
-  const db = await openWithDueEvents(t);
-  await Promise.all([db.events.cancel(all), replaceAll(db, { meta })]);
-  assert.equal(await db.events.cancel(all), ids.length);
-});
+for (const [by, selector] of Object.entries(selectors)) {
+  test(`a replacement after a cancel by ${by} that was not awaited survives`, async (t) => {
+    const db = await openWithDueEvents(t);
+    await Promise.all([db.events.cancel(selector), replaceAll(db, { meta })]);
+    assert.equal(await db.events.cancel(all), ids.length);
+  });
+}
 
 test("a reschedule of fired events does not overwrite a later one", async (t) => {
   const db = await openWithDueEvents(t);

@@ -217,9 +217,11 @@ export class CancelRescheduleService {
     if (publishing !== undefined) await publishing;
     const resolved = this.#resolveSelector(selector);
     if (resolved instanceof EventCountsByState) return resolved;
-    const wanted = { ...resolved, foundIds: new Map() };
+    const moves = this.#moves.begin(resolved.topic, change);
+    const isTooNew = (location: EventLocation, id: string): boolean =>
+      !moves.mayFollow(location) && !this.#isRunStored(this.#shard.tip, resolved.topic, id);
+    const wanted = { ...resolved, foundIds: new Map(), isTooNew };
     const counts = new EventCountsByState();
-    const moves = this.#moves.begin(wanted.topic, change);
     const changing = this.#shard.longWrites.run(() =>
       this.#reads.run((view, pause) => {
         const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);

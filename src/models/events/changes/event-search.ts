@@ -10,6 +10,7 @@ import { asBuffer } from "../../../base/as-buffer.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import { RecentBlocks } from "../topics/lookup.ts";
 import { findEventsById } from "../dedup/find-event.ts";
 import { firstFiredSequence, readFiredLog } from "../topics/fired-log.ts";
@@ -44,6 +45,8 @@ export interface EventSearchRequest {
   readonly unknown: Set<string>;
   /** The search adds the id of each event that it finds in the tip, by partition and offset. */
   readonly foundIds?: Map<Partition, Map<number, string>>;
+  /** The lookup of ids leaves out these events, which were published while it paused. */
+  readonly isTooNew?: (location: EventLocation, id: string) => boolean;
 }
 
 type WantedIds = Omit<EventSearchRequest, "selection"> & { readonly ids: ReadonlySet<string> };
@@ -87,14 +90,14 @@ export function* lookUpIds(
   index: DedupIndex,
   wanted: WantedIds & { readonly often: Set<string> },
 ): EventSearchGenerator {
-  const { topic, ids, unknown, often, foundIds } = wanted;
+  const { topic, ids, unknown, often, foundIds, isTooNew } = wanted;
   const found = new Map<Partition, OffsetSet>();
   let looked = 0;
   let blocks = new RecentBlocks();
   for (const id of ids) {
     // Read the newest state, so that an id is found even before its publish is durable.
     const known = findEventsById({ tip, view: tip, blocks }, index, { topic, id });
-    const locations = known.hasMore ? [] : known.places;
+    const locations = known.hasMore ? [] : known.places.filter((it) => isTooNew?.(it, id) !== true);
     if (known.hasMore) often.add(id);
     else if (locations.length === 0) unknown.add(id);
     for (const { partition, offset } of locations) {
