@@ -59,3 +59,14 @@ test("SeriesStorage asks writers to wait while heads wait to be sealed", async (
   await storage.close();
   await shard.close();
 });
+
+test("SeriesStorage accepts a burst of points although each fills a very small head", async () => {
+  const { shard, clock } = await openTestShard();
+  const options = { shard, clock, onError: assert.ifError, headBytesMax: 100_000 };
+  const storage = new SeriesStorage(options);
+  const write = () => shard.run((tx) => storage.write(tx, batch));
+  for (let i = 0; i < 65; i++) write();
+  assert.throws(write, hasCode("OVERLOADED"));
+  await storage.close();
+  await shard.close();
+});

@@ -79,6 +79,14 @@ export interface SeriesStorageOptions {
   readonly nominalHeadBytes?: number;
 }
 
+/**
+ * Heads allocate memory in segments, so a very small one is full after a single point. More of them
+ * may wait to be sealed. Otherwise a few transactions during one slow flush would be refused.
+ */
+function leastNominalBytes(headBytesMax: number): number {
+  return Math.min(16 * headBytesMax, 4 * 1024 * 1024);
+}
+
 export class SeriesStorage implements DerivedState {
   readonly #shard: Shard;
   /** The window cache that views share for as long as `record` is the last durable record. */
@@ -93,7 +101,7 @@ export class SeriesStorage implements DerivedState {
     this.#shard = shard;
     this.#heads = new HeadBufferManager(shard, {
       bytesMax: headBytesMax,
-      nominalBytes: options.nominalHeadBytes,
+      nominalBytes: Math.max(options.nominalHeadBytes ?? 0, leastNominalBytes(headBytesMax)),
       onFrozen: () => this.#background.requestSeal(),
     });
     this.#background = new StorageMaintenance({
