@@ -404,3 +404,23 @@ for (const [name, fields] of Object.entries(compiledOnUse)) {
     assert.deepEqual(await find({ b: 100 }), []);
   });
 }
+
+const largeSchemas = {
+  values: { properties: { s: { anyOf: list(500, (n) => ({ pattern: `(?i)^S${2 * n}$` })) } } },
+  names: {
+    properties: { a: { multipleOf: 2 } },
+    patternProperties: Object.fromEntries(list(500, (n) => [`^x${n}$`, { type: "null" }])),
+  },
+};
+
+for (const [name, $jsonSchema] of Object.entries(largeSchemas)) {
+  test(`a delete of several documents compiles a large schema in steps: ${name}`, async (t) => {
+    const { engine, documents, session, clock } = await fixture();
+    t.after(() => engine.close());
+    const request = { bucket: "b", filter: documentOf({ $jsonSchema }), pausesIfLarge: true };
+    clock.reset();
+    const { deletedIds } = await documents.delete(session.context, { ...request, isMulti: true });
+    assert.equal(deletedIds.length, 5);
+    assert.ok(clock.longestStep < 1_200_000, `${clock.longestStep} units`);
+  });
+}

@@ -209,7 +209,7 @@ function* prepareRequest(
     // Such a write is atomic only if its search is quick, which it is not if it compiles these parts.
     const mayBeDivided = request.isMulti === true && context.isAutocommit;
     for (const { filter, bucket, variables } of planned) {
-      const options = mayBeDivided ? { skipsSchemas: true } : { variables };
+      const options = mayBeDivided ? { compilesSchemas: true } : { variables };
       const node = yield* prepareFilter(filter, checksShapes, options);
       if (bucket === undefined) continue;
       yield* prepareSources(node, { bucket, collation, sort: sortFieldsOf(request) });

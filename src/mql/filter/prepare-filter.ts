@@ -16,7 +16,7 @@ import { checkVertexAndRingLimits } from "./geo/check-shape-sizes.ts";
 import { parseQueryGeometryInSteps } from "./geo/geometry.ts";
 import { parseFilterInSteps } from "./parse-filter.ts";
 import { EXPRESSION_WORK, prepareExpression } from "./prepared-expressions.ts";
-import { prepareSchema } from "./schema/schema-test.ts";
+import { compileSchemaInSteps, prepareSchema } from "./schema/schema-test.ts";
 
 /** A filter with this many values takes 10 to 30 ms to compile and plan. */
 const LARGE_FILTER_VALUES = 8_000;
@@ -78,8 +78,8 @@ function remainderAfterSchema(value: BsonValue, allowed: number): number {
 interface PreparationOptions {
   /** The names that `let` defines for the filter. */
   readonly variables?: readonly string[];
-  /** An unprepared schema is compiled together with its filter, instead of on use. */
-  readonly skipsSchemas?: boolean;
+  /** Whether schemas are also compiled now, instead of on use. */
+  readonly compilesSchemas?: boolean;
 }
 
 /**
@@ -89,13 +89,14 @@ interface PreparationOptions {
 export function* prepareFilter(
   filter: BsonDocument | FilterNode,
   checksShapes: boolean,
-  { variables = [], skipsSchemas = false }: PreparationOptions = {},
+  { variables = [], compilesSchemas = false }: PreparationOptions = {},
 ): Pausable<FilterNode> {
   const root = "kind" in filter ? filter : yield* parseFilterInSteps(filter);
   const shapes: BsonDocument[] = [];
   for (const node of nodesIn(root)) {
     if (node.kind === "geo") shapes.push(node.shape);
-    if (node.kind === "schema" && !skipsSchemas) yield* prepareSchema(node.schema);
+    if (node.kind === "schema")
+      yield* compilesSchemas ? compileSchemaInSteps(node.schema) : prepareSchema(node.schema);
     if (node.kind === "expression") {
       prepareExpression(node, variables);
       if (shouldYieldAfter(EXPRESSION_WORK)) yield;

@@ -5,6 +5,7 @@
  * A schema is compiled at once, so that its errors are reported. If it is known to be valid, each
  * subschema is compiled when a value first reaches it, which spreads the work over the pauses.
  */
+import { must } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { BsonRegex } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -39,6 +40,7 @@ const unsupported: ReadonlySet<string> = new Set(
 const SCHEMA_WORK = 100;
 
 const validSchemas = new WeakMap<BsonDocument, ValidSchema>();
+const compiledSchemas = new WeakMap<BsonDocument, ValueTest>();
 
 const atOnce: SchemaPartCompiler = {
   compile: compileSchemaTest,
@@ -50,12 +52,57 @@ const atOnce: SchemaPartCompiler = {
 
 /** Throws an mqlError for a schema that is not valid. */
 export function compileSchemaTest(schema: BsonDocument): ValueTest {
-  return validSchemas.get(schema)?.test ?? allOf([...compileKeywords(schema, atOnce).values()]);
+  const known = compiledSchemas.get(schema) ?? validSchemas.get(schema)?.test;
+  return known ?? allOf([...compileKeywords(schema, atOnce).values()]);
 }
 
 /** Checks a schema in steps, so that compileSchemaTest() has nothing left to do. It can throw. */
 export function* prepareSchema(schema: BsonDocument): Pausable<void> {
   if (validSchemas.has(schema)) return;
+  const { subschemas, patterns } = checkKeywords(schema);
+  if (shouldYieldAfter(SCHEMA_WORK)) yield;
+  for (const subschema of subschemas) yield* prepareSchema(subschema);
+  for (const pattern of patterns) {
+    compileNamePattern(pattern);
+    if (shouldYieldToEventLoop()) yield;
+  }
+  ValidSchema.of(schema);
+}
+
+/** Works like prepareSchema(), but leaves nothing to be compiled on use. */
+export function* compileSchemaInSteps(schema: BsonDocument): Pausable<void> {
+  if (compiledSchemas.has(schema)) return;
+  const { subschemas, patterns } = checkKeywords(schema);
+  if (shouldYieldAfter(SCHEMA_WORK)) yield;
+  for (const subschema of subschemas) yield* compileSchemaInSteps(subschema);
+  const nameTests = new Map<string, NameTest>();
+  for (const pattern of patterns) {
+    const compiled = compileNamePattern(pattern);
+    nameTests.set(pattern, (name) => {
+      countPartWork();
+      return compiled.test(name);
+    });
+    if (shouldYieldToEventLoop()) yield;
+  }
+  const tests = compileKeywords(schema, {
+    compile: compileSchemaTest,
+    compileNameTest: (pattern) => must(nameTests.get(pattern)),
+  });
+  const test = allOf([...tests.values()]);
+  compiledSchemas.set(schema, (bytes, type, at) => {
+    countPartWork();
+    return test(bytes, type, at);
+  });
+}
+
+interface SchemaParts {
+  readonly subschemas: readonly BsonDocument[];
+  /** The patterns for field names. */
+  readonly patterns: ReadonlySet<string>;
+}
+
+/** Checks the schema's own keywords, and returns the parts that they contain, which are unchecked. */
+function checkKeywords(schema: BsonDocument): SchemaParts {
   const subschemas: BsonDocument[] = [];
   const patterns = new Set<string>();
   compileKeywords(schema, {
@@ -68,13 +115,7 @@ export function* prepareSchema(schema: BsonDocument): Pausable<void> {
       return () => true;
     },
   });
-  if (shouldYieldAfter(SCHEMA_WORK)) yield;
-  for (const subschema of subschemas) yield* prepareSchema(subschema);
-  for (const pattern of patterns) {
-    compileNamePattern(pattern);
-    if (shouldYieldToEventLoop()) yield;
-  }
-  ValidSchema.of(schema);
+  return { subschemas, patterns };
 }
 
 /** The tests of a schema that is known to be valid. A filter and its error messages share them. */
