@@ -1,6 +1,6 @@
 /**
  * Reads a document and writes what a protocol derives from it, atomically. That is one operation,
- * or for a large document a statement of a transaction, which can pause.
+ * or for a large document or large stored filters a statement of a transaction, which can pause.
  */
 import { mongoCodeOf, mongoErrorCodes } from "../../mql/mql-error.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
@@ -41,7 +41,8 @@ export function changeFirstMatch<T extends object>(
   const small = documents.atomically(context, request.bucket, (own) => {
     return andThen(find(own), (found): MaybePromise<T | undefined> => {
       const isLarge = (found?.length ?? 0) + updateBytes >= OWN_TRANSACTION_BYTES_MIN;
-      return canSlice && isLarge ? undefined : change(own, found, false);
+      const isSlow = canSlice && (isLarge || documents.hasLargeFilters(own, request.bucket));
+      return isSlow ? undefined : change(own, found, false);
     });
   });
   return andThen(small, (result) => {

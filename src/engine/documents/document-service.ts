@@ -23,6 +23,7 @@ import { checkBucketShardLayout } from "../../models/documents/placement-rules.t
 import type { RetryableWriteId } from "../../models/documents/retryable-write-receipts.ts";
 import { bucketDefinitionRange, parseBucketDefinitionKey } from "../../models/documents/rows.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
+import { StoredFilters } from "../../models/documents/stored-filters.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -317,6 +318,14 @@ export class DocumentService extends BucketDefinitionService {
     read: () => MaybePromise<T>,
   ): MaybePromise<T> {
     return routeWithPreparedFilters({ deps: this.#parts, context }, request, read);
+  }
+
+  /** Whether the bucket's validator or partial filters can take long even for a small document. */
+  hasLargeFilters(context: SessionCallContext, name: string): boolean {
+    const { buckets, shard, clock } = this.#parts;
+    const namespace = buckets.namespaceOf(context);
+    const bucket = namespace && buckets.catalog.find(shard.tip, namespace.id, name);
+    return StoredFilters.of(bucket, clock)?.isLarge === true;
   }
 
   /**

@@ -14,6 +14,7 @@ import { BsonRegex } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { prepareFilter } from "../../mql/filter/prepare-filter.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
+import { changeFirstMatch } from "./change-first-match.ts";
 
 /** Compiling all patterns takes more than 4,000,000 units. */
 const STEP_WORK_MAX = 1_200_000;
@@ -140,6 +141,17 @@ const writes: Readonly<Record<string, (database: Fixture) => Promise<unknown>>> 
   insert: ({ insert }) => insert({ s: "s499" }),
   update: (database) => setOne(database, 1),
   upsert: (database) => setOne(database, 3),
+  "read and update": async ({ documents, session }) => {
+    const request = { bucket: "b", filter: documentOf({ _id: 1 }) };
+    const update = documentOf({ $set: { s: "s499" } });
+    return changeFirstMatch(documents, session.context, {
+      request,
+      updateBytes: 20,
+      mayPause: true,
+      change: (own, _found, pausesIfLarge) =>
+        documents.findAndModify(own, { ...request, update, pausesIfLarge }),
+    });
+  },
   $merge: async ({ documents, session }) => {
     const pipeline = bson([{ $limit: 1 }, { $set: { s: "s499" } }, { $merge: "b" }]) as BsonArray;
     return drainCursor(await documents.aggregate(session.context, { bucket: "b", pipeline }));
