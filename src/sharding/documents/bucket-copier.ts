@@ -7,8 +7,10 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
+import { runInTimeSlices } from "../../engine/documents/slow-values.ts";
 import { encodeBucket } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
@@ -20,19 +22,16 @@ import {
   rowRangeOfPrefix,
   receiptRowPrefix,
 } from "../../models/documents/rows.ts";
-import type { Transaction } from "../../shard/transaction.ts";
+import { nextSlice } from "../../ports/scheduler.ts";
 import { RowMover } from "../moves/row-mover.ts";
-import type { IncomingRowTransfer } from "../moves/row-mover.ts";
+import type { CopyWrite, IncomingRowTransfer } from "../moves/row-mover.ts";
 import type { CopyProgress, MovingRowSelection, CopiedRowBatch } from "../moves/row-sender.ts";
 import type { HistoryOutboxes } from "./history-outboxes.ts";
 import { BucketCopyWriter } from "./copy-writer.ts";
 import type { CopiedDocument } from "./copy-writer.ts";
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 
-/**
- * The number of rows that a target shard fetches from a source at a time. The target indexes them
- * in one operation, which blocks its other clients.
- */
+/** The number of rows that a target shard fetches from a source at a time. */
 const PIECE_ROWS = 1_000;
 
 export interface BucketMoveId extends Pick<Bucket, "namespaceId" | "name"> {
@@ -72,7 +71,7 @@ export class BucketCopier {
         await host.shard.tipDurable();
         await outbox.flush(host.namespaces.pathOf(move.namespaceId));
       },
-      apply: (tx, piece, copy) => this.#apply(tx, piece, copy),
+      apply: (piece, copy, write) => this.#apply(piece, copy, write),
     });
     const end = (): void => {
       rows.end();
@@ -117,19 +116,35 @@ export class BucketCopier {
     return bucket;
   }
 
-  #apply(
-    tx: Transaction,
+  /** A batch can have a hundred thousand index entries, so it is stored in slices. */
+  async #apply(
     { rows }: CopiedRowBatch,
     { what, source }: IncomingRowTransfer<BucketMoveId>,
-  ): void {
-    this.#find(what);
+    write: CopyWrite,
+  ): Promise<void> {
+    const { parts } = this.#host;
     const documents: CopiedDocument[] = [];
+    const receipts: [Key, Buffer][] = [];
     for (const [key, value] of rows) {
       const row = value && asBuffer(value);
       if (!key.startsWith(receiptRowPrefix)) documents.push([key.slice(ROW_PREFIX_BYTES), row]);
-      else if (row !== undefined) this.#host.parts.receipts.adopt(tx, key, row);
+      else if (row !== undefined) receipts.push([key, row]);
     }
-    this.#writerOf(what).write(tx, source, documents);
+    const check = (): void => void this.#find(what);
+    const preparation = this.#writerOf(what).prepare(documents);
+    if (preparation) await runInTimeSlices(preparation, parts, { check, deadline: undefined });
+    for (let left = documents; ; await nextSlice(parts.clock)) {
+      const next = left;
+      const count = await write((tx) => {
+        check();
+        const written = this.#writerOf(what).write(tx, source, next);
+        if (written === next.length)
+          for (const [key, row] of receipts) parts.receipts.adopt(tx, key, row);
+        return written;
+      });
+      if (count === next.length) return;
+      left = next.slice(count);
+    }
   }
 
   #writerOf(move: BucketMoveId): BucketCopyWriter {

@@ -8,12 +8,16 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
+import { LARGE_DOCUMENT_BYTES } from "../../engine/documents/large-write-preparer.ts";
+import { prepareKeys } from "../../engine/documents/prepared-keys.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { BucketWriter, readDocumentByIdKey } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { formatDocumentId } from "../../models/documents/duplicate-ids.ts";
 import { bucketAfterMove } from "../../models/documents/placement-rules.ts";
 import { placementOf, shardOfDocument } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { duplicateIdsError } from "./confirmed-duplicates.ts";
 
@@ -39,12 +43,29 @@ export class BucketCopyWriter {
     this.#sources = placementOf(moving);
   }
 
-  write(tx: Transaction, source: number, documents: readonly CopiedDocument[]): void {
+  /** Returns steps that compute the index keys that would take too long in write(), if any would. */
+  prepare(documents: readonly CopiedDocument[]): Pausable<void> | undefined {
+    const { withEntries, slowFilters } = compiledRulesOfBucket(this.copy);
+    const slowBytes = slowFilters.length > 0 ? 0 : LARGE_DOCUMENT_BYTES;
+    const slow = documents.flatMap(([, it]) => (it && it.length >= slowBytes ? [it] : []));
+    return slow.length > 0 && withEntries.length > 0 ? this.#prepareKeys(slow) : undefined;
+  }
+
+  *#prepareKeys(documents: readonly Buffer[]): Pausable<void> {
+    for (const after of documents)
+      yield* prepareKeys({ bucket: this.copy, before: undefined, after });
+  }
+
+  /** Stores as many of the documents as fit in one step, and returns their number. */
+  write(tx: Transaction, source: number, documents: readonly CopiedDocument[]): number {
     assert(this.#sources.shards.includes(source), "A source must be a shard of the bucket");
     const save = (_: Transaction, shaped: Bucket): void => void (this.copy = shaped);
     const options = { tx, bucket: this.copy, fullName: this.copy.name, skipsValidator: true };
     const writer = new BucketWriter({ ...options, catalog: { save, saveShape: save } });
+    let count = 0;
     for (const [idKey, document] of documents) {
+      if (writer.isFull) break;
+      count++;
       const old = readDocumentByIdKey(tx, this.copy.id, idKey);
       if (old === undefined) {
         if (document !== undefined) writer.insert(document, { hasNewId: true });
@@ -58,6 +79,7 @@ export class BucketCopyWriter {
     }
     writer.finish();
     if (this.#waitingBytes > WAITING_BYTES_MAX) this.checkComplete();
+    return count;
   }
 
   /** Throws if a document could not be stored because another one has its _id. */

@@ -30,6 +30,13 @@ const calls: Record<string, (db: BucketShards) => Promise<unknown>> = {
     await assert.rejects(db.run({ insert: "b", documents: [{ _id: 20, s: "s1" }] }), /code: 121/);
     return (await db.find("b", { filter: { _id: { $gte: 10 } } })).length;
   },
+  move: async (db) => {
+    const index = { key: { s: 1 }, name: "s", partialFilterExpression: filter };
+    await db.run({ createIndexes: "c", indexes: [index] });
+    await db.run({ insert: "c", documents: [0, 1, 2, 3, 4].map((_id) => ({ _id, s: "s998" })) });
+    await db.move("c", 1);
+    return (await db.find("c")).length;
+  },
   view: async (db) => {
     await db.run({ create: "v", viewOn: "b", pipeline: [{ $match: filter }] });
     return (await db.find("v", {})).length;

@@ -31,13 +31,13 @@ export interface RowMoveAdapter<What, State> {
   /** Resolves when the rows cannot change any more, and their last change is durable. */
   lastWrite(what: What): Promise<void>;
   /**
-   * Stores a batch of copied rows on the target shard, if they must be transformed. By default they
-   * are stored unchanged.
+   * Stores a batch of copied rows on the target shard, if they must be transformed, in as many
+   * operations as it needs. By default they are stored unchanged, in one operation.
    */
-  apply?(tx: Transaction, piece: CopiedRowBatch, copy: IncomingRowTransfer<What>): void;
+  apply?(piece: CopiedRowBatch, copy: IncomingRowTransfer<What>, write: CopyWrite): Promise<void>;
   /**
    * Stores the source's result of stateOf() on the target shard, in the same operation as the batch
-   * of rows that it came with.
+   * of rows that it came with. It is not used together with apply().
    */
   store?(tx: Transaction, state: State): void;
   /**
@@ -46,6 +46,9 @@ export interface RowMoveAdapter<What, State> {
    */
   rebuild?(piece: CopiedRowBatch, state: State): void;
 }
+
+/** Runs an operation of a copy. It resolves once the operation is applied, and not yet durable. */
+export type CopyWrite = <T>(operation: (tx: Transaction) => T) => Promise<T>;
 
 /** The target's state of a copy in progress. */
 export interface IncomingRowTransfer<What> {
@@ -136,12 +139,25 @@ export class RowMover<What, State> {
     return this.#step(copy, async (check) => {
       options.check?.();
       const { piece, state } = await this.#service.call(copy.source, "piece", options.isFinal);
-      await executeWithoutQuotas(this.#shard, (tx) => {
-        check();
-        options.check?.();
-        (this.#model.apply ?? applyCopiedRowBatch)(tx, piece, copy);
-        this.#model.store?.(tx, state);
-      });
+      const durable: Promise<unknown>[] = [];
+      const write: CopyWrite = (operation) =>
+        new Promise((resolve, reject) => {
+          const done = executeWithoutQuotas(this.#shard, (tx) => {
+            check();
+            options.check?.();
+            const result = operation(tx);
+            tx.onApplied(() => resolve(result));
+            return result;
+          });
+          done.then(resolve, reject);
+          durable.push(done);
+        });
+      await (this.#model.apply?.(piece, copy, write) ??
+        write((tx) => {
+          applyCopiedRowBatch(tx, piece);
+          this.#model.store?.(tx, state);
+        }));
+      await Promise.all(durable);
       this.#model.rebuild?.(piece, state);
       return { isScanned: piece.isScanned, isLast: piece.isLast, isOutrun: piece.isOutrun, state };
     });
