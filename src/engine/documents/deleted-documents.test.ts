@@ -139,3 +139,19 @@ for (const direction of [1, -1] as const) {
     assert.equal(await bucket.countDocuments(), 1);
   });
 }
+
+test("dropping an index or a bucket does not read all of their deleted rows", async (t) => {
+  const meter = new DeletedRowMeter(t);
+  const db = await documentsDatabase();
+  t.after(() => db.engine.close());
+  const bucket = db.engine.bucket("b");
+  await bucket.createIndex({ n: 1 });
+  await bucket.createIndex({ n: -1 });
+  await db.insert(...numberedDocuments(MANY_DELETED + 1, (n) => ({ n })));
+  await db.remove({ _id: { $lt: MANY_DELETED } });
+  await db.session.settled();
+  await meter.assertPauses("dropIndex()", () => bucket.dropIndex("n_1"));
+  await bucket.dropIndex("n_-1");
+  await meter.assertPauses("drop()", () => bucket.drop());
+  assert.equal(await bucket.countDocuments(), 0);
+});

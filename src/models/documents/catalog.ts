@@ -10,6 +10,7 @@ import type { Key } from "../../base/key.ts";
 import { areEqual } from "../../bson/compare.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
+import { deleteUnlessEmpty } from "../../shard/delete-unless-empty.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -255,14 +256,8 @@ export function dropIndexBuildRows(tx: Transaction, indexId: number): void {
   tx.delete(indexBuildPositionKey(indexId));
 }
 
-/**
- * Deletes all rows with the prefix `head`. An empty range is skipped, because one lookup is cheaper
- * than the lasting cost of a range tombstone.
- */
 function deleteAll(tx: Transaction, head: Key): void {
-  const { start, end } = rowRangeOfPrefix(head);
-  const [some] = tx.range(start, end, { limit: 1 });
-  if (some !== undefined) tx.deleteRange(start, end);
+  deleteUnlessEmpty(tx, rowRangeOfPrefix(head));
 }
 
 function decodeNextId(row: Uint8Array | undefined): number {

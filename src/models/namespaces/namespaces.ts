@@ -11,6 +11,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { finishSteps, forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import { deleteUnlessEmpty } from "../../shard/delete-unless-empty.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -280,17 +281,11 @@ function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): n
   return left;
 }
 
-/**
- * Deletes a namespace's data. Empty ranges are skipped, because a check is cheaper than a range
- * delete. Returns false if some data remains.
- */
+/** Deletes a namespace's data. Returns false if some data remains. */
 function purgeData(tx: Transaction, id: number, { models, onPurge }: PurgeOptions): boolean {
   if (onPurge?.(tx, id) === false) return false;
   for (const rangesOf of models) {
-    for (const { start, end } of rangesOf(id)) {
-      const [some] = tx.range(start, end, { limit: 1 });
-      if (some !== undefined) tx.deleteRange(start, end);
-    }
+    for (const range of rangesOf(id)) deleteUnlessEmpty(tx, range);
   }
   return true;
 }

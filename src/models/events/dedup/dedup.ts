@@ -19,7 +19,7 @@
  * operation that completes the table's segment. After a restart, the caller reads the ids that are
  * not covered from the blocks and adds them again.
  */
-import type { Key } from "../../../base/key.ts";
+import { deleteUnlessEmpty } from "../../../shard/delete-unless-empty.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { primaryHashOfRepeatedId } from "./dedup-hash.ts";
@@ -346,10 +346,10 @@ export class DedupIndex {
   #deleteStrayPages(tx: Transaction): void {
     let start = dedupPagesPrefix(0);
     for (const id of this.#ids()) {
-      deleteIfAny(tx, start, dedupPagesPrefix(id));
+      deleteUnlessEmpty(tx, { start, end: dedupPagesPrefix(id) });
       start = prefixUpperBound(dedupPagesPrefix(id));
     }
-    deleteIfAny(tx, start, prefixUpperBound(dedupPagesPrefix(SEGMENT_ID_MAX)));
+    deleteUnlessEmpty(tx, { start, end: prefixUpperBound(dedupPagesPrefix(SEGMENT_ID_MAX)) });
     tx.onApplied(() => {
       this.#hasStrayPages = false;
     });
@@ -416,11 +416,6 @@ function tableSource(table: DedupTable): DedupEntrySource {
       position = table.read(position, into);
     },
   };
-}
-
-function deleteIfAny(tx: Transaction, start: Key, end: Key): void {
-  const isEmpty = [...tx.range(start, end, { limit: 1 })].length === 0;
-  if (!isEmpty) tx.deleteRange(start, end);
 }
 
 function sum<T>(items: readonly T[], of: (item: T) => number): number {
