@@ -28,3 +28,18 @@ test("distinct() through an index returns null only if a document stores null", 
   await insert({ _id: 1, a: null }, { _id: 2, a: 5n });
   assert.deepEqual(await distinct(), [null, 5n]);
 });
+
+test("distinct() reads a document once for all values of its indexed array", async (t) => {
+  const values = Array.from({ length: 300 }, (_, n) => n);
+  const rows = [
+    { _id: 0, a: values },
+    { _id: 1, a: [] },
+    { _id: 2, a: [5, 300, null] },
+  ];
+  const { documents, session } = await openPlannerFixture(t, [{ a: 1 }], rows);
+  const request = { bucket: "b", path: "a", distinctPath: "a" };
+  const found = await documents.distinct(session.context, request);
+  assert.deepEqual(found.toSorted(), [null, ...values, 300].toSorted());
+  const result = await documents.explain(session.context, { ...request, isRun: true });
+  assert.equal(result.documentsExamined, 3);
+});

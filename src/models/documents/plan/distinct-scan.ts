@@ -21,6 +21,9 @@ import { rowsPassingEntryChecks, entryFieldOffsets } from "./read-entries.ts";
 import { fetchIfMatching } from "./scan.ts";
 import type { ScanContext } from "./scan.ts";
 
+/** The maximum number of documents that a scan of arrays remembers. */
+const YIELDED_MAX = 100_000;
+
 export interface DistinctPlan {
   readonly path: AccessPath;
   /** The position of the field in the index. */
@@ -68,14 +71,30 @@ export function scanForDistinctValues(
   plan: DistinctPlan,
   scan: ScanContext,
 ): PausableIterable<Buffer> {
-  return scanWithSeeks(plan.path, scan, (row, document) => boundAfter(row, document, plan));
+  const { path, at } = plan;
+  // A document supplies all values of its array, so reading it for each would take quadratic time.
+  const yielded = path.fields[at]?.isMultikey === true ? new Set<Key>() : undefined;
+  return scanWithSeeks(path, scan, {
+    after: (row, document, idKey) => {
+      if (yielded?.size === YIELDED_MAX) yielded.clear();
+      yielded?.add(idKey);
+      return boundAfter(row, document, plan);
+    },
+    skips: yielded && ((idKey) => yielded.has(idKey)),
+  });
 }
 
-/** Yields the matches of an index. After each one, it seeks to the key that `boundOf` returns. */
+interface Seeks {
+  /** Returns the key to seek to after an entry. Without `document`, its document was skipped. */
+  readonly after: (row: Key, document: Buffer | undefined, idKey: Key) => Key | undefined;
+  readonly skips?: ((idKey: Key) => boolean) | undefined;
+}
+
+/** Yields the matches of an index, and seeks after each one. */
 export function* scanWithSeeks(
   path: AccessPath,
   scan: ScanContext,
-  boundOf: (row: Key, document: Buffer) => Key | undefined,
+  { after, skips }: Seeks,
 ): PausableIterable<Buffer> {
   const head = indexEntryPrefix(path.rules?.index.id ?? 0);
   let steps = 0;
@@ -87,13 +106,13 @@ export function* scanWithSeeks(
         if (++steps % ROWS_PER_YIELD === 0) yield undefined;
         let bound: Key | undefined;
         const row = step.value;
-        const found =
-          row === undefined
-            ? []
-            : fetchIfMatching(row[0].slice(idKeyOffsetInIndexEntry(...row)), scan);
-        for (const document of found) {
-          yield document;
-          if (row && document) bound = boundOf(row[0], document);
+        const idKey = row?.[0].slice(idKeyOffsetInIndexEntry(...row)) ?? "";
+        if (row && skips?.(idKey) === true) bound = after(row[0], undefined, idKey);
+        else if (row) {
+          for (const document of fetchIfMatching(idKey, scan)) {
+            yield document;
+            if (document) bound = after(row[0], document, idKey);
+          }
         }
         step = rows.next(bound);
       }
@@ -107,7 +126,11 @@ export function* scanWithSeeks(
  * Returns the row key to seek to for the field's next value. Returns undefined if this document
  * does not supply the value of the current key.
  */
-function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key | undefined {
+function boundAfter(
+  row: Key,
+  document: Buffer | undefined,
+  { path, at }: DistinctPlan,
+): Key | undefined {
   const starts = entryFieldOffsets(row, path);
   const { path: field = "", isDescending = false } = path.fields[at] ?? {};
   const first = row.charAt(starts[at] as number);
@@ -115,6 +138,6 @@ function boundAfter(row: Key, document: Buffer, { path, at }: DistinctPlan): Key
   // For a null or undefined key, check that the document really has a value, because a missing
   // field and an empty array have the same keys.
   const isAmbiguous = typeClass === typeSortRanks.null || typeClass === typeSortRanks.undefined;
-  if (isAmbiguous && valuesAtPath(document, field).length === 0) return undefined;
+  if (isAmbiguous && (!document || valuesAtPath(document, field).length === 0)) return undefined;
   return prefixEnd(row.slice(0, starts[at + 1]));
 }

@@ -32,8 +32,10 @@ export function scanGroupEnds(
   { path, at }: DistinctPlan,
   scan: ScanContext,
 ): PausableIterable<Buffer> {
-  return scanWithSeeks(path, scan, (row) => {
-    const prefix = row.slice(0, entryFieldOffsets(row, path)[at + 1]);
-    return path.order === "reverse" ? prefix : prefixEnd(prefix);
+  return scanWithSeeks(path, scan, {
+    after: (row) => {
+      const prefix = row.slice(0, entryFieldOffsets(row, path)[at + 1]);
+      return path.order === "reverse" ? prefix : prefixEnd(prefix);
+    },
   });
 }
