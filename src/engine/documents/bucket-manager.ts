@@ -64,6 +64,8 @@ export interface BucketManagerDependencies {
   readonly onRemoved?: () => void;
   /** Called when document writes have become durable. Deletes are not counted. */
   readonly onWritten?: (bucket: Bucket, documents: number) => void;
+  /** Called when an insert that has left the excess of a capped bucket has become durable. */
+  readonly onExcess?: (bucket: Bucket) => void;
   /** Returns true while only writes that free disk space are accepted. */
   readonly isDiskFull: () => boolean;
 }
@@ -297,6 +299,7 @@ export class BucketManager {
       if (!isMove) this.#count(writer.counts);
       this.#deps.sampler.inserted(bucket.id, writer.insertedIdKeys);
       this.#deps.onWritten?.(bucket, writer.counts.inserted + writer.counts.updated);
+      if (writer.leavesExcess) this.#deps.onExcess?.(bucket);
     });
     if (vectors.length > 0) tx.onDurable(() => this.#deps.images.changed(vectors));
     return result;

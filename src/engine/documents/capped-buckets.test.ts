@@ -4,19 +4,22 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { documentsDatabase } from "../../../test/support/documents-database.ts";
 import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { waitForIdle } from "../../../test/support/engine-fixture.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { FindRequest } from "./documents-api.ts";
 
 const idsOf = (rows: readonly unknown[]) => rows.map((row) => (row as { _id: unknown })._id);
 
 async function fixture(t: TestContext, limits: object = { size: 1e6, max: 3 }) {
-  const database = await documentsDatabase();
+  const clock = new SimulatedClock();
+  const database = await documentsDatabase(clock);
   const { engine, documents, session, cursor } = database;
   t.after(() => engine.close());
   documents.createBucket(session.context, "b", { others: documentOf({ capped: true, ...limits }) });
   const ids = async (request: Omit<FindRequest, "bucket"> = {}) => {
     return idsOf(await drainCursor(cursor(request))).join("");
   };
-  return { ...database, ids };
+  return { ...database, clock, ids };
 }
 
 test("every kind of write removes the oldest document", async (t) => {
@@ -93,4 +96,30 @@ test("the batches of an atomic insert share the limit on evicted documents in ch
       if (kind === "delete") hasBefore.push(before !== undefined);
   }
   assert.deepEqual(hasBefore, [true, true, false, false, false]);
+});
+
+test("evictions with many index entries continue in the background", async (t) => {
+  const { documents, session, insert, find, clock } = await fixture(t, { size: 600_000 });
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ tags: 1 }) }]);
+  const tags = Array.from({ length: 500 }, (_, n) => n);
+  await insert(...Array.from({ length: 100 }, (_, _id) => ({ _id, tags })));
+  await insert({ _id: 100, text: "x".repeat(590_000) });
+  const left = idsOf(await find());
+  assert.ok(left.length > 50 && left.length < 90, `${left.length} documents are left`);
+  assert.equal(left.at(-1), 100);
+
+  await clock.advance(2_000);
+  await waitForIdle();
+  assert.deepEqual(idsOf(await find()), [98, 99, 100]);
+  const [index] = (await documents.check(session.context, "b")).indexes;
+  assert.deepEqual([index?.keys, index?.missing, index?.extra], [1_001, 0, 0]);
+});
+
+test("a limit on the number of documents stays exact with many index entries", async (t) => {
+  const { documents, session, ids } = await fixture(t);
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ tags: 1 }) }]);
+  const tags = Array.from({ length: 5_000 }, (_, n) => n);
+  const rows = Array.from({ length: 10 }, (_, _id) => encodeObject({ _id, tags }));
+  await documents.insert(session.context, { bucket: "b", documents: rows, isAtomic: true });
+  assert.equal(await ids(), "789");
 });

@@ -1,6 +1,6 @@
 /**
- * Background maintenance that deletes expired documents of TTL indexes, old changes and old write
- * receipts. Each of these tasks waits in a queue until it is due, so idle buckets cost nothing. The
+ * Background maintenance that deletes expired documents of TTL indexes, the excess of capped buckets,
+ * old changes and old write receipts. Each of these tasks waits in a queue until it is due, so idle buckets cost nothing. The
  * queue is only in memory: checkAll() rebuilds it from the rows. Due tasks take turns, one batch
  * each, so a large bucket does not delay a small one.
  */
@@ -18,6 +18,7 @@ import {
 } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
+import { evictExcess } from "./capped-eviction.ts";
 import { DROPPED_HISTORY_MS, eraseDroppedHistory } from "./dropped-history.ts";
 import type { DroppedHistoryDependencies } from "./dropped-history.ts";
 import { deleteExpiredDocuments, findNextExpiry, isTtlIndex } from "./ttl-expiry.ts";
@@ -60,6 +61,11 @@ export class DocumentMaintenance {
   readonly #taken = new Set<Task>();
   /** The taken tasks that have not begun. */
   readonly #waiting = new Fifo<Task>();
+  /**
+   * The definition keys from excessLeft(). Other capped buckets shrink only when something is inserted,
+   * so that opening data of a version that did not enforce the limits deletes nothing.
+   */
+  readonly #withExcess = new Set<Key>();
   readonly #tasks = {
     listBuckets: () => this.#listBuckets(),
     freeSpace: () => this.#freeSpace(),
@@ -116,6 +122,13 @@ export class DocumentMaintenance {
     if (!indexes.some(isTtlIndex)) return;
     this.#backlog.added(documents);
     this.#plan(bucketDefinitionKey(namespaceId, name), AT_ONCE);
+  }
+
+  /** Called after an insert that has left documents beyond the limits of a capped bucket. */
+  excessLeft({ namespaceId, name }: Bucket): void {
+    const key = bucketDefinitionKey(namespaceId, name);
+    this.#withExcess.add(key);
+    this.#plan(key, AT_ONCE);
   }
 
   changesStored(): void {
@@ -234,6 +247,11 @@ export class DocumentMaintenance {
   async *#visit(definitionKey: Key): Steps {
     const { buckets, shard, clock } = this.#deps;
     const { namespaceId, name } = parseBucketDefinitionKey(definitionKey);
+    while (this.#withExcess.delete(definitionKey)) {
+      const count = await evictExcess(this.#deps, { namespaceId, name }, this.#backlog);
+      if (count > 0) this.#withExcess.add(definitionKey);
+      yield count;
+    }
     const bucket = this.#isClosed ? undefined : buckets.catalog.find(shard.tip, namespaceId, name);
     if (bucket === undefined || bucket.isRemoved || isBlockedByMove(bucket)) return;
     for (const index of bucket.indexes.filter(isTtlIndex)) {

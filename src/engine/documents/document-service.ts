@@ -154,6 +154,7 @@ export class DocumentService extends BucketDefinitionService {
         this.#rebuilds.defined(definitionKey);
       },
       onRemoved: () => this.#maintenance.checkDroppedHistory(),
+      onExcess: (bucket) => this.#maintenance.excessLeft(bucket),
       onWritten: (bucket, documents) => this.#maintenance.written(bucket, documents),
     });
     super(buckets, given);

@@ -27,6 +27,7 @@ import type { Bucket, Index } from "./bucket.ts";
 import { parseCappedLimits, CappedInsertionOrder } from "./capped.ts";
 import { duplicateKeyError } from "./duplicate-key.ts";
 import { addToBucketTotals } from "./bucket-totals.ts";
+import type { BucketTotals } from "./bucket-totals.ts";
 import type { DocumentIndexKeys } from "./index-keys.ts";
 import { recordRemoval } from "./prepared-entries.ts";
 import type { DoubtfulKeys, EntryChange } from "./prepared-entries.ts";
@@ -69,6 +70,9 @@ export const INLINE_INDEX_BUILD_BYTES_MAX = 500_000;
  * evictions are marked with `WrittenDocument.isBrief`.
  */
 const CAPPED_CHANGE_BYTES_MAX = 4 * 1024 * 1024;
+/** An operation stops evicting at this load, which is about 15,000 index entries. */
+const EXTRA_EVICTION_LOAD_MAX = 3;
+const EVICTION_STEP_BYTES = 1024 * 1024;
 
 export const idFieldName = Buffer.from("_id");
 
@@ -110,12 +114,16 @@ export class BucketWriter {
   readonly #order: CappedInsertionOrder | undefined;
   /** The bytes that the operation has inserted into a capped bucket and evicted from it. */
   movedBytes = 0;
+  /** Whether an insert has left evictions that would take long. evictExcess() must make them later. */
+  leavesExcess = false;
   /** The entries that the operation has written already, by the Buffer object of the stored document. */
   appliedEntries: ReadonlyMap<Buffer, readonly EntryChange[]> | undefined;
   readonly #workBefore = cpuWorkMeter.done;
   #bucket: Bucket;
   #bytes = 0;
   #entries = 0;
+  /** The load of the evictions beyond the first one of each insert. */
+  #extraEvictionLoad = 0;
 
   constructor(options: BucketWriterOptions) {
     this.#options = options;
@@ -170,13 +178,34 @@ export class BucketWriter {
   #append(order: CappedInsertionOrder, idKey: Key, bytes: number): void {
     order.add(idKey);
     this.movedBytes += bytes;
-    for (;;) {
-      const documents = this.counts.inserted - this.counts.deleted;
-      const oldest = order.takeExcess({ documents, bytes: this.#bytes });
-      if (oldest === undefined) return;
-      this.movedBytes += oldest.length;
-      this.delete(oldest, this.movedBytes > CAPPED_CHANGE_BYTES_MAX);
+    // One eviction is always made, so that a limit on the number of documents stays exact.
+    if (!this.#evictOldest(order)) return;
+    const loadBefore = this.load - this.#extraEvictionLoad;
+    while (this.#extraEvictionLoad < EXTRA_EVICTION_LOAD_MAX) {
+      if (!this.#evictOldest(order)) return;
+      this.#extraEvictionLoad = this.load - loadBefore;
     }
+    this.leavesExcess = order.hasExcess(this.#added());
+  }
+
+  /** Evicts documents that exceed the limits of a capped bucket, as many as fit in one step. */
+  evictExcess(): void {
+    const order = this.#order;
+    if (order === undefined) return;
+    while (!this.isFull && this.movedBytes < EVICTION_STEP_BYTES)
+      if (!this.#evictOldest(order)) return;
+  }
+
+  #evictOldest(order: CappedInsertionOrder): boolean {
+    const oldest = order.takeExcess(this.#added());
+    if (oldest === undefined) return false;
+    this.movedBytes += oldest.length;
+    this.delete(oldest, this.movedBytes > CAPPED_CHANGE_BYTES_MAX);
+    return true;
+  }
+
+  #added(): BucketTotals {
+    return { documents: this.counts.inserted - this.counts.deleted, bytes: this.#bytes };
   }
 
   /** See Transaction.consume(). */
@@ -296,9 +325,8 @@ export class BucketWriter {
   /** Writes the bucket-wide state: capped order, statistics and changes to the definition. */
   finish(): void {
     const { tx, catalog, bucket } = this.#options;
-    const documents = this.counts.inserted - this.counts.deleted;
     this.#order?.finish();
-    addToBucketTotals(tx, bucket.id, { documents, bytes: this.#bytes });
+    addToBucketTotals(tx, bucket.id, this.#added());
     // If an index has stale entries from another software version, save the whole definition. This
     // records that old and new entries are now mixed, so that the other version does not trust the
     // index either.

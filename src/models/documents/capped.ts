@@ -167,19 +167,22 @@ export class CappedInsertionOrder {
   }
 
   /**
-   * Returns the oldest document if the bucket, including the `added` amounts, exceeds its limits.
-   * The caller must delete that document. The newest document is never evicted, even if it alone
-   * exceeds the limit.
+   * Returns whether the bucket, including the `added` amounts, exceeds its limits. The newest document
+   * is never evicted, even if it alone exceeds them.
    */
+  hasExcess(added: BucketTotals): boolean {
+    const { bytesMax, documentsMax = Infinity } = this.#limits;
+    const before = (this.#stats ??= readBucketTotals(this.#tx, this.#bucketId));
+    const documents = before.documents + added.documents;
+    return documents > 1 && (documents > documentsMax || before.bytes + added.bytes > bytesMax);
+  }
+
+  /** Returns the oldest document if hasExcess() is true. The caller must delete that document. */
   takeExcess(added: BucketTotals): Buffer | undefined {
     const tx = this.#tx;
     const id = this.#bucketId;
-    const { bytesMax, documentsMax = Infinity } = this.#limits;
-    const before = (this.#stats ??= readBucketTotals(tx, id));
-    const documents = before.documents + added.documents;
-    const isOver = documents > documentsMax || before.bytes + added.bytes > bytesMax;
-    const mayRemove = documents > 1 && this.#removals > 0 && this.#removedBytes > 0;
-    if (!isOver || !mayRemove) return undefined;
+    const mayRemove = this.#removals > 0 && this.#removedBytes > 0;
+    if (!this.hasExcess(added) || !mayRemove) return undefined;
     const idKey = this.#oldest();
     const document = idKey === undefined ? undefined : tx.get(documentRowPrefix(id) + idKey);
     this.#removals--;
