@@ -1,15 +1,18 @@
 /** Opens an in-memory database with a simulated clock through the public API, for one test. */
 import type { TestContext } from "node:test";
 import { open } from "../../src/index.ts";
-import type { MemoryDatabase } from "../../src/index.ts";
+import type { MemoryDatabase, OpenOptions } from "../../src/index.ts";
 
 export const dayMs = 86_400_000;
 
 /** Worker options that silence expected handler failures. */
 export const ignoreFailures = { onFailure: (): void => {} };
 
-export async function openLibrary(t: TestContext): Promise<MemoryDatabase> {
-  const db = await open(":memory:");
+export async function openLibrary(
+  t: TestContext,
+  options: Pick<OpenOptions, "settings" | "warn"> = {},
+): Promise<MemoryDatabase> {
+  const db = await open(":memory:", options);
   t.after(() => db.close({ timeoutMs: 0 }));
   return db;
 }

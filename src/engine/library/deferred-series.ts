@@ -57,6 +57,11 @@ export function writeSeriesAtCommit(
   deferred.add(request);
 }
 
+/** It must be called before the commit. */
+export function hasDeferredSeries(transaction: Transaction): boolean {
+  return byTransaction.has(transaction);
+}
+
 class DeferredSeries implements CommitPreparation {
   readonly mayHoldLocks = true;
   readonly keepsPriority = true;

@@ -23,7 +23,7 @@ import { isDocumentWriteCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { createDeferredEventsApi } from "./deferred-events.ts";
 import type { DeferredEventOperation, ReservedBatchOperation } from "./deferred-event-operation.ts";
-import { writeSeriesAtCommit } from "./deferred-series.ts";
+import { hasDeferredSeries, writeSeriesAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
 import type { KeyCallRunner } from "./key-call-runner.ts";
 import { LocalEventChanges } from "./local-event-changes.ts";
@@ -182,6 +182,7 @@ export class LibrarySession {
   async commit(token?: Key, receipt?: Uint8Array): Promise<void> {
     const { transaction } = this;
     if (transaction === undefined) return void (await this.outcomeOf(must(token)));
+    const hasPoints = hasDeferredSeries(transaction);
     try {
       if (receipt !== undefined) this.#deps.session.keepWithToken(transaction, receipt);
       await this.#transactions.commit(transaction, token);
@@ -190,6 +191,7 @@ export class LibrarySession {
       throw error;
     }
     if (this.#reservers.length > 0) await this.#releaseBatches();
+    if (hasPoints) await this.#deps.series.catchUp();
   }
 
   /**

@@ -16,17 +16,20 @@ import { RevocableTransaction } from "../keys/revocable-transaction.ts";
 
 const stepName = "A synchronous transaction";
 
+/** Makes transact() await `wait` after the commit. A further call replaces it. */
+export type ResultDelay = (wait: () => Promise<void>) => void;
+
 export interface SyncTransactionRunnerOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   /** Builds the `tx` object that the function receives. */
-  readonly scopeOf: (tx: Transaction) => SyncTransactionWithoutJobs;
+  readonly scopeOf: (tx: Transaction, delayResult: ResultDelay) => SyncTransactionWithoutJobs;
 }
 
 export class SyncTransactionRunner {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #scopeOf: (tx: Transaction) => SyncTransactionWithoutJobs;
+  readonly #scopeOf: SyncTransactionRunnerOptions["scopeOf"];
   #isRunning = false;
 
   constructor({ shard, clock, scopeOf }: SyncTransactionRunnerOptions) {
@@ -55,10 +58,12 @@ export class SyncTransactionRunner {
 
   async #run<T>(operation: (tx: SyncTransactionWithoutJobs) => T): Promise<T> {
     let rejection: Promise<Rejection | undefined> | undefined;
+    let wait: (() => Promise<void>) | undefined;
+    const delayResult: ResultDelay = (given) => void (wait = given);
     try {
-      return await this.#shard.executeWhenRoom((tx) => {
+      const value = await this.#shard.executeWhenRoom((tx) => {
         // After a wait for room, this is a step of its own.
-        const result = timeStep(stepName, () => this.#call(operation, tx));
+        const result = timeStep(stepName, () => this.#call(operation, tx, delayResult));
         if (!isThenable(result)) return result;
         rejection = this.#earlyRejection(result);
         throw new CronosError(
@@ -67,6 +72,8 @@ export class SyncTransactionRunner {
             "Use await before or after the transaction",
         );
       });
+      if (wait !== undefined) await wait();
+      return value;
     } catch (error) {
       const own = await rejection;
       throw own === undefined ? error : own.reason;
@@ -88,11 +95,15 @@ export class SyncTransactionRunner {
     return Promise.race([rejection, later]);
   }
 
-  #call<T>(operation: (tx: SyncTransactionWithoutJobs) => T, tx: Transaction): T {
+  #call<T>(
+    operation: (tx: SyncTransactionWithoutJobs) => T,
+    tx: Transaction,
+    delayResult: ResultDelay,
+  ): T {
     const revocable = new RevocableTransaction(tx);
     this.#isRunning = true;
     try {
-      return operation(this.#scopeOf(revocable));
+      return operation(this.#scopeOf(revocable, delayResult));
     } finally {
       this.#isRunning = false;
       revocable.end();

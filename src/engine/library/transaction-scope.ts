@@ -12,19 +12,21 @@ import { createTransactionSeriesApi } from "../series/statements/series-api.ts";
 import type { SyncTransactionWithoutJobs } from "./database-api.ts";
 import { resolveKeyContext } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
+import type { ResultDelay } from "./transact.ts";
 
 export interface SyncTransactionApiDependencies {
   readonly keys: NamespaceKeysOptions;
   readonly model: EventsModel;
   readonly buckets: BucketApiFactory;
   readonly series: SeriesWriteService;
+  readonly delayResult: ResultDelay;
 }
 
 export function createSyncTransactionApi(
   tx: Transaction,
   deps: SyncTransactionApiDependencies,
 ): SyncTransactionWithoutJobs {
-  const { keys, model, buckets, series } = deps;
+  const { keys, model, buckets, series, delayResult } = deps;
   const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
   return {
     now: keys.clock.now(),
@@ -35,6 +37,9 @@ export function createSyncTransactionApi(
     keys: (namespace = globalNamespace.name) =>
       createTransactionKeysApi(tx, resolveKeyContext(tx, keys, namespace)),
     bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),
-    series: (database) => createTransactionSeriesApi(tx, series, database),
+    series: (database) => {
+      delayResult(() => series.catchUp());
+      return createTransactionSeriesApi(tx, series, database);
+    },
   };
 }

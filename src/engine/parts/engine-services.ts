@@ -46,6 +46,7 @@ import type { MemoryUse } from "../common/memory-use.ts";
 import { queryLimits, seriesCardinalityLimits, topicDefaults } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { SyncTransactionRunner } from "../library/transact.ts";
+import type { ResultDelay } from "../library/transact.ts";
 import { ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import { MonitorService } from "../monitor/monitor-service.ts";
 import { LimitEnforcer } from "../limits/limits.ts";
@@ -163,11 +164,17 @@ export class EngineServices {
         isOfDocuments: (id, name) => this.documentBindings.has(id, name),
       },
     });
-    const scopeOf = (tx: Transaction): SyncTransactionWithoutJobs => {
+    const scopeOf = (tx: Transaction, delayResult: ResultDelay): SyncTransactionWithoutJobs => {
       const model = this.#model;
       const buckets = this.buckets;
       const series = this.seriesWrites;
-      return createSyncTransactionApi(tx, { keys: this.keyParts, model, buckets, series });
+      return createSyncTransactionApi(tx, {
+        keys: this.keyParts,
+        model,
+        buckets,
+        series,
+        delayResult,
+      });
     };
     this.transactor = new SyncTransactionRunner({ ...deps, shard: running.shard, scopeOf });
     this.buckets = new BucketApiFactory({

@@ -56,6 +56,10 @@ export class LocalPointStore implements PointStore {
     return this.#storage.backpressure();
   }
 
+  catchUp(): Promise<void> {
+    return this.#storage.catchUp();
+  }
+
   write(tx: Transaction, batch: WriteBatch): void {
     this.#storage.write(tx, batch);
   }

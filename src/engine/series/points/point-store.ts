@@ -44,7 +44,8 @@ export interface PointStore {
   readonly isSpread: boolean;
   /** Returns a promise to await before the next write if there is backpressure. */
   room(): Promise<void> | undefined;
-  /** write(), drop(), seal(), delete() and windows() are documented on `SeriesStorage`. */
+  /** catchUp(), write(), drop(), seal(), delete() and windows() are documented on `SeriesStorage`. */
+  catchUp(): Promise<void>;
   write(tx: Transaction, batch: WriteBatch): void;
   drop(tx: Transaction, what: PointDropScope): void;
   seal(): Promise<void>;

@@ -163,6 +163,11 @@ export class ShardedPointStore implements PointStore {
     return this.#pollRefusingShards() ?? this.outbox.room();
   }
 
+  async catchUp(): Promise<void> {
+    // The points are committed, and the outbox retries their delivery.
+    await this.outbox.room()?.catch(() => {});
+  }
+
   write(tx: Transaction, batch: WriteBatch): void {
     for (const [shard, reason] of this.#refusals) {
       this.#pollRefusingShards()?.catch(() => {});

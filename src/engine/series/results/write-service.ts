@@ -278,6 +278,14 @@ export class SeriesWriteService {
     };
   }
 
+  /**
+   * A transaction that has written points awaits this between its commit and its reply. Before the
+   * commit, the wait would cause conflicts, and the transaction may itself be delaying the sealing.
+   */
+  catchUp(): Promise<void> {
+    return this.#models.points.catchUp();
+  }
+
   /** Returns an empty draft for the sources of prepared writes. */
   newDraft(): DraftedWrites {
     return new DraftedWrites({ shard: this.#shard, models: this.#models, writer: this.writer });

@@ -44,12 +44,16 @@ test("HeadBufferManager reloads the written points from chunks, and continues in
   await shard.close();
 });
 
-test("HeadBufferManager lets more heads wait if the memory budget has made them small", async () => {
+test("HeadBufferManager lets the active head grow until small heads have the size of nominal ones", async () => {
   const { shard } = await openTestShard();
-  const heads = new HeadBufferManager(shard, { bytesMax: 1, nominalBytes: 3, onFrozen: () => {} });
+  const nominalBytes = 2 ** 20;
+  const heads = new HeadBufferManager(shard, { bytesMax: 1, nominalBytes, onFrozen: () => {} });
   heads.load(shard.tip, new DropMarkerRegistry());
-  const write = () => shard.run((tx) => heads.write(tx, batch));
-  for (let i = 0; i < 13; i++) write();
+  const points = Array.from({ length: 5_000 }, () => ({ seriesId: 1, time: 0n, fields: { 1: 1 } }));
+  const large = seriesBatch(points);
+  const write = () => shard.run((tx) => heads.write(tx, large));
+  while (heads.bytes < 5 * nominalBytes) write();
+  assert.equal(heads.all.length, 5);
   assert.throws(write, hasCode("OVERLOADED"));
   await shard.close();
 });

@@ -22,20 +22,21 @@ import { readSealedHeadWatermark } from "./sealer.ts";
 import { SeriesByteWriter } from "../columns/series-bytes.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
-/** Writers wait when FROZEN_BACKPRESSURE heads are frozen, and are rejected above FROZEN_MAX. */
+/** Writers wait when this many heads are frozen. */
 const FROZEN_BACKPRESSURE = 2;
+/** With this many, the active head grows beyond its size, because each head has a fixed overhead. */
 const FROZEN_MAX = 4;
 
 export interface HeadBufferManagerOptions {
   readonly bytesMax: number;
-  /** More heads may be frozen if they are smaller than this, so that as many points are accepted. */
+  /** Smaller heads together accept as many points as heads of this size would. */
   readonly nominalBytes?: number | undefined;
   readonly onFrozen: () => void;
 }
 
 export class HeadBufferManager {
   readonly #bytesMax: number;
-  readonly #frozenMax: number;
+  readonly #totalBytesMax: number;
   readonly #onFrozen: () => void;
   readonly #writer = new SeriesByteWriter();
   /**
@@ -43,6 +44,8 @@ export class HeadBufferManager {
    */
   #all: readonly HeadBuffer[] = [];
   readonly #waiting: (() => void)[] = [];
+  /** Whether background work has failed or stopped since a head was last sealed. */
+  #isStalled = false;
   readonly #shard: Pick<Shard, "nextIndex">;
   /** The log record of the newest chunk, and the number of chunks in that record. */
   #record = 0;
@@ -51,7 +54,7 @@ export class HeadBufferManager {
   /** A head is frozen when it reaches `bytesMax`, and `onFrozen` is then called. */
   constructor(shard: Pick<Shard, "nextIndex">, options: HeadBufferManagerOptions) {
     const { bytesMax, nominalBytes = bytesMax, onFrozen } = options;
-    this.#frozenMax = FROZEN_MAX * (nominalBytes > bytesMax ? nominalBytes / bytesMax : 1);
+    this.#totalBytesMax = (FROZEN_MAX + 1) * Math.max(nominalBytes, bytesMax);
     this.#shard = shard;
     this.#bytesMax = bytesMax;
     this.#onFrozen = onFrozen;
@@ -59,6 +62,10 @@ export class HeadBufferManager {
 
   get all(): readonly HeadBuffer[] {
     return this.#all;
+  }
+
+  get bytes(): number {
+    return this.#all.reduce((sum, head) => sum + head.bytes, 0);
   }
 
   /** The oldest head that no longer accepts writes. */
@@ -77,11 +84,27 @@ export class HeadBufferManager {
    */
   backpressure(): Promise<void> | undefined {
     if (this.#all.length - 1 < FROZEN_BACKPRESSURE) return undefined;
+    return this.#nextChange();
+  }
+
+  /** Resolves when the heads that cause backpressure now are sealed, or sealing has stalled. */
+  async catchUp(): Promise<void> {
+    const head = this.#all.at(-1 - FROZEN_BACKPRESSURE);
+    if (head === undefined) return;
+    while (!this.#isStalled && this.#all.includes(head)) await this.#nextChange();
+  }
+
+  #nextChange(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Wakes the writers that wait for capacity. Their writes may still be rejected. */
+  /** Wakes the writers that wait, because sealing has failed or stopped. Their writes may be rejected. */
   endWaiting(): void {
+    this.#isStalled = true;
+    this.#wakeWriters();
+  }
+
+  #wakeWriters(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
@@ -105,15 +128,15 @@ export class HeadBufferManager {
       heads.push(new HeadBuffer(Math.max(next, readSealedHeadWatermark(view).nextHead)));
     }
     this.#all = heads;
-    this.endWaiting();
+    this.#wakeWriters();
   }
 
   /** Adds points, which become visible when the transaction is durable. */
   write(tx: Transaction, batch: WriteBatch): void {
-    if (this.active.bytes >= this.#bytesMax) this.freeze();
-    const frozen = this.#all.length - 1;
-    if (frozen > this.#frozenMax) {
-      const text = `Too many points in memory: ${frozen} heads are not sealed yet`;
+    if (this.#all.length - 1 < FROZEN_MAX) {
+      if (this.active.bytes >= this.#bytesMax) this.freeze();
+    } else if (this.bytes >= this.#totalBytesMax) {
+      const text = `Too many points in memory: ${this.bytes} bytes are not sealed yet`;
       throw new CronosError("OVERLOADED", text);
     }
     const head = this.active;
@@ -144,6 +167,7 @@ export class HeadBufferManager {
   /** Discards a head whose points have all been sealed into blocks. */
   forget(head: HeadBuffer): void {
     this.#all = this.#all.filter((each) => each !== head);
-    this.endWaiting();
+    this.#isStalled = false;
+    this.#wakeWriters();
   }
 }

@@ -65,8 +65,8 @@ test("SeriesStorage accepts a burst of points although each fills a very small h
   const options = { shard, clock, onError: assert.ifError, headBytesMax: 100_000 };
   const storage = new SeriesStorage(options);
   const write = () => shard.run((tx) => storage.write(tx, batch));
-  for (let i = 0; i < 65; i++) write();
-  assert.throws(write, hasCode("OVERLOADED"));
+  for (let i = 0; i < 1_000; i++) write();
+  assert.ok(storage.headBytes < 2 ** 22, `${storage.headBytes} bytes are in memory`);
   await storage.close();
   await shard.close();
 });

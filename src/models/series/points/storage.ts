@@ -75,16 +75,8 @@ export interface SeriesStorageOptions {
   readonly onError: (error: unknown) => void;
   /** The size in bytes at which the in-memory write buffer is converted to blocks. */
   readonly headBytesMax?: number;
-  /** The head size with ample memory. The limit above which writes are refused derives from it. */
+  /** The head size with ample memory. */
   readonly nominalHeadBytes?: number;
-}
-
-/**
- * Heads allocate memory in segments, so a very small one is full after a single point. More of them
- * may wait to be sealed. Otherwise a few transactions during one slow flush would be refused.
- */
-function leastNominalBytes(headBytesMax: number): number {
-  return Math.min(16 * headBytesMax, 4 * 1024 * 1024);
 }
 
 export class SeriesStorage implements DerivedState {
@@ -101,7 +93,8 @@ export class SeriesStorage implements DerivedState {
     this.#shard = shard;
     this.#heads = new HeadBufferManager(shard, {
       bytesMax: headBytesMax,
-      nominalBytes: Math.max(options.nominalHeadBytes ?? 0, leastNominalBytes(headBytesMax)),
+      // Transactions wait only after their commit, so even small heads need room for all in progress.
+      nominalBytes: HEAD_BYTES_MAX,
       onFrozen: () => this.#background.requestSeal(),
     });
     this.#background = new StorageMaintenance({
@@ -124,7 +117,7 @@ export class SeriesStorage implements DerivedState {
 
   /** The memory of the points that are not sealed yet. */
   get headBytes(): number {
-    return this.#heads.all.reduce((sum, head) => sum + head.bytes, 0);
+    return this.#heads.bytes;
   }
 
   /** Applies backpressure: returns a promise to await before writing if sealing cannot keep up. */
@@ -132,9 +125,14 @@ export class SeriesStorage implements DerivedState {
     return this.#heads.backpressure();
   }
 
+  /** Applies backpressure after a write that could not wait before it. It never rejects. */
+  catchUp(): Promise<void> {
+    return this.#heads.catchUp();
+  }
+
   /**
    * Stores a batch of validated points, which become visible when they are durable. The batch may
-   * be reused after the transaction commits. Throws OVERLOADED if too many heads wait to be sealed.
+   * be reused after the transaction commits. Throws OVERLOADED if too many points wait to be sealed.
    */
   write(tx: Transaction, batch: WriteBatch): void {
     if (batch.rows > BATCH_ROWS_MAX) {
