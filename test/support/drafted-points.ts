@@ -40,3 +40,19 @@ export function watchDrafts(t: TestContext): () => unknown[] {
   const { mock } = t.mock.method(DraftedWrites.prototype, "applyTo");
   return () => mock.calls.map(({ result }) => result);
 }
+
+/** Keeps the next refresh from ending until `run` has ended. */
+export function duringNextRefresh(t: TestContext, run: () => Promise<unknown>): void {
+  const { refresh } = DraftedWrites.prototype;
+  async function refreshAndRun(this: DraftedWrites, ...args: Parameters<typeof refresh>) {
+    await refresh.apply(this, args);
+    await run();
+  }
+  t.mock.method(DraftedWrites.prototype, "refresh", refreshAndRun, { times: 1 });
+}
+
+/** Calls `run` in the last pause of the next draft, whether that is a refresh or not. */
+export function afterDraftSlices(t: TestContext, run: () => Promise<unknown>): void {
+  afterNextDraft(t, run);
+  duringNextRefresh(t, run);
+}

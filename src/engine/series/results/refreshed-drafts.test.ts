@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import {
+  afterDraftSlices,
   afterNextDraft,
   commitPoints,
+  duringNextRefresh,
   linesOf,
   padding,
 } from "../../../../test/support/drafted-points.ts";
@@ -32,16 +34,6 @@ function countLongSteps(t: TestContext): () => number {
   }
   t.mock.method(PointsDraft.prototype, "applyTo", countAndApply);
   return () => parsed.callCount() + encoded;
-}
-
-/** Keeps the next refresh from ending until `run` has ended. */
-function duringNextRefresh(t: TestContext, run: () => Promise<unknown>): void {
-  const { refresh } = DraftedWrites.prototype;
-  async function refreshAndRun(this: DraftedWrites, ...args: Parameters<typeof refresh>) {
-    await refresh.apply(this, args);
-    await run();
-  }
-  t.mock.method(DraftedWrites.prototype, "refresh", refreshAndRun, { times: 1 });
 }
 
 async function start(t: TestContext) {
@@ -191,6 +183,25 @@ for (const options of [{ exclusive: true }, { tries: 1 }]) {
     }, options);
     const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
     assert.deepEqual([longSteps(), mock.callCount(), count], [0, 1, 50]);
+  });
+
+  test(`a commit whose calls cannot pause beside a long write is drafted: ${JSON.stringify(options)}`, async (t) => {
+    const db = await openLibrary(t);
+    const series = db.series("db");
+    await series.createDatabase();
+    const longSteps = countLongSteps(t);
+    const paused = latch();
+    const write = paused.opened.then(() => db.keys.set("k", "other"));
+    afterDraftSlices(t, () => (paused.open(), waitForIdle()));
+    const long = series.write("other v=1 1\n".repeat(30_000));
+    await db.transact(async (tx) => {
+      await tx.keys().set("k", String(await tx.keys().get("k")));
+      await tx.series("db").write(padding + hosts(50));
+    }, options);
+    assert.equal(longSteps(), 0);
+    await Promise.all([long, write]);
+    const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
+    assert.deepEqual([count, String(await db.keys.get("k"))], [50, "other"]);
   });
 }
 
