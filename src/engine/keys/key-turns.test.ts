@@ -68,6 +68,12 @@ const onBothKeys: Record<string, (world: World) => Promise<unknown>> = {
   "the library's delete()": ({ all }) => all.engine(0).keys.delete(A, B),
 };
 
+const reads: Record<string, (world: World) => Promise<unknown>> = {
+  ZCARD: ({ other }) => other.call(`ZCARD ${A}`),
+  "a read in EXEC": async ({ other }) => (await other.pipeline("MULTI", `ZCARD ${A}`, "EXEC"))[2],
+  "the library's read": ({ all }) => all.engine(0).keys.sorted.size(A),
+};
+
 for (const shards of [1, 2]) {
   for (const [name, small] of Object.entries(onBothKeys)) {
     test(`${name} of two keys waits only for earlier sliced writes (${shards} shards)`, async (t) => {
@@ -121,6 +127,20 @@ for (const shards of [1, 2]) {
       [6000, 6000, 6000],
     );
   });
+
+  for (const [name, countOfA] of Object.entries(reads)) {
+    test(`${name} sees no members that blocked clients take (${shards} shards)`, async (t) => {
+      const world = await start(t, shards);
+      const { all, client, call, untilPaused } = world;
+      await call(["ZADD", B, ...pairs, ...numbers.flatMap((number) => [number, `n${number}`])]);
+      const blocked = [1, 2, 3].map(() => all.connect(0).call(`BZMPOP 1 1 ${A} MIN COUNT 6000`));
+      await all.time.advance(10);
+      const renamed = client.call(`RENAME ${B} ${A}`);
+      const count = await all.until(untilPaused().then(() => countOfA(world)));
+      assert.equal(Number(count), 2 * SIZE - 18_000);
+      await all.until(Promise.all([renamed, ...blocked]));
+    });
+  }
 }
 
 test("without shards, delete() of two keys waits only for earlier sliced writes", async (t) => {

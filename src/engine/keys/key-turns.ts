@@ -5,6 +5,7 @@
  *   a command       waits for running writes, so a small one overtakes the queued writes
  *   a sliced write  queues after its first slice, behind all earlier places on its keys
  *   an ordered call waits for running writes and for earlier places
+ *   a read          waits only for the writes of woken clients, which Redis serves before any command
  *
  * Invariant: a place waits only for earlier places and for running writes, which wait for no place.
  * So there is no cycle, and later writes delay a waiting command only by their first slices.
@@ -16,6 +17,8 @@ import { PackedKeySet } from "../../store/packed-key-set.ts";
 
 export interface TurnRequest {
   readonly rows: readonly Key[];
+  /** Further keys, which the command only reads. It takes no place on them. */
+  readonly readRows?: readonly Key[];
   /**
    * Set for an ordered call: a call of the library whose client's gate is in another process. It
    * must not overtake earlier calls on its keys, even if it only reads.
@@ -38,6 +41,8 @@ export interface Place {
 export interface WriteKind {
   /** Whether ordered reads wait for the write too. */
   readonly delaysReads: boolean;
+  /** Whether its client was blocked on the keys. All reads then wait for the write. */
+  readonly wasBlocked: boolean;
   /** If false, the write runs at once, because the waiting commands must not overtake it. */
   readonly mayQueue: boolean;
 }
@@ -66,6 +71,12 @@ export class KeyTurns {
       this.#writes.size + this.#commands.size + this.#lastCalls.size === 0 &&
       this.#reservations.isEmpty
     );
+  }
+
+  /** Whether a request needs `readRows`. */
+  get isServingBlockedClient(): boolean {
+    for (const write of this.#running.keys()) if (write.wasBlocked) return true;
+    return false;
   }
 
   /** Returns a promise if a running write uses one of the rows, or a transaction has reserved it. */
@@ -148,9 +159,10 @@ export class KeyTurns {
     this.#running.delete(write);
   }
 
-  #whenStopped({ rows, ordered }: TurnRequest): Promise<void> | undefined {
+  #whenStopped({ rows, readRows, ordered }: TurnRequest): Promise<void> | undefined {
     for (const [write, stopped] of this.#running) {
-      if (ordered === "read" && !write.delaysReads) continue;
+      if (write.wasBlocked && readRows?.some((row) => write.rows.has(row))) return stopped.fired;
+      if (ordered === "read" && !write.delaysReads && !write.wasBlocked) continue;
       if (rows.some((row) => write.rows.has(row))) return stopped.fired;
     }
     return undefined;

@@ -113,16 +113,19 @@ export class SlicedKeyWriter {
     const result = this.#slice(running);
     if (result !== undefined) return result.value;
     const delaysReads = write.delaysReads === true;
-    const mayQueue = !delaysReads && caller.wasBlocked !== true;
-    const place = this.turns.addWrite({ delaysReads, mayQueue });
+    const wasBlocked = caller.wasBlocked === true;
+    const mayQueue = !delaysReads && !wasBlocked;
+    const place = this.turns.addWrite({ delaysReads, wasBlocked, mayQueue });
     return this.#options.shard.longWrites
       .run(() => this.#continue(running, place))
       .finally(() => {
         this.#endAttempt(running);
-        if (caller.wasBlocked !== true) return this.turns.removeWrite(place);
+        if (!wasBlocked) return this.turns.removeWrite(place);
         // The key's other blocked clients are served during this pause, before waiting commands.
+        // Reads see only durable rows, so they must also wait for the log.
         void schedulerOf(this.#options.clock)
           .nextSlice()
+          .then(() => this.#options.shard.tipDurable().catch(() => {}))
           .then(() => this.turns.removeWrite(place));
       });
   }

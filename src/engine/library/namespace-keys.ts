@@ -87,19 +87,24 @@ function runStepped<T>(target: Target, call: SteppedKeyCall<T>): Promise<T> {
   }, gate);
 }
 
-/** Returns a request if the call would make another client's sliced write start again. */
+/**
+ * Returns a request if the call would make another client's sliced write start again, or would read
+ * elements that blocked clients are taking.
+ */
 function findNeededTurn(
   { keys, namespaces, namespace }: Target,
   { reach, writes }: KeyOperation,
   args: OperationArguments,
 ): TurnRequest | undefined {
-  if (keys.slicedWriter.isIdle || !writes(args)) return undefined;
+  const { turns } = keys.slicedWriter;
+  if (turns.isIdle || !(writes(args) || turns.isServingBlockedClient)) return undefined;
   const found = namespaces.findNewest(namespace);
   if (found === undefined) return undefined;
   const space = keys.spaceOf(found);
   const used = (reach === "keys" ? args : args.slice(0, 1)) as readonly Bytes[];
-  const request = { rows: used.map((key) => space.header(toBinaryKey(key))) };
-  return keys.slicedWriter.turns.mustWait(request) ? request : undefined;
+  const rows = used.map((key) => space.header(toBinaryKey(key)));
+  const request = writes(args) ? { rows } : { rows: [], readRows: rows };
+  return turns.mustWait(request) ? request : undefined;
 }
 
 /** Implements blocking on keys for a database with a single shard. */

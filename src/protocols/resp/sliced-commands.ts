@@ -260,8 +260,9 @@ export type CommandWait = (retry: () => void | Promise<void>) => Promise<void>;
 
 /**
  * Returns a wait if the command may change a key that a sliced write is using, which would make
- * that write start again, or data that a transaction has reserved. A transaction does not wait,
- * because it may hold locks that the other one needs.
+ * that write start again, or data that a transaction has reserved. A read waits while the blocked
+ * clients of its keys are served. A transaction does not wait, because it may hold locks that the
+ * other one needs.
  */
 export function waitForSlicedWrites(
   client: RespClient,
@@ -281,16 +282,18 @@ function waitForKeys(client: RespClient, command: ParsedCommand): CommandWait | 
   const reserved =
     isUndeclared && !waitedForNamespace.has(command) ? context.whenNamespaceFree() : undefined;
   if (reserved !== undefined) waitedForNamespace.add(command);
-  const keys = commands
-    .filter((each) => mayWriteOrPublish(each) || each.spec.group === "scripting")
-    .map(({ spec, args }) => commandKeys(spec, args));
+  const { turns } = slicedWriter;
+  const written = keysOfCommands(commands.filter(mayChangeKeys));
+  const read = turns.isServingBlockedClient
+    ? keysOfCommands(commands.filter((each) => !mayChangeKeys(each)))
+    : [];
   const rowsOf = (some: readonly Buffer[]) => some.map((key) => space.header(keyFromBytes(key)));
-  const all = keys.length === 1 ? must(keys[0]) : keys.flat();
+  const all = read.length === 0 ? written : written.concat(read);
   const waitInSlices = async (): Promise<void> => {
     const nextSlice = schedulerOf(session.sliceClock).join();
     for (let done = 0; done < all.length && !slicedWriter.isIdle; done += COMPARED_KEYS_MAX) {
       await nextSlice();
-      await slicedWriter.turns.whenFree(rowsOf(all.slice(done, done + COMPARED_KEYS_MAX)));
+      await turns.whenFree(rowsOf(all.slice(done, done + COMPARED_KEYS_MAX)));
     }
     comparedInSlices.add(command);
   };
@@ -300,7 +303,15 @@ function waitForKeys(client: RespClient, command: ParsedCommand): CommandWait | 
   };
   const busy = reserved ?? (all.length > COMPARED_KEYS_MAX ? waitInSlices() : undefined);
   if (busy !== undefined) return (retry) => busy.then(ready).then(retry);
-  const request = { rows: rowsOf(all), ready };
-  const { turns } = slicedWriter;
+  const request = { rows: rowsOf(written), readRows: rowsOf(read), ready };
   return turns.mustWait(request) ? (retry) => turns.inTurn(request, retry) : undefined;
+}
+
+function mayChangeKeys(command: ParsedCommand): boolean {
+  return mayWriteOrPublish(command) || command.spec.group === "scripting";
+}
+
+function keysOfCommands(commands: readonly ParsedCommand[]): readonly Buffer[] {
+  const keys = commands.map(({ spec, args }) => commandKeys(spec, args));
+  return keys.length === 1 ? must(keys[0]) : keys.flat();
 }
