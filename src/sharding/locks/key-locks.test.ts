@@ -91,3 +91,21 @@ test("whenReleased() waits for earlier locks, and later locks do not wait for it
   later.release();
   assert.ok(locks.isEmpty);
 });
+
+test("commands overtake queued transactions in order, but not one that waits only for commands", async () => {
+  const locks = new KeyLockTable();
+  const order: string[] = [];
+  const command = (name: string) => locks.withLock(write("a"), () => void order.push(name));
+  const transaction = async (name: string): Promise<void> => {
+    const lock = locks.take(write("a"));
+    await lock.granted;
+    order.push(name);
+    lock.release();
+  };
+  const holder = locks.take(write("a"));
+  const all = [transaction("T1"), transaction("T2"), command("c1"), command("c2")];
+  holder.release();
+  await Promise.all([...all, command("c3")]);
+  assert.deepEqual(order, ["c1", "c2", "T1", "c3", "T2"]);
+  assert.ok(locks.isEmpty);
+});

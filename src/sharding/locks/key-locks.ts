@@ -7,12 +7,17 @@
  * A transaction takes one lock on each of its shards, from the highest number down, which prevents
  * deadlocks. A single command normally takes no lock, except to queue for keys that are locked.
  *
+ * A command usually releases its lock after one step, so it overtakes the transactions that
+ * still wait for another transaction. Commands keep their order among themselves, and a transaction
+ * that waits only for commands is not overtaken, so nothing starves. There is no cycle, because a
+ * lock that cannot be overtaken waits only for locks that reached this state earlier.
+ *
  * Locks are found through an index by name. A *wide* lock, on very many names or on all, is compared
  * with each request instead, so that taking and releasing it does not update the index.
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { pushToMapList } from "../../base/maps.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { countInSteps, finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
@@ -54,12 +59,17 @@ interface Entry extends KeyLock {
    */
   before: number;
   readonly behind: Entry[];
+  /** The part of `before` that are not commands. */
+  transactionsBefore: number;
+  readonly isCommand: boolean;
   isReleased: boolean;
 }
 
+type NewEntry = Pick<Entry, "nameSet" | "isWrite"> & Partial<Pick<Entry, "isCommand">>;
+
 export class KeyLockTable {
   readonly #entries = new Set<Entry>();
-  /** The queue of locks for each name, oldest first. */
+  /** The queue of locks for each name. A write lock waits for all that precede it. */
   readonly #byName = new Map<Key, Entry[]>();
   readonly #wideLocks = new Set<Entry>();
   /** The lock that the running operation holds. */
@@ -97,17 +107,32 @@ export class KeyLockTable {
 
   /** `nameSet` has the request's names, if the caller has collected them. The lock takes it over. */
   take(request: KeyLockRequest, nameSet = request.names && new Set(request.names)): KeyLock {
-    return this.#enqueue(nameSet, request.isWrite, this.#earlier(request));
+    return this.#enqueue({ nameSet, isWrite: request.isWrite }, this.#earlier(request));
+  }
+
+  /** Works like take(), for a command that needs no lock on another shard. */
+  takeForCommand(request: KeyLockRequest): KeyLock {
+    const { names, isWrite } = request;
+    const earlier = this.#earlier(request, (entry) => !mayBeOvertaken(entry));
+    const overtaken = [...earlier].filter(mayBeOvertaken);
+    for (const later of overtaken) earlier.delete(later);
+    const nameSet = names && new Set(names);
+    const entry = this.#enqueue({ nameSet, isWrite, isCommand: true }, earlier);
+    for (const later of overtaken) addWait(later, entry);
+    return entry;
   }
 
   /** Resolves when these locks, by default all, are released. It does not delay later ones. */
   async whenReleased(locks: Iterable<KeyLock> = this.#entries): Promise<void> {
-    const barrier = this.#enqueue(new Set(), false, new Set(locks as Iterable<Entry>));
+    const barrier = this.#enqueue(
+      { nameSet: new Set(), isWrite: false },
+      new Set(locks as Iterable<Entry>),
+    );
     barrier.release();
     await barrier.granted;
   }
 
-  #enqueue(nameSet: Set<Key> | undefined, isWrite: boolean, earlier: ReadonlySet<Entry>): KeyLock {
+  #enqueue({ nameSet, isWrite, isCommand = false }: NewEntry, earlier: ReadonlySet<Entry>): Entry {
     const entry: Entry = {
       names: nameSet && [...nameSet],
       nameSet,
@@ -115,8 +140,10 @@ export class KeyLockTable {
       isWrite,
       granted: undefined,
       grant: undefined,
-      before: earlier.size,
+      before: 0,
       behind: [],
+      transactionsBefore: 0,
+      isCommand,
       isReleased: false,
       release: () => {
         entry.isReleased = true;
@@ -124,7 +151,7 @@ export class KeyLockTable {
       },
     };
     if (earlier.size > 0) entry.granted = new Promise((resolve) => (entry.grant = resolve));
-    for (const each of earlier) each.behind.push(entry);
+    for (const each of earlier) addWait(entry, each);
     this.#entries.add(entry);
     this.#index(entry);
     return entry;
@@ -135,7 +162,10 @@ export class KeyLockTable {
     if (names === undefined || names.length > INDEXED_NAMES_MAX) this.#wideLocks.add(entry);
     else
       while (entry.indexedCount < names.length)
-        pushToMapList(this.#byName, names[entry.indexedCount++] as Key, entry);
+        insert(
+          getOrCreate(this.#byName, names[entry.indexedCount++] as Key, () => []),
+          entry,
+        );
   }
 
   /** Adds names to a granted lock if that needs no waiting. Returns whether it succeeded. */
@@ -164,9 +194,9 @@ export class KeyLockTable {
     }
   }
 
-  /** Waits for a lock, calls `run`, and releases the lock as soon as `run` returns. */
+  /** Waits for a command's lock, calls `run`, and releases the lock as soon as `run` returns. */
   async withLock<T>(request: KeyLockRequest, run: () => T | Promise<T>): Promise<T> {
-    const lock = this.take(request);
+    const lock = this.takeForCommand(request);
     await lock.granted;
     try {
       return this.asHolder(lock, run);
@@ -192,7 +222,8 @@ export class KeyLockTable {
     throw new RowsLockedError((run) => this.withLock(request, run));
   }
 
-  #earlier(request: KeyLockRequest): Set<Entry> {
+  /** Returns the conflicting locks. On each name, it goes back to the last write lock that `isAwaited`. */
+  #earlier(request: KeyLockRequest, isAwaited = (_: Entry): boolean => true): Set<Entry> {
     const { names } = request;
     const all = names === undefined ? this.#entries : names.length > 0 ? this.#wideLocks : [];
     const earlier = new Set(
@@ -205,7 +236,7 @@ export class KeyLockTable {
         const entry = queue[at] as Entry;
         if (conflict(entry, request)) earlier.add(entry);
         // Stop at a write lock, because it already waits for all earlier locks on this name.
-        if (entry.isWrite) break;
+        if (entry.isWrite && isAwaited(entry)) break;
       }
     }
     return earlier;
@@ -223,12 +254,33 @@ export class KeyLockTable {
       }
       for (const next of entry.behind) {
         assert(next.before > 0, "A lock must not be granted before those that it waits for end");
+        if (!entry.isCommand) next.transactionsBefore--;
         if (--next.before > 0) continue;
         next.grant?.();
         if (next.isReleased) removed.push(next);
       }
     }
   }
+}
+
+function mayBeOvertaken(entry: Entry): boolean {
+  return !entry.isCommand && entry.transactionsBefore > 0;
+}
+
+function addWait(later: Entry, earlier: Entry): void {
+  earlier.behind.push(later);
+  later.before++;
+  if (!earlier.isCommand) later.transactionsBefore++;
+}
+
+/** A command goes before the first lock that it may overtake. No such lock precedes a command. */
+function insert(queue: Entry[], entry: Entry): void {
+  let position = queue.length;
+  if (entry.isCommand) {
+    for (let at = position - 1; at >= 0 && queue[at]?.isCommand === false; at--)
+      if (mayBeOvertaken(queue[at] as Entry)) position = at;
+  }
+  queue.splice(position, 0, entry);
 }
 
 function conflict(entry: KeyLockRequest, request: KeyLockRequest): boolean {

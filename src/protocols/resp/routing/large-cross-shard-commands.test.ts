@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { latch } from "../../../../test/support/library-database.ts";
 import { closedReply } from "../../../../test/support/pipe-client.ts";
 import type { PipeClient } from "../../../../test/support/pipe-client.ts";
 import { SimulatedShards } from "../../../../test/support/simulated-shards.ts";
@@ -11,6 +12,7 @@ import { SessionProxy } from "./session-proxy.ts";
 import { Scheduler } from "../../../ports/scheduler.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
+import { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import { withMovedSlots } from "../../../sharding/placement/plan.ts";
 import { TransactionBranch } from "../../../sharding/transactions/branch.ts";
 import type { BranchBeginRequest } from "../../../sharding/transactions/branch-messages.ts";
@@ -327,4 +329,50 @@ test("a shard collects, compares and encodes the names of a large lock before it
   assert.ok(pauses > 0);
   assert.ok(taken.calls.some((call) => call.arguments[1]?.size === COUNT));
   assert.equal(prepared.calls[0]?.arguments[0]?.encodedNames?.count, COUNT);
+});
+
+/** Keeps the next command across shards from working once it has its locks, until the result is called. */
+function delayNextCommand(t: TestContext): () => void {
+  const released = latch();
+  const { complete } = CrossShardKeyRunner.prototype;
+  function completeLater(this: CrossShardKeyRunner, ...args: Parameters<typeof complete>) {
+    return released.opened.then(() => complete.apply(this, args));
+  }
+  t.mock.method(CrossShardKeyRunner.prototype, "complete", completeLater, { times: 1 });
+  return () => released.open();
+}
+
+test("a small write waits for one of the commands across shards that queue for its key", async (t) => {
+  const { all, a, b, client } = await start(t);
+  await all.until(client.call(["ZADD", b, ...numbers.slice(0, 10).flatMap((n) => [n, n])]));
+  const { mock } = t.mock.method(KeyLockTable.prototype, "take");
+  const targets = ["w", "x", "y", "z"].map((name) => `{${a}}${name}`);
+  const release = delayNextCommand(t);
+  const stored = targets.map((key) => all.connect(0).call(`ZUNIONSTORE ${key} 1 ${b}`));
+  await all.time.advance(100);
+  assert.ok(mock.callCount() > targets.length);
+  const added = client.call(`ZADD ${b} 0 new`);
+  await all.time.advance(100);
+  release();
+  await all.until(added);
+  const sizes = await all.until(Promise.all(stored));
+  assert.deepEqual(sizes.toSorted(), ["10", "11", "11", "11"]);
+});
+
+test("commands across shards do not take turns with the slices of a write", async (t) => {
+  const { all, a, b, client } = await start(t);
+  await all.until(client.call(["ZADD", b, ...numbers.flatMap((n) => [n, n])]));
+  const release = delayNextCommand(t);
+  let ended = 0;
+  const stored = ["w", "x", "y", "z"].map(async (name) => {
+    await all.connect(0).call(`ZUNIONSTORE {${a}}${name} 1 ${b}`);
+    ended++;
+  });
+  await all.time.advance(100);
+  const local = client.call(`ZUNIONSTORE {${b}}copy 1 ${b}`).then(() => ended);
+  await all.time.advance(100);
+  release();
+  const endedBefore = await all.until(local);
+  await all.until(Promise.all(stored));
+  assert.ok(endedBefore <= 2, `${endedBefore} commands have ended before the write`);
 });
