@@ -6,7 +6,7 @@
  * and is prepared in slices (prepared-batch.ts).
  */
 import type { Key } from "../../base/key.ts";
-import { CronosError, isCronosError } from "../../base/errors.ts";
+import { isCronosError } from "../../base/errors.ts";
 import { mapInSteps, sortInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
@@ -34,7 +34,8 @@ import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { awaitSearchTurn } from "./search-turns.ts";
+import { searchInTurns } from "./search-turns.ts";
+import type { Search } from "./search-turns.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import {
   precomputeUpdate,
@@ -50,12 +51,8 @@ import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 /** The limits on the number and size of the documents that one batch changes. */
 const BATCH_DOCUMENTS = 500;
 const BATCH_BYTES = 1024 * 1024;
-/**
- * The maximum number of searches for a single-document write whose match is changed concurrently.
- */
-const TRIES_MAX = 1_000;
-/** Later tries accept a match that has moved back in the sort order, as MongoDB always does. */
-const ORDERED_TRIES_MAX = 5;
+/** After this many losses, a write accepts a match that has moved back, as MongoDB always does. */
+const ORDERED_LOSSES_MAX = 5;
 /** A search that has fitted in one slice gets more time after a preparation, which it would waste. */
 const REPEATED_SEARCH_MS = 10 * TIME_SLICE_MS;
 
@@ -260,10 +257,8 @@ class TimeSlicedUpdateOrDelete {
   #missing: Set<Key> | undefined;
   /** The lock that the next documents are waiting for. */
   #locked: DocumentLockedError | undefined;
-  /** Names the queue of the writes that compete for the first match in this bucket. */
-  readonly #queue: Key;
-  #endTurn: (() => void) | undefined;
-  #tries = 1;
+  /** The current search of a single-document write in autocommit. */
+  #search: Search | undefined;
   /** The match of a single-document write, as its search has read it. */
   #first: Buffer | undefined;
 
@@ -276,7 +271,6 @@ class TimeSlicedUpdateOrDelete {
     this.#context = context;
     this.#modification = modification;
     this.#deadline = deps.buckets.locks.deadlineOf(modification.maxTimeMs);
-    this.#queue = `search ${modification.namespace.id} ${modification.bucket}`;
     this.#evaluator = new PausableEvaluator(deps, this.#deadline);
     this.#check = () => {
       deps.shard.longWrites.checkTime();
@@ -330,29 +324,27 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async inParts(): Promise<number> {
-    const { isMulti, bucket } = this.#modification;
-    if (!isMulti && this.#deps.buckets.locks.hasQueue(this.#queue)) await this.#awaitTurn();
-    for (; ; this.#tries++) {
-      await this.#finish(this.#once()).finally(this.#endTurn);
-      if (isMulti || this.#found > 0 || !this.#hadCandidates) return this.#found;
-      if (this.#tries === TRIES_MAX) {
-        const text = `Other clients changed the matching document of '${bucket}' ${TRIES_MAX} times`;
-        throw new CronosError("CONFLICT", `${text}: add an index for the filter and the sort`);
-      }
-      await this.#awaitTurn();
+    const { isMulti, namespace, bucket } = this.#modification;
+    if (isMulti) {
+      await this.#finish(this.#once());
+      return this.#found;
     }
-  }
-
-  async #awaitTurn(): Promise<void> {
     const { clock, buckets } = this.#deps;
     const check = (): void => {
       this.#check();
       if (this.#deadline !== undefined && clock.monotonic() > this.#deadline)
         throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
     };
-    this.#endTurn = await awaitSearchTurn(this.#queue, { locks: buckets.locks, clock, check });
-    // The search must see what the previous turn has written.
-    this.#context.seeNewest();
+    const queue = `search ${namespace.id} ${bucket}`;
+    const advice = "add an index for the filter and the sort";
+    const write = { locks: buckets.locks, clock, check, queue, bucket, advice };
+    return searchInTurns(write, async (search) => {
+      this.#search = search;
+      // The search must see what the previous turn has written.
+      if (search.hasTurn) this.#context.seeNewest();
+      await this.#finish(this.#once());
+      return this.#found > 0 || !this.#hadCandidates ? this.#found : undefined;
+    });
   }
 
   async #finish(steps: Promise<void>): Promise<void> {
@@ -402,8 +394,9 @@ class TimeSlicedUpdateOrDelete {
       this.#locked = undefined;
       const from = at;
       const next = this.#modification.preparer.run(() => this.#writeFrom(keys, from));
-      // Others must not wait while this write waits for a lock or a preparation.
-      this.#endTurn?.();
+      // Others must not wait while this write waits for a lock, a preparation or the disk.
+      const waits = typeof next !== "number" || this.#locked || this.#evaluator.isWaiting;
+      if (waits || this.#found > 0) this.#search?.endTurn();
       at = typeof next === "number" ? next : await next;
       if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
     }
@@ -450,9 +443,9 @@ class TimeSlicedUpdateOrDelete {
   /** Whether another client has changed the match so that it may no longer be the first. */
   #hasMovedBack(document: Buffer, order: SortOrder | undefined): boolean {
     const first = this.#first;
-    if (order === undefined || first === undefined || this.#tries > ORDERED_TRIES_MAX) return false;
-    // A transaction has only one try, and its commit checks what it has read.
-    if (!this.#context.isAutocommit || first.equals(document)) return false;
+    // A transaction has only one search, and its commit checks what it has read.
+    if (this.#search === undefined || this.#search.losses >= ORDERED_LOSSES_MAX) return false;
+    if (order === undefined || first === undefined || first.equals(document)) return false;
     return order.compare(order.keyOf(document), order.keyOf(first)) > 0;
   }
 

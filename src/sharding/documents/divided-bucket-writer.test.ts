@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import {
   BucketShards,
   keyedDocuments,
   retryableWriteFields,
 } from "../../../test/support/sharded-buckets.ts";
+import { sleep } from "../../ports/sleep.ts";
+import { DividedBucketReader } from "./divided-bucket-reader.ts";
 
 test("an upsert may set the shard key", async (t) => {
   const db = await BucketShards.divided(t, 1, "k");
@@ -71,4 +74,34 @@ test("an update that fails on one shard says whether others have applied it", as
     await assert.rejects(increment(), /\$inc.*applied only in part/);
     await assert.rejects(increment({ sum: "text" }), /\$inc(?!.*in part)/);
   }
+});
+
+const takeFirst = { findAndModify: "b", query: {}, sort: { _id: 1 }, remove: true };
+
+/** Starts sorted writes whose searches take `searchMs`, so that all but one lose and then queue. */
+function competeSlowly(t: TestContext, db: BucketShards, searchMs: number) {
+  const { find } = DividedBucketReader.prototype;
+  const slowFind: typeof find = async function (this: DividedBucketReader, target, request) {
+    const cursor = await find.call(this, target, request);
+    if (request.sort !== undefined) await sleep(db.all.time, searchMs);
+    return cursor;
+  };
+  t.mock.method(DividedBucketReader.prototype, "find", slowFind);
+  return Promise.all(Array.from({ length: 8 }, () => db.send(takeFirst)));
+}
+
+test("a sorted write can be interrupted while it waits for its turn", async (t) => {
+  const db = await BucketShards.divided(t, 20);
+  const others = competeSlowly(t, db, 300);
+  await db.all.time.advance(400);
+  const engine = db.all.engine(0);
+  const { context } = engine.openSession();
+  const request = { bucket: "b", filter: new Map(), sort: new Map([["_id", 1]]) };
+  const waiting = Promise.resolve(engine.documents.findAndModify(context, request));
+  const failed = assert.rejects(waiting, /interrupted/);
+  context.interruptions.interrupt();
+  await db.all.time.advance(100);
+  assert.equal(await db.all.isPending(failed), false);
+  await db.all.until(Promise.all([failed, others]));
+  assert.deepEqual(await db.find("b"), keyedDocuments(12, 8));
 });

@@ -16,6 +16,7 @@ import type {
   UpdateRequest,
   UpdateResult,
 } from "../../engine/documents/documents-api.ts";
+import { searchInTurns } from "../../engine/documents/search-turns.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
@@ -30,10 +31,7 @@ import type { BucketShardCall } from "./bucket-shard-call.ts";
 import { needsCoordinatedSnapshots } from "./snapshot-reads.ts";
 import { ShardWriteTally } from "./shard-write-tally.ts";
 
-/**
- * The maximum number of attempts at a single-document write whose match other clients keep
- * changing.
- */
+/** The maximum number of times that shards redirect an upsert to each other. */
 const TRIES_MAX = 1_000;
 
 type ManyName = "update" | "delete";
@@ -43,11 +41,6 @@ type SingleWriteRequest = Omit<UpdateOrDeleteRequest, "isMulti">;
 export class DividedBucketWriter {
   readonly #routes: BucketCallRouter;
   readonly #reads: DividedBucketReader;
-  /**
-   * The last queued write of each bucket, by bucket id. Single-document writes with a sort order
-   * are queued when they compete for the same first match.
-   */
-  readonly #queueTails = new Map<number, Promise<unknown>>();
 
   constructor(routes: BucketCallRouter, reads: DividedBucketReader) {
     this.#routes = routes;
@@ -101,7 +94,21 @@ export class DividedBucketWriter {
     const { bucket, sort, collation, hint, maxTimeMs, now } = request;
     const options = { bucket, sort, collation, hint, maxTimeMs, now, let: request.let, limit: 1 };
     const isSorted = sort !== undefined && sort.size > 0;
-    const attempt = async (tries: number): Promise<DocumentResultOf<Name>> => {
+    const { clock, parts } = routes.host;
+    // A transaction skips the queue, because a queued write may be waiting for its locks. The queue
+    // differs from that of the local shard, whose write runs within this turn.
+    const takesTurns = isSorted && target.context.transaction === undefined;
+    const queue = takesTurns ? `route ${target.bucket.id}` : undefined;
+    const advice = "add the shard key to the filter";
+    const write = {
+      locks: parts.buckets.locks,
+      clock,
+      check: checkInterrupt,
+      queue,
+      bucket,
+      advice,
+    };
+    return searchInTurns(write, async (): Promise<DocumentResultOf<Name> | undefined> => {
       const cursor = this.#reads.find(target, { ...options, ...effectiveFilter(request) });
       const found = await firstDocument(cursor);
       // Check whether an earlier attempt of this retryable write was applied. Do so after the
@@ -120,30 +127,8 @@ export class DividedBucketWriter {
       const only = isSorted && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
       const narrowed = { ...call, request: { ...call.request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
-      if (hasMatched(result)) return result;
-      if (isSorted && tries === 1) return this.#enqueue(target, () => attempt(2));
-      if (tries < TRIES_MAX) return attempt(tries + 1);
-      throw keptChanging(bucket);
-    };
-    const isContended = isSorted && this.#queueTails.has(target.bucket.id);
-    return isContended ? this.#enqueue(target, () => attempt(2)) : attempt(1);
-  }
-
-  /**
-   * Runs the bucket's contended sorted writes one at a time. Concurrently, they would all compete
-   * for the first document, which takes quadratic work.
-   */
-  #enqueue<T>(
-    { bucket: { id }, context }: RoutedBucketContext,
-    write: () => Promise<T>,
-  ): Promise<T> {
-    // A transaction skips the queue, because a queued write may be waiting for its locks.
-    if (context.transaction !== undefined) return write();
-    const queuedWrite = this.#queueTails.get(id)?.then(write, write) ?? write();
-    this.#queueTails.set(id, queuedWrite);
-    return queuedWrite.finally(
-      () => this.#queueTails.get(id) === queuedWrite && this.#queueTails.delete(id),
-    );
+      return hasMatched(result) ? result : undefined;
+    });
   }
 
   /** Returns the shard on which an earlier attempt of a retryable write was done, if any. */
