@@ -42,7 +42,8 @@ export interface UpdateOrDeleteTask {
   readonly bucket: string;
   readonly isMulti: boolean;
   readonly skipsValidator?: boolean | undefined;
-  readonly maxTimeMs?: number | undefined;
+  /** When the time limit ends, for all attempts and waits together. */
+  readonly deadline: number | undefined;
   readonly slowDocumentBytes?: number | undefined;
   readonly isDeletion?: boolean | undefined;
   /** Compiles the modification for the bucket's definition in the current operation. */

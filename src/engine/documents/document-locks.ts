@@ -14,7 +14,6 @@ import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { documentRowPrefix, indexEntryPrefix } from "../../models/documents/rows.ts";
-import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
@@ -23,6 +22,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { BucketCallOrder } from "./bucket-call-order.ts";
 import type { MaybePromise } from "./documents-api.ts";
+import { awaitInTime, timeLimitError } from "./time-limit.ts";
 
 interface Lock {
   readonly holder: InteractiveTransaction;
@@ -143,14 +143,17 @@ export class DocumentLocks {
 
   /**
    * Joins the queue of writes that pause before they change a document, so that they do not
-   * invalidate each other's work. The caller must call `end`, and only after `begun`.
+   * invalidate each other's work. The caller must call `end`, also if it stops waiting.
    */
   enqueue(row: Key): { readonly begun: Promise<void> | undefined; readonly end: () => void } {
     const begun = this.#lastTurns.get(row);
     let wake: (() => void) | undefined;
     const ended = new Promise<void>((resolve) => (wake = resolve));
     this.#lastTurns.set(row, ended);
+    let hasBegun = begun === undefined;
+    void begun?.then(() => (hasBegun = true));
     const end = (): void => {
+      if (!hasBegun) return void begun?.then(end);
       if (this.#lastTurns.get(row) === ended) this.#lastTurns.delete(row);
       wake?.();
     };
@@ -201,14 +204,17 @@ export class DocumentLocks {
 
   /** Resolves when the lock is released. Rejects with MaxTimeMSExpired at the deadline. */
   whenReleased({ by }: DocumentLockedError, deadline?: number): Promise<void> {
-    if (by instanceof RowsLockedError) return by.rerun(async () => {});
+    if (by instanceof RowsLockedError) {
+      const released = by.rerun(async () => {});
+      return awaitInTime(this.#clock, deadline, released);
+    }
     const lock = this.#locks.get(by);
     if (lock === undefined) return Promise.resolve();
     const waiters = (lock.waiters ??= new Set());
     return new Promise((resolve, reject) => {
       const expire = (): void => {
         waiters.delete(wake);
-        reject(mqlError("MaxTimeMSExpired", "operation exceeded time limit"));
+        reject(timeLimitError());
       };
       const timer =
         deadline === undefined

@@ -15,7 +15,6 @@ import {
   readDocumentByIdKey,
 } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { mqlError } from "../../mql/mql-error.ts";
 import { UNYIELDING_WORK_UNITS_MAX } from "../../mql/pauses.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { ChangedDocument, CompiledUpdate } from "../../mql/update/update.ts";
@@ -34,6 +33,7 @@ import { hasManyEntries, prepareKeys } from "./prepared-keys.ts";
 import type { DocumentWrite } from "./prepared-keys.ts";
 import { SlicedEntryWriter } from "./sliced-entry-writer.ts";
 import { runInTimeSlices } from "./slow-values.ts";
+import { awaitInTime, timeLimitError } from "./time-limit.ts";
 
 export const LARGE_DOCUMENT_BYTES = 128 * 1024;
 /** A preparation that needs at most this many `cpuWorkMeter` units does not pause. */
@@ -71,10 +71,11 @@ export class PreparationNeeded extends Error {
 }
 
 export class LargeWritePreparer {
+  /** When the write's time limit ends. It does not start again with an attempt. */
+  readonly deadline: number | undefined;
   readonly #deps: Dependencies;
   readonly #context: SessionCallContext;
   readonly #request: Request;
-  #deadline: number | undefined;
   #prepared: PreparedWrite | undefined;
   #batch: PreparedBatch | undefined;
   #inserted: DocumentWrite | undefined;
@@ -91,6 +92,7 @@ export class LargeWritePreparer {
     this.#deps = deps;
     this.#context = context;
     this.#request = request;
+    this.deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
   }
 
   get mayPause(): boolean {
@@ -228,9 +230,8 @@ export class LargeWritePreparer {
 
   #retry<T>(error: unknown, attempt: () => MaybePromise<T>): Promise<T> {
     if (!(error instanceof PreparationNeeded)) throw error;
-    const { shard, buckets } = this.#deps;
+    const { shard } = this.#deps;
     this.#pauses++;
-    this.#deadline ??= buckets.locks.deadlineOf(this.#request.maxTimeMs);
     if (this.#context.isAutocommit)
       return shard.longWrites.run(() => this.#retryInTurn(error, attempt));
     return this.#retryInTransaction(error, attempt);
@@ -260,8 +261,8 @@ export class LargeWritePreparer {
         shard.longWrites.checkTime();
         checkInterrupt();
       };
-      await turn?.begun;
-      await runInTimeSlices(steps, this.#deps, { check, deadline: this.#deadline });
+      await (turn?.begun && awaitInTime(this.#deps.clock, this.deadline, turn.begun));
+      await runInTimeSlices(steps, this.#deps, { check, deadline: this.deadline });
       entries = this.#takeEntries();
       const drafter = this.#batch?.needsDraft === true ? this.#batch : entries;
       if (drafter !== undefined) {
@@ -308,8 +309,8 @@ export class LargeWritePreparer {
   }
 
   #checkDeadline(): void {
-    if (this.#deps.clock.monotonic() > (this.#deadline ?? Number.POSITIVE_INFINITY))
-      throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+    if (this.#deps.clock.monotonic() > (this.deadline ?? Number.POSITIVE_INFINITY))
+      throw timeLimitError();
   }
 
   #pauseInTransaction(steps: Pausable<void>, row?: Key): Promise<void> {

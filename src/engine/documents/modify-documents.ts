@@ -13,7 +13,7 @@ import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { encodeOrderedKey } from "../../bson/ordered-key.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { withoutPartWork } from "../../mql/filter/part-work.ts";
-import { mongoCodeOf, mqlError } from "../../mql/mql-error.ts";
+import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
 import type { SortOrder } from "../../mql/sort-order.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
@@ -36,6 +36,7 @@ import type { MaybePromise } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { searchInTurns } from "./search-turns.ts";
 import type { Search } from "./search-turns.ts";
+import { timeLeft, timeLimitError } from "./time-limit.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
 import {
   precomputeUpdate,
@@ -87,9 +88,8 @@ export function modifyDocuments(
       return deps.shard.longWrites.run(() => long.modifyListed(listed));
     });
   }
-  const { locks } = deps.buckets;
-  const deadline = locks.deadlineOf(modification.maxTimeMs);
-  return locks.retrying(() => modifyUnlocked(deps, context, modification), deadline);
+  const attempt = () => modifyUnlocked(deps, context, modification);
+  return deps.buckets.locks.retrying(attempt, modification.deadline);
 }
 
 /** Makes one attempt. If it throws `DocumentLockedError`, nothing has been changed. */
@@ -123,11 +123,10 @@ function tryOneOperation(
     if (bucket === undefined) return 0;
     let prepared = modification.prepare(bucket);
     const { clock } = deps;
-    // An atomic call cannot yield, so it runs until it is done or reaches maxTimeMs.
-    const { maxTimeMs = 0 } = modification;
-    const timeoutMs = maxTimeMs > 0 ? maxTimeMs : Number.POSITIVE_INFINITY;
     const searchMs = modification.preparer.batchOf(bucket) ? REPEATED_SEARCH_MS : TIME_SLICE_MS;
-    const deadline = clock.monotonic() + (context.isAtomic ? timeoutMs : searchMs);
+    // An atomic call cannot yield, so it runs until it is done or reaches its time limit.
+    const { deadline: limit = Number.POSITIVE_INFINITY } = modification;
+    const deadline = context.isAtomic ? limit : clock.monotonic() + searchMs;
     const isLate = (): boolean => clock.monotonic() > deadline;
     const isTooMuch = (count: number, bytes: number): boolean => {
       if (!isInTransaction) return count > BATCH_DOCUMENTS || bytes > BATCH_BYTES;
@@ -176,7 +175,7 @@ function tryOneOperation(
   } catch (error) {
     const isTooLarge = !isInTransaction && modification.isMulti && isRecordTooLarge(error);
     if (!(error instanceof TimeSliceExceeded) && !isTooLarge) throw error;
-    if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
+    if (context.isAtomic) throw timeLimitError();
     return undefined;
   }
 }
@@ -270,7 +269,7 @@ class TimeSlicedUpdateOrDelete {
     this.#deps = deps;
     this.#context = context;
     this.#modification = modification;
-    this.#deadline = deps.buckets.locks.deadlineOf(modification.maxTimeMs);
+    this.#deadline = modification.deadline;
     this.#evaluator = new PausableEvaluator(deps, this.#deadline);
     this.#check = () => {
       deps.shard.longWrites.checkTime();
@@ -330,14 +329,10 @@ class TimeSlicedUpdateOrDelete {
       return this.#found;
     }
     const { clock, buckets } = this.#deps;
-    const check = (): void => {
-      this.#check();
-      if (this.#deadline !== undefined && clock.monotonic() > this.#deadline)
-        throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
-    };
     const queue = `search ${namespace.id} ${bucket}`;
     const advice = "add an index for the filter and the sort";
-    const write = { locks: buckets.locks, clock, check, queue, bucket, advice };
+    const limits = { clock, deadline: this.#deadline, check: this.#check };
+    const write = { ...limits, locks: buckets.locks, queue, bucket, advice };
     return searchInTurns(write, async (search) => {
       this.#search = search;
       // The search must see what the previous turn has written.
@@ -412,7 +407,8 @@ class TimeSlicedUpdateOrDelete {
    * then continues in a newer snapshot, unless an index could return updated documents again.
    */
   #reader(): TimeSlicedReader<Buffer> {
-    const { namespace, bucket: name, prepare, maxTimeMs, isDeletion } = this.#modification;
+    const { namespace, bucket: name, prepare, isDeletion } = this.#modification;
+    const maxTimeMs = timeLeft(this.#deps.clock, this.#deadline);
     let isInOrder = false;
     const open = (view: ReadView): PausableIterable<Buffer> => {
       const bucket = this.#deps.buckets.findIn(view, namespace, name);

@@ -11,7 +11,8 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { until } from "../../../test/support/until.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
-import { DocumentLocks } from "./document-locks.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
+import { DocumentLockedError, DocumentLocks } from "./document-locks.ts";
 import { DocumentQueryExecutor } from "./document-query-executor.ts";
 import type { FindAndModifyRequest } from "./documents-api.ts";
 import { awaitSearchTurn } from "./search-turns.ts";
@@ -128,5 +129,60 @@ test("awaitSearchTurn() passes over a long turn and a waiter that has failed", a
   assert.equal(end, undefined);
   await clock.advance(1);
   (await last)();
+  assert.equal(locks.hasQueue("q"), false);
+});
+
+test("awaitSearchTurn() fails at the deadline, and the next write keeps waiting", async (t) => {
+  const { shard, clock } = await openTestShard();
+  t.after(() => shard.close());
+  const locks = new DocumentLocks(clock, shard);
+  const events: string[] = [];
+  const take = (deadline?: number) => awaitSearchTurn("q", { locks, clock, deadline, check() {} });
+  const end = await take();
+  const failed = assert.rejects(take(locks.deadlineOf(130)), hasMongoCode(TIME_LIMIT_EXCEEDED));
+  void failed.then(() => events.push("failed"));
+  const next = take().finally(() => events.push("begun"));
+  await clock.advance(129);
+  assert.equal(events.length, 0);
+  await clock.advance(1);
+  assert.deepEqual(events, ["failed"]);
+  end();
+  (await next)();
+});
+
+test("a search after a wait gets only the rest of the time limit", async (t) => {
+  const { engine, documents, session, compete, find } = await fixture(t);
+  const { clock } = engine.shardParts;
+  const { buckets } = documents.shardParts.parts;
+  const turn = buckets.locks.enqueue(`search ${session.context.namespace.id} b`);
+  const late = Promise.all(compete({ ...claim, maxTimeMs: 10_000 }, 1));
+  // Each reading advances this clock by 1 ms.
+  for (let ms = 0; ms < 9_980; ms++) clock.monotonic();
+  turn.end();
+  await assert.rejects(late, hasMongoCode(TIME_LIMIT_EXCEEDED));
+  assert.deepEqual(await find({ state: "taken" }), []);
+});
+
+test("a write that waits for a reserved document fails at its deadline", async (t) => {
+  const { shard, clock } = await openTestShard();
+  t.after(() => shard.close());
+  const locks = new DocumentLocks(clock, shard);
+  const reserved = new DocumentLockedError(new RowsLockedError(() => new Promise(() => {})));
+  const errors: unknown[] = [];
+  locks.whenReleased(reserved, locks.deadlineOf(50)).catch((error: unknown) => errors.push(error));
+  await clock.advance(50);
+  assert.deepEqual(errors.map(hasMongoCode(TIME_LIMIT_EXCEEDED)), [true]);
+});
+
+test("a write that leaves a queue early does not start the next turn", async (t) => {
+  const { shard, clock } = await openTestShard();
+  t.after(() => shard.close());
+  const locks = new DocumentLocks(clock, shard);
+  const first = locks.enqueue("q");
+  locks.enqueue("q").end();
+  await clock.advance(0);
+  assert.equal(locks.hasQueue("q"), true);
+  first.end();
+  await clock.advance(0);
   assert.equal(locks.hasQueue("q"), false);
 });

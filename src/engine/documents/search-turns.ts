@@ -11,17 +11,19 @@ import type { Key } from "../../base/key.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { DocumentLocks } from "./document-locks.ts";
+import { timeLeft } from "./time-limit.ts";
 
 const SEARCHES_MAX = 1_000;
 /** After this time the next turn begins, so that one very long search does not stop the others. */
 const TURN_MS_MAX = 2_000;
-/** The interval at which a waiting write checks its time limit and killOp. */
+/** The interval at which a waiting write checks killOp. */
 const CHECK_INTERVAL_MS = 100;
 
 interface TurnRequest {
   readonly locks: DocumentLocks;
   readonly clock: Clock;
-  /** Throws if the write must end. */
+  readonly deadline?: number | undefined;
+  /** Throws if the write must end before its deadline. */
   readonly check: () => void;
 }
 
@@ -70,7 +72,7 @@ export async function searchInTurns<T>(
 /** Waits for a turn in `queue`, and returns a function that ends it. */
 export async function awaitSearchTurn(
   queue: Key,
-  { locks, clock, check }: TurnRequest,
+  { locks, clock, deadline, check }: TurnRequest,
 ): Promise<() => void> {
   const turn = locks.enqueue(queue);
   const begun = (turn.begun ?? Promise.resolve()).then(() => {
@@ -82,7 +84,8 @@ export async function awaitSearchTurn(
   });
   try {
     for (;;) {
-      const end = await awaitWithTimeout(clock, CHECK_INTERVAL_MS, begun);
+      const waitMs = Math.min(CHECK_INTERVAL_MS, timeLeft(clock, deadline) ?? CHECK_INTERVAL_MS);
+      const end = await awaitWithTimeout(clock, waitMs, begun);
       check();
       if (end !== undefined) return end;
     }

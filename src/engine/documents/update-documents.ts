@@ -257,7 +257,7 @@ class UpdateOrDeleteExecution {
 
   #attempt(change: Change, isUpsert: boolean): MaybePromise<number> {
     const { buckets } = this.#deps;
-    const { bucket, isMulti, maxTimeMs, once } = this.#request;
+    const { bucket, isMulti, once } = this.#request;
     const context = this.#context;
     const namespace = isUpsert ? buckets.namespaceToWrite(context) : buckets.namespaceOf(context);
     // Compile first, so that an invalid request fails even if there is nothing to change.
@@ -270,7 +270,7 @@ class UpdateOrDeleteExecution {
       namespace,
       bucket,
       isMulti,
-      maxTimeMs,
+      deadline: this.#preparer.deadline,
       keyChange: this.#request.keyChange,
       slowDocumentBytes: this.#request.slowDocumentBytes,
       preparer: this.#preparer,
@@ -326,7 +326,7 @@ class UpdateOrDeleteExecution {
       forget();
       if (!(error instanceof DocumentLockedError)) throw error;
       const { locks } = this.#deps.buckets;
-      const released = locks.whenReleased(error, locks.deadlineOf(this.#request.maxTimeMs));
+      const released = locks.whenReleased(error, this.#preparer.deadline);
       return released.then(() => this.run(change));
     }
   }

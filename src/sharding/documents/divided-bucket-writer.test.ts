@@ -105,3 +105,25 @@ test("a sorted write can be interrupted while it waits for its turn", async (t) 
   await db.all.until(Promise.all([failed, others]));
   assert.deepEqual(await db.find("b"), keyedDocuments(12, 8));
 });
+
+test("a sorted write that waits for its turn fails at its deadline", async (t) => {
+  const db = await BucketShards.divided(t, 20);
+  const others = competeSlowly(t, db, 300);
+  await db.all.time.advance(400);
+  const since = db.all.time.monotonic();
+  const answer = await db.ask({ ...takeFirst, maxTimeMS: 130 });
+  assert.equal(answer["codeName"], "MaxTimeMSExpired");
+  assert.ok(db.all.time.monotonic() - since <= 135);
+  await db.all.until(others);
+  assert.deepEqual(await db.find("b"), keyedDocuments(12, 8));
+});
+
+test("the time limit of a sorted write covers all its searches", async (t) => {
+  const db = await BucketShards.divided(t, 20);
+  const others = competeSlowly(t, db, 300);
+  await db.all.time.advance(50);
+  const answer = await db.ask({ ...takeFirst, maxTimeMS: 500 }, 1);
+  assert.equal(answer["codeName"], "MaxTimeMSExpired");
+  await db.all.until(others);
+  assert.deepEqual(await db.find("b"), keyedDocuments(12, 8));
+});

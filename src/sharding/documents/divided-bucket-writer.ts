@@ -17,6 +17,7 @@ import type {
   UpdateResult,
 } from "../../engine/documents/documents-api.ts";
 import { searchInTurns } from "../../engine/documents/search-turns.ts";
+import { timeLeft } from "../../engine/documents/time-limit.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
@@ -91,25 +92,29 @@ export class DividedBucketWriter {
   ): Promise<DocumentResultOf<Name>> {
     const routes: BucketCallRouter = this.#routes;
     const request: SingleWriteRequest = call.request;
-    const { bucket, sort, collation, hint, maxTimeMs, now } = request;
-    const options = { bucket, sort, collation, hint, maxTimeMs, now, let: request.let, limit: 1 };
+    const { bucket, sort, collation, hint, now } = request;
+    const options = { bucket, sort, collation, hint, now, let: request.let, limit: 1 };
     const isSorted = sort !== undefined && sort.size > 0;
     const { clock, parts } = routes.host;
     // A transaction skips the queue, because a queued write may be waiting for its locks. The queue
     // differs from that of the local shard, whose write runs within this turn.
     const takesTurns = isSorted && target.context.transaction === undefined;
     const queue = takesTurns ? `route ${target.bucket.id}` : undefined;
-    const advice = "add the shard key to the filter";
-    const write = {
-      locks: parts.buckets.locks,
-      clock,
-      check: checkInterrupt,
-      queue,
-      bucket,
-      advice,
+    const { locks } = parts.buckets;
+    const deadline = locks.deadlineOf(request.maxTimeMs);
+    const inTime = (): BucketShardCall<Name> => {
+      if (deadline === undefined) return call;
+      return { ...call, request: { ...call.request, maxTimeMs: timeLeft(clock, deadline) } };
     };
+    const advice = "add the shard key to the filter";
+    const write = { locks, clock, deadline, check: checkInterrupt, queue, bucket, advice };
     return searchInTurns(write, async (): Promise<DocumentResultOf<Name> | undefined> => {
-      const cursor = this.#reads.find(target, { ...options, ...effectiveFilter(request) });
+      const maxTimeMs = timeLeft(clock, deadline);
+      const cursor = this.#reads.find(target, {
+        ...options,
+        ...effectiveFilter(request),
+        maxTimeMs,
+      });
       const found = await firstDocument(cursor);
       // Check whether an earlier attempt of this retryable write was applied. Do so after the
       // search, because that attempt may still be moving the document.
@@ -117,15 +122,15 @@ export class DividedBucketWriter {
       if (done !== undefined) return routes.send(target, done, call);
       checkInterrupt();
       if (found === undefined && this.#upsertNeedsTransaction(target, request)) {
-        return this.#transact(target, (inside) => this.writeOne(inside, call, shards));
+        return this.#transact(target, (inside) => this.writeOne(inside, inTime(), shards));
       }
-      if (found === undefined) return this.#upsert(target, shards, call);
+      if (found === undefined) return this.#upsert(target, shards, inTime());
       const owner = shardOfDocument(placementOf(target.bucket), found);
       // Restrict a sorted write to the document that was found. If another client changes it first,
       // the shard must not pick its own next match, because the next in sort order may be on
       // another shard.
       const only = isSorted && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
-      const narrowed = { ...call, request: { ...call.request, ...only } };
+      const narrowed = { ...call, request: { ...inTime().request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
       return hasMatched(result) ? result : undefined;
     });
