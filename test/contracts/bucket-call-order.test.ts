@@ -162,6 +162,41 @@ for (const mode of ["open()", "connect()"]) {
     assert.deepEqual([(await updated).modified, await waiting], [SIZE, SIZE]);
   });
 
+  test(`calls behind a long write fail at their deadline, with ${mode}`, async (t) => {
+    const { engine, bucket, pauseWrites } = await start(t, mode);
+    const { resume } = pauseWrites();
+    const timers = t.mock.method(engine.clock, "after").mock;
+    const limit = { maxTimeMs: 123 };
+    const updated = bucket.updateMany({}, set(1));
+    const limited = [
+      bucket.findOneAndDelete({}, limit),
+      bucket.updateOne(last, set(2), limit),
+      bucket.count({}, limit),
+      bucket.find({}, limit).toArray(),
+    ].map((call) => assert.rejects(call, /exceeded time limit/));
+    const patient = bucket.updateOne({ ...last, v: 1 }, set(3), { maxTimeMs: 124 });
+    const counted = bucket.count({ v: 1 });
+    await until(() => timers.calls.filter(({ arguments: [ms] }) => ms === 123).length === 4);
+    await engine.clock.advance(123);
+    await Promise.all(limited);
+    resume();
+    await updated;
+    assert.deepEqual([(await patient).modified, await counted], [1, SIZE - 1]);
+  });
+
+  test(`a call gets the rest of its time limit after a long write, with ${mode}`, async (t) => {
+    const { engine, bucket, pauseWrites } = await start(t, mode);
+    const { resume } = pauseWrites();
+    const timers = t.mock.method(engine.clock, "after").mock;
+    const deletes = t.mock.method(engine.documents, "delete").mock;
+    const calls = [bucket.updateMany({}, set(1)), bucket.deleteOne(last, { maxTimeMs: 123 })];
+    await until(() => timers.calls.some(({ arguments: [ms] }) => ms === 123));
+    await engine.clock.advance(100);
+    resume();
+    await Promise.all(calls);
+    assert.equal(deletes.calls[0]?.arguments[1]?.maxTimeMs, 23);
+  });
+
   test(`close() waits for the calls behind a long write, with ${mode}`, async (t) => {
     const { db, bucket } = await start(t, mode);
     const calls = Promise.all([bucket.updateMany({}, set(1)), bucket.deleteMany({ v: 1 })]);

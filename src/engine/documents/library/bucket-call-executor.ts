@@ -40,6 +40,8 @@ export interface BucketCall<Name extends string = string> {
   readonly args: Buffer;
   /** The sequence in which the client made the call (common/call-sequence.ts). */
   readonly sequence?: string | undefined;
+  /** Replaces the option `maxTimeMs` after the call has waited for earlier calls. */
+  readonly timeLeftMs?: number | undefined;
 }
 
 export type BucketCursorCall = BucketCall<"find" | "aggregate">;

@@ -1,9 +1,10 @@
 /** Reads the arguments of a bucket call from a BSON document, and checks their types. */
 import { invalidArgumentError } from "../../../base/invalid-argument.ts";
-import { readDocument } from "../../../bson/read.ts";
+import { readDocument, readField } from "../../../bson/read.ts";
 import { Double, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { formatValueForError } from "../../../mql/format-value-for-error.ts";
+import type { BucketCall } from "./bucket-call-executor.ts";
 
 const nothing: BsonDocument = new Map();
 
@@ -20,8 +21,19 @@ export class BucketCallArguments {
     this.#pathPrefix = fieldPath;
   }
 
-  static read(operation: string, args: Buffer): BucketCallArguments {
-    return new BucketCallArguments(operation, readDocument(args));
+  static read({ operation, args, timeLeftMs }: BucketCall): BucketCallArguments {
+    const fields = readDocument(args);
+    const given = new BucketCallArguments(operation, fields);
+    if (timeLeftMs === undefined) return given;
+    const options = new Map(given.options.#fields).set("maxTimeMs", timeLeftMs);
+    return new BucketCallArguments(operation, new Map(fields).set("options", options));
+  }
+
+  /** Reads the option `maxTimeMs` without decoding the other arguments, which may be large. */
+  static timeLimitOf({ operation, args }: BucketCall): number | undefined {
+    const options = readField(args, "options");
+    if (!isDocument(options)) return undefined;
+    return new BucketCallArguments(operation, options, "options.").amount("maxTimeMs");
   }
 
   /** The fields of the optional `options` argument. */

@@ -23,6 +23,7 @@ import type { BucketCallGuard } from "./bucket-call-guard.ts";
 import { insertInSlices } from "./large-insert.ts";
 import { encodeChange, openCursor, runBucketCall } from "./run-call.ts";
 import type { BucketCallContext } from "./run-call.ts";
+import { waitInTime } from "./wait-in-time.ts";
 
 /** The limits on the size of one batch. */
 const BATCH_DOCUMENTS = 1_000;
@@ -89,12 +90,17 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
 
   #readOne(call: BucketCall<BucketCallName>): Answer {
     const context = this.#contextOf(call);
-    const run = (): Answer => {
+    const run = (own: typeof call): Answer => {
       this.#seeEarlierWrites();
-      return this.#run(context, call, this.#pausesIfLarge());
+      return this.#run(context, own, this.#pausesIfLarge());
     };
     const busy = this.#order.gateFor(context, call.bucket, false);
-    return busy === undefined ? run() : busy.pass(async () => this.#deps.use.refusal() ?? run());
+    if (busy === undefined) return run(call);
+    return waitInTime<BucketCallName, Buffer | undefined>(this.#parts.clock, {
+      call,
+      wait: (start) => busy.pass(start),
+      run: async (own) => this.#deps.use.refusal() ?? run(own),
+    });
   }
 
   #write(call: BucketCall<BucketCallName>): Answer {
@@ -115,14 +121,15 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   #writeLater(context: SessionCallContext, call: BucketCall<BucketCallName>): LaterAnswer {
     const busy = this.#order.gateFor(context, call.bucket, true);
     if (busy === undefined) return undefined;
-    const run = async (): Promise<Buffer | undefined> => {
+    const run = async (own: typeof call): Promise<Buffer | undefined> => {
       const answer =
         this.#deps.use.refusal() ??
         this.#insertInSlices(context, call) ??
-        this.#run(context, call, this.#pausesIfLarge());
+        this.#run(context, own, this.#pausesIfLarge());
       return this.#holdBucket(context, call, answer);
     };
-    return writeInTurn(busy, context, run);
+    const wait = (start: () => Promise<Buffer | undefined>) => writeInTurn(busy, context, start);
+    return waitInTime(this.#parts.clock, { call, wait, run });
   }
 
   #holdBucket(
@@ -202,13 +209,13 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     const delayed = this.#delayedWrites();
     if (delayed !== undefined) await delayed;
     const busy = this.#order.gateFor(context, call.bucket, isWrite);
-    await (use.refusal() ?? busy?.pass(async () => use.refusal()));
+    const inTime = (await (use.refusal() ?? (busy && this.#cursorInTurn(busy, call)))) ?? call;
     if (isWrite) await context.room();
     this.#seeEarlierWrites();
     checkNamespace(this.#deps);
     let cursor: DocumentCursor | undefined;
     try {
-      const open = () => openCursor({ documents: this.#deps.documents, context }, call);
+      const open = () => openCursor({ documents: this.#deps.documents, context }, inTime);
       const opened = await timeStep(`bucket().${call.operation}()`, open);
       cursor = this.#deps.documents.yieldingCursor(context, opened);
       while (!cursor.isExhausted) {
@@ -223,6 +230,15 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     } finally {
       cursor?.close();
     }
+  }
+
+  /** Resolves in the call's turn, to the call with the rest of its time limit. */
+  #cursorInTurn(gate: CallGate, call: BucketCursorCall): Promise<BucketCursorCall> {
+    return waitInTime<BucketCursorCall["operation"], BucketCursorCall>(this.#parts.clock, {
+      call,
+      wait: (start) => gate.pass(start),
+      run: async (own) => this.#deps.use.refusal() ?? own,
+    });
   }
 
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {

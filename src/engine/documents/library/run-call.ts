@@ -45,11 +45,11 @@ export function runBucketCall(
   target: BucketCallContext,
   call: BucketCall<BucketCallName>,
 ): MaybePromise<Buffer | undefined> {
-  const { bucket, operation, args: bytes } = call;
+  const { bucket, operation } = call;
   const { documents, context, pausesIfLarge } = target;
   // An insert stores its documents as they are, so they are not decoded.
   if (operation === "insert" || operation === "insertMany") return insert(target, call);
-  const args = BucketCallArguments.read(operation, bytes);
+  const args = BucketCallArguments.read(call);
   return calls[operation]({ documents, context, pausesIfLarge, bucket, args });
 }
 
@@ -284,7 +284,7 @@ export function openCursor(
 ): MaybePromise<DocumentCursor> {
   const { documents, context } = target;
   const { bucket, operation } = call;
-  const args = BucketCallArguments.read(operation, call.args);
+  const args = BucketCallArguments.read(call);
   if (operation === "find") return documents.find(context, findRequest({ bucket, args }));
   const pipeline = args.array("pipeline") ?? [];
   return documents.aggregate(context, { ...bucketRequest({ bucket, args }), pipeline });
