@@ -68,3 +68,46 @@ bucketScenario("a document that needs no change still counts", async (client) =>
       assert.deepEqual(await idsOf(client, "BUCKET.UPDATE", "b", {}, update, option, 1), []);
   assert.equal(await client.ask("BUCKET.COUNT", "b", { n: 0 }), 1);
 });
+
+const mark = ["BUCKET.UPDATE", "b", {}, { $set: { isMarked: true } }];
+const marked = ["BUCKET.COUNT", "b", { isMarked: true }];
+type Batch = readonly [cursor: number, ids: readonly string[]];
+
+for (const options of [[], ["LIMIT", 7], ["SORT", { n: 1 }], ["TOTAL", 0]]) {
+  const name = `a RESP2 loop passes batches that need no change, with [${options[0] ?? ""}]`;
+  bucketScenario(name, async (client) => {
+    await insertJobs(client, 450);
+    const done = { n: { $nin: [150, 449] } };
+    await client.ask("BUCKET.UPDATE", "b", done, mark[3], "ALL");
+    await client.ask("HELLO", 2);
+    const changed: string[] = [];
+    let [cursor, ids] = (await client.ask(...mark, ...options)) as Batch;
+    while (ids.length > 0) {
+      changed.push(...ids);
+      if (cursor === -1) break;
+      [cursor, ids] = (await client.ask("BUCKET.ADVANCE", "UPDATE", cursor)) as Batch;
+    }
+    assert.deepEqual(changed, ["job-150", "job-449"]);
+    assert.equal(await client.ask(...marked), 450);
+  });
+}
+
+bucketScenario("a repeated update of selected documents changes no others", async (client) => {
+  await insertJobs(client, 10);
+  const firstThree = ["SORT", { n: 1 }, "LIMIT", 3];
+  await client.ask(...mark, ...firstThree);
+  assert.deepEqual(await idsOf(client, ...mark, "LIMIT", 3), []);
+  await client.ask("HELLO", 2);
+  for (const options of [["LIMIT", 1], ["TOTAL", 1], ["TOTAL", 3, "LIMIT", 2], firstThree])
+    assert.deepEqual(((await client.ask(...mark, ...options)) as Batch)[1], []);
+  assert.equal(await client.ask(...marked), 3);
+});
+
+bucketScenario("a sorted RESP2 loop passes later batches that need no change", async (client) => {
+  await insertJobs(client, 6);
+  await client.ask("BUCKET.UPDATE", "b", { n: { $in: [2, 3] } }, mark[3], "ALL");
+  await client.ask("HELLO", 2);
+  const [cursor] = (await client.ask(...mark, "SORT", { n: 1 }, "LIMIT", 2)) as Batch;
+  const next = await client.ask("BUCKET.ADVANCE", "UPDATE", cursor);
+  assert.deepEqual(next, [cursor, ["job-4", "job-5"]]);
+});

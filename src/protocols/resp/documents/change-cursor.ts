@@ -61,6 +61,8 @@ export interface UpdateOrDeleteCursorOptions extends Omit<
   /** Whether all batches run in one command, with a single reply (the ALL option). */
   readonly isAll: boolean;
   readonly change: DocumentBatchMutator;
+  /** Whether the first batch is the client's choice of documents: it has a sort and a LIMIT. */
+  readonly selectsFirst: boolean;
   /** The upsert to run if no document matches. */
   readonly onNone?: DocumentBatchMutator | undefined;
   /** The size of the update in the command. */
@@ -73,6 +75,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
   readonly #options: UpdateOrDeleteCursorOptions;
   readonly #found: ChangeCandidates;
   #mayUpsert = true;
+  #hasReplied = false;
 
   constructor(options: UpdateOrDeleteCursorOptions) {
     this.#options = options;
@@ -129,29 +132,33 @@ export class UpdateOrDeleteCursor implements BucketCursor {
   }
 
   /**
-   * Changes one batch. It passes over batches in which nothing matches any more, because clients
-   * take an empty batch for the end.
+   * Changes one batch. It passes over batches whose reply would be empty, because clients take an
+   * empty batch for the end.
    */
   #change(): MaybePromise<BatchResult> {
     const { context, client } = this.#options;
     let result = this.#changeNext();
     if (context.isAtomic || client.isInForwardedExec === true) {
-      while (!(result instanceof Promise) && this.#isLost(result)) result = this.#changeNext();
+      while (!(result instanceof Promise) && this.#passesOver(result)) result = this.#changeNext();
     }
-    return andThen(result, (first) => (this.#isLost(first) ? this.#changeLater() : first));
+    return andThen(result, (first) => (this.#passesOver(first) ? this.#changeLater() : first));
   }
 
   async #changeLater(): Promise<BatchResult> {
     for (;;) {
       await this.#pause();
       const result = await this.#changeNext();
-      if (!this.#isLost(result)) return result;
+      if (!this.#passesOver(result)) return result;
     }
   }
 
-  #isLost({ matched }: BatchResult): boolean {
-    const hasUpsert = this.#mayUpsert && this.#options.onNone !== undefined;
-    return matched === 0 && (hasUpsert || !this.#found.isExhausted);
+  #passesOver({ matched, changedIds }: BatchResult): boolean {
+    const { onNone, client, limit, selectsFirst } = this.#options;
+    if (matched === 0) return (this.#mayUpsert && onNone !== undefined) || !this.#found.isExhausted;
+    // A RESP3 reply says whether the cursor is exhausted, so it may be empty.
+    if (changedIds.length > 0 || this.#found.isExhausted || client.version !== 2) return false;
+    // Repeating an update of one document, or of the first few in an order, must not change others.
+    return limit > 1 && (this.#hasReplied || !selectsFirst);
   }
 
   #changeNext(): MaybePromise<BatchResult> {
@@ -254,6 +261,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
   #batch(ids: readonly BsonValue[]): CursorBatch {
     const { client, tellsEnd } = this.#options;
     const { isExhausted } = this.#found;
+    this.#hasReplied = true;
     return {
       isExhausted,
       isOver: isExhausted && tellsEnd,

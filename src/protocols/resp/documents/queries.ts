@@ -166,6 +166,7 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
         limit: options.limit || client.attributes.limit,
         tellsEnd: options.total !== undefined || options.isAll === true,
         isAll: options.isAll === true,
+        selectsFirst: request.sort !== undefined && Boolean(options.limit),
         change,
         onNone,
         updateBytes: work.updateBytes,
