@@ -170,11 +170,11 @@ export class DocumentQueryExecutor {
     return this.filter.distance === undefined ? undefined : byDistance;
   }
 
-  plan({ isCount = false } = {}): ChosenQueryPlan | undefined {
-    return this.#bucket && choosePlan(this.#planRequest(this.#bucket, isCount));
+  plan({ isCount = false, limit = this.#request.limit } = {}): ChosenQueryPlan | undefined {
+    return this.#bucket && choosePlan(this.#planRequest(this.#bucket, isCount, limit));
   }
 
-  #planRequest(bucket: Bucket, isCount: boolean): PlanRequest {
+  #planRequest(bucket: Bucket, isCount: boolean, limit = this.#request.limit): PlanRequest {
     return {
       bucket,
       filter: this.filter.node,
@@ -182,7 +182,7 @@ export class DocumentQueryExecutor {
       context: this.#context,
       sort: this.#sortFields,
       isByDistance: this.#isByDistance && !isCount,
-      limit: this.#request.limit,
+      limit,
       hint: this.#hint.index,
       isReversed: this.#hint.isReversed,
       isCount,
@@ -196,12 +196,12 @@ export class DocumentQueryExecutor {
   }
 
   /** Returns the matching documents, with sort, skip and limit applied. */
-  documents(view: ReadView): PausableIterable<Buffer> {
-    const plan = this.plan();
+  documents(view: ReadView, limit = this.#request.limit): PausableIterable<Buffer> {
+    const plan = this.plan({ limit });
     const bucket = this.#bucket;
     if (plan === undefined || bucket === undefined) return [];
     const { order } = this;
-    const { skip = 0, limit } = this.#request;
+    const { skip = 0 } = this.#request;
     const sort =
       order &&
       ((unsorted: PausableIterable<Buffer>): PausableIterable<Buffer> => {

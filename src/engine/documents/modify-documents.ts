@@ -15,7 +15,6 @@ import type { BsonValue } from "../../bson/types.ts";
 import { withoutPartWork } from "../../mql/filter/part-work.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
 import { workBudgetExceeded, withYieldingEnabled } from "../../mql/pauses.ts";
-import type { SortOrder } from "../../mql/sort-order.ts";
 import type { PausableIterable } from "../../mql/steps.ts";
 import { readDocumentByIdKey, documentIdKey } from "../../models/documents/bucket-writer.ts";
 import { ID_KEY_BYTES_MAX, truncateKeyWithHash } from "../../models/documents/rows.ts";
@@ -33,6 +32,7 @@ import { isLargePipelineResult, PreparationNeeded } from "./large-write-preparer
 import { awaitMultiCommitWrite } from "./multi-commit-write.ts";
 import { DocumentLockedError } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
+import { FirstMatchCandidates } from "./first-match-candidates.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { searchInTurns } from "./search-turns.ts";
 import type { Search } from "./search-turns.ts";
@@ -52,8 +52,6 @@ import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 /** The limits on the number and size of the documents that one batch changes. */
 const BATCH_DOCUMENTS = 500;
 const BATCH_BYTES = 1024 * 1024;
-/** After this many losses, a write accepts a match that has moved back, as MongoDB always does. */
-const ORDERED_LOSSES_MAX = 5;
 /** A search that has fitted in one slice gets more time after a preparation, which it would waste. */
 const REPEATED_SEARCH_MS = 10 * TIME_SLICE_MS;
 
@@ -258,8 +256,8 @@ class TimeSlicedUpdateOrDelete {
   #locked: DocumentLockedError | undefined;
   /** The current search of a single-document write in autocommit. */
   #search: Search | undefined;
-  /** The match of a single-document write, as its search has read it. */
-  #first: Buffer | undefined;
+  /** Set together with `#search`. A transaction needs none, because its commit checks its reads. */
+  #candidates: FirstMatchCandidates | undefined;
 
   constructor(
     deps: DocumentWriteDependencies,
@@ -333,8 +331,10 @@ class TimeSlicedUpdateOrDelete {
     const advice = "add an index for the filter and the sort";
     const limits = { clock, deadline: this.#deadline, check: this.#check };
     const write = { ...limits, locks: buckets.locks, queue, bucket, advice };
+    const candidates = (this.#candidates = new FirstMatchCandidates());
     return searchInTurns(write, async (search) => {
       this.#search = search;
+      candidates.beginSearch(search.losses);
       // The search must see what the previous turn has written.
       if (search.hasTurn) this.#context.seeNewest();
       await this.#finish(this.#once());
@@ -362,9 +362,11 @@ class TimeSlicedUpdateOrDelete {
     const reader = this.#reader();
     this.#hadCandidates = false;
     try {
-      while (!reader.isDone) {
+      while (!reader.isDone && !this.#isSearchOver()) {
         const keys: Key[] = [];
-        await reader.read(this.#keyCollector(keys, BATCH_DOCUMENTS));
+        await reader.read(
+          this.#candidates?.nextBatch(keys) ?? this.#keyCollector(keys, BATCH_DOCUMENTS),
+        );
         this.#hadCandidates ||= keys.length > 0;
         await this.#writeAll(keys, pace);
       }
@@ -383,7 +385,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async #writeAll(keys: readonly Key[], pace: WriteThrottle): Promise<void> {
-    for (let at = 0; at < keys.length;) {
+    for (let at = 0; at < keys.length && !this.#isSearchOver();) {
       await pace.next();
       if (this.#locked) await this.#deps.buckets.locks.whenReleased(this.#locked, this.#deadline);
       this.#locked = undefined;
@@ -414,9 +416,10 @@ class TimeSlicedUpdateOrDelete {
       const bucket = this.#deps.buckets.findIn(view, namespace, name);
       if (bucket === undefined) return [];
       const { selection } = prepare(bucket);
-      const read = selection.plan()?.read;
+      const limit = this.#candidates?.limit;
+      const read = selection.plan({ limit })?.read;
       isInOrder = read?.kind === "path" && read.path.rules === undefined;
-      return selection.documents(view);
+      return selection.documents(view, limit);
     };
     const mayMoveOn = (): boolean => isDeletion === true || isInOrder;
     const how = { open, maxTimeMs, mayMoveOn, isOfWrite: true };
@@ -428,21 +431,16 @@ class TimeSlicedUpdateOrDelete {
     return {
       take: (document: Buffer): "more" | "pause" | "end" => {
         keys.push(documentIdKey(document));
-        if (isMulti) return keys.length < max ? "more" : "pause";
-        this.#first = document;
-        return "end";
+        if (!isMulti) return "end";
+        return keys.length < max ? "more" : "pause";
       },
       clear: (): void => void (keys.length = 0),
     };
   }
 
-  /** Whether another client has changed the match so that it may no longer be the first. */
-  #hasMovedBack(document: Buffer, order: SortOrder | undefined): boolean {
-    const first = this.#first;
-    // A transaction has only one search, and its commit checks what it has read.
-    if (this.#search === undefined || this.#search.losses >= ORDERED_LOSSES_MAX) return false;
-    if (order === undefined || first === undefined || first.equals(document)) return false;
-    return order.compare(order.keyOf(document), order.keyOf(first)) > 0;
+  /** Whether a single-document write has no use for its remaining candidates. */
+  #isSearchOver(): boolean {
+    return this.#candidates !== undefined && (this.#found > 0 || this.#candidates.isOutOfOrder);
   }
 
   /** Changes documents for one time slice. Returns the position of the first unprocessed key. */
@@ -470,7 +468,8 @@ class TimeSlicedUpdateOrDelete {
         // documents again.
         continue;
       }
-      if (at >= keys.length || this.#modification.preparer.offersEntries) return at;
+      if (at >= keys.length || this.#isSearchOver()) return at;
+      if (this.#modification.preparer.offersEntries) return at;
       if (this.#evaluator.isWaiting || clock.monotonic() >= deadline) return at;
     }
   }
@@ -490,7 +489,8 @@ class TimeSlicedUpdateOrDelete {
       let prepared = modification.prepare(bucket);
       const judge = (document: Buffer): MatchedDocument | undefined => {
         if (!prepared.recheck.matches(document)) return undefined;
-        if (this.#hasMovedBack(document, prepared.selection.order)) return undefined;
+        if (this.#candidates?.mayBeFirst(document, prepared.selection.order) === false)
+          return undefined;
         return precomputeUpdate(prepared, document);
       };
       const matches: MatchedDocument[] = [];
@@ -530,6 +530,7 @@ class TimeSlicedUpdateOrDelete {
           bytes += document.length;
           matches.push(match);
           positions.push(at);
+          if (!modification.isMulti) break;
         }
         if (!isLarge) continue;
         done = 1;

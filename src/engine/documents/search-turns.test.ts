@@ -10,6 +10,7 @@ import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { until } from "../../../test/support/until.ts";
+import { readField } from "../../bson/read.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { DocumentLockedError, DocumentLocks } from "./document-locks.ts";
@@ -83,6 +84,43 @@ test("a sorted write ends although its only match keeps moving back", async (t) 
   }
   assert.equal((await claiming)[0]?.matched, 1);
 });
+
+const fasterWrites = {
+  deletes: undefined,
+  claims: claim.update,
+  "moves back": documentOf({ $inc: { n: 10_000 } }),
+};
+
+for (const [name, update] of Object.entries(fasterWrites)) {
+  for (const sort of [documentOf({ n: 1 }), undefined]) {
+    if (sort === undefined && name === "moves back") continue;
+    const kind = sort === undefined ? "an unsorted" : "a sorted";
+    test(`${kind} write gets the first match beside a faster writer that ${name} it`, async (t) => {
+      const { engine, documents, session, compete, insert } = await fixture(t);
+      await insert(
+        ...numberedDocuments(3_000, (n) => ({ _id: 2_000 + n, n: 2_000 + n, state: "new" })),
+      );
+      await session.settled();
+      const state = { isOver: false };
+      const claiming = Promise.all(compete({ ...claim, sort }, 1));
+      void claiming.finally(() => (state.isOver = true));
+      let next = 1_900;
+      for (; !state.isOver && next < 5_000; next++) {
+        const filter = documentOf({ _id: next, state: "new" });
+        const { matched } = await documents.findAndModify(session.context, {
+          bucket: "b",
+          filter,
+          update,
+        });
+        if (matched === 0) break;
+        await nextSlice(engine.shardParts.clock);
+      }
+      const [result] = await claiming;
+      assert.equal(readField(result?.document ?? assert.fail("It starved"), "n"), next);
+      assert.ok(next < 5_000);
+    });
+  }
+}
 
 test("competing writes report no match only when none is left", async (t) => {
   const { compete, find } = await fixture(t);

@@ -13,6 +13,8 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { DocumentLocks } from "./document-locks.ts";
 import { timeLeft } from "./time-limit.ts";
 
+/** After this many losses, a sorted write may relax its order, so that it cannot starve. */
+export const ORDERED_LOSSES_MAX = 5;
 const SEARCHES_MAX = 1_000;
 /** After this time the next turn begins, so that one very long search does not stop the others. */
 const TURN_MS_MAX = 2_000;

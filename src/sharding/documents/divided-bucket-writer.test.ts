@@ -127,3 +127,27 @@ test("the time limit of a sorted write covers all its searches", async (t) => {
   await db.all.until(others);
   assert.deepEqual(await db.find("b"), keyedDocuments(12, 8));
 });
+
+for (const [name, update] of Object.entries({
+  takes: { $set: { isTaken: true } },
+  "changes the sort key of": { $inc: { k: -1 } },
+})) {
+  test(`a sorted write ends although a faster writer ${name} each match`, async (t) => {
+    const db = await BucketShards.divided(t, 60);
+    const take = { findAndModify: "b", query: { isTaken: null }, sort: { k: 1, _id: 1 } };
+    const { find } = DividedBucketReader.prototype;
+    let searches = 0;
+    const overtaken: typeof find = async function (this: DividedBucketReader, target, request) {
+      const cursor = await find.call(this, target, request);
+      if (request.sort?.has("slow") !== true) return cursor;
+      if (++searches > 20) return cursor;
+      await Promise.all([db.send({ ...take, update }, 1), sleep(db.all.time, 100)]);
+      return cursor;
+    };
+    t.mock.method(DividedBucketReader.prototype, "find", overtaken);
+    const sort = { ...take.sort, slow: 1 };
+    await db.run({ ...take, sort, update: { $set: { isMine: true } } });
+    assert.equal(searches, 6);
+    assert.equal((await db.find("b", { filter: { isMine: true, isTaken: null } })).length, 1);
+  });
+}

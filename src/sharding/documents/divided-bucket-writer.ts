@@ -16,7 +16,7 @@ import type {
   UpdateRequest,
   UpdateResult,
 } from "../../engine/documents/documents-api.ts";
-import { searchInTurns } from "../../engine/documents/search-turns.ts";
+import { ORDERED_LOSSES_MAX, searchInTurns } from "../../engine/documents/search-turns.ts";
 import { timeLeft } from "../../engine/documents/time-limit.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
@@ -34,6 +34,11 @@ import { ShardWriteTally } from "./shard-write-tally.ts";
 
 /** The maximum number of times that shards redirect an upsert to each other. */
 const TRIES_MAX = 1_000;
+/**
+ * How long a sorted write that keeps losing insists on the order across shards. A few losses alone
+ * are no sign of starvation, because the writes of other processes have their own queues.
+ */
+const ORDERED_MS_MAX = 500;
 
 type ManyName = "update" | "delete";
 type SingleName = ManyName | "findAndModify";
@@ -108,7 +113,9 @@ export class DividedBucketWriter {
     };
     const advice = "add the shard key to the filter";
     const write = { locks, clock, deadline, check: checkInterrupt, queue, bucket, advice };
-    return searchInTurns(write, async (): Promise<DocumentResultOf<Name> | undefined> => {
+    let orderedUntil = Number.POSITIVE_INFINITY;
+    return searchInTurns(write, async ({ losses }): Promise<DocumentResultOf<Name> | undefined> => {
+      if (losses === 1) orderedUntil = clock.monotonic() + ORDERED_MS_MAX;
       const maxTimeMs = timeLeft(clock, deadline);
       const cursor = this.#reads.find(target, {
         ...options,
@@ -128,8 +135,10 @@ export class DividedBucketWriter {
       const owner = shardOfDocument(placementOf(target.bucket), found);
       // Restrict a sorted write to the document that was found. If another client changes it first,
       // the shard must not pick its own next match, because the next in sort order may be on
-      // another shard.
-      const only = isSorted && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
+      // another shard. Only a write that faster writers starve lets it do so.
+      const isStarved = losses >= ORDERED_LOSSES_MAX && clock.monotonic() >= orderedUntil;
+      const only = isSorted &&
+        !isStarved && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
       const narrowed = { ...call, request: { ...inTime().request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
       return hasMatched(result) ? result : undefined;
