@@ -7,6 +7,7 @@ import {
   numberedDocuments,
 } from "../../../test/support/documents-database.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 
 test("a cursor shows one state, whatever its session does meanwhile", async () => {
   const { engine, session, insert, remove, cursor: cursorOf } = await documentsDatabase();
@@ -79,5 +80,21 @@ test("a read ends when its client disconnects, but a write continues", async () 
   const writing = update({}, { $set: { a: 1 } });
   session.reset();
   assert.equal((await writing).modified, 2_000);
+  await engine.close();
+});
+
+test("a query fails at its deadline while it waits for a slice", async (t) => {
+  const clock = new TickingClock();
+  const { engine, session, insert, cursor } = await documentsDatabase(clock);
+  await insert(...numberedDocuments(2_000));
+  await session.settled();
+  const { mock } = t.mock.method(schedulerOf(clock), "nextSlice", () => new Promise(() => {}));
+  const errors: unknown[] = [];
+  drainCursor(cursor({ maxTimeMs: 1_000, sort: new Map([["n", 1]]) })).catch((error: unknown) =>
+    errors.push(error),
+  );
+  await clock.advance(1_000);
+  assert.deepEqual(errors.map(hasMongoCode(50)), [true]);
+  mock.restore();
   await engine.close();
 });

@@ -19,6 +19,7 @@ import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { noView, SwitchableView } from "./switchable-view.ts";
+import { awaitInTime } from "./time-limit.ts";
 import { nextSlice, TIME_SLICE_MS } from "../../ports/scheduler.ts";
 import { timeStep } from "../../ports/step-timer.ts";
 
@@ -171,7 +172,9 @@ export class TimeSlicedReader<T> {
     const { inputs, clock } = this.#deps;
     if (inputs?.awaited !== undefined)
       return awaitWithTimeout(clock, AWAITED_MS_MAX, inputs.awaited);
-    return nextSlice(clock);
+    // Beside many other queries, the next slice can be far away.
+    const deadline = Number.isFinite(this.#deadline) ? this.#deadline : undefined;
+    return awaitInTime(clock, deadline, nextSlice(clock));
   }
 
   async #beginAgain(taker: ItemConsumer<T>): Promise<void> {

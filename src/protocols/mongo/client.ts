@@ -83,6 +83,8 @@ export class MongoClient implements Client {
   remoteTransaction: TransactionAddress | undefined;
   /** Whether the last command waited for new documents. */
   hasWaited = false;
+  /** When the running command arrived, on the monotonic clock. A relayed command has no such time. */
+  requestedAt: number | undefined;
   /** Whether a read runs again after its reply was dropped. The limits count it only once. */
   isRepeating = false;
   /** The topology version in the reply to an awaited hello, until that reply is sent. */

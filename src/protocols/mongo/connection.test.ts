@@ -5,6 +5,8 @@ import { bson, mongoFixture, opMsg } from "../../../test/support/mongo-fixture.t
 import { until } from "../../../test/support/until.ts";
 import { readDocument } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { crc32c } from "./wire/crc32c.ts";
 
 /** The header of a message, its flags and the kind of its section. */
@@ -110,4 +112,30 @@ test("listenMongo() closes connections over the limit, and sends pending replies
   const closed = fixture.close();
   assert.equal((await answer)?.["n"], 1);
   await closed;
+});
+
+test("the wait for the thread counts toward the maxTimeMS of a write", async (t) => {
+  const clock = new SimulatedClock();
+  const fixture = await mongoFixture({ clock });
+  t.after(() => fixture.close());
+  const socket = fixture.connect();
+  const scheduler = schedulerOf(clock);
+  const admissions = t.mock.method(scheduler, "admit").mock;
+  const all = bson({});
+  const commands = [
+    ["findAndModify", { findAndModify: "c", remove: true }],
+    ["update", { update: "c", updates: [bson({ q: all, u: all })] }],
+    ["delete", { delete: "c", deletes: [bson({ q: all, limit: 1 })] }],
+  ] as const;
+  for (const [at, [name, command]] of commands.entries()) {
+    const writes = t.mock.method(fixture.engine.documents, name).mock;
+    scheduler.holdRequests(true);
+    const answer = socket.ask({ ...command, maxTimeMS: 60_000 });
+    await until(() => admissions.callCount() > at);
+    await clock.advance(150);
+    scheduler.holdRequests(false);
+    assert.equal(Number((await answer)?.["code"] ?? 0), 0);
+    assert.equal(writes.calls[0]?.arguments[1]?.maxTimeMs, 59_850, name);
+  }
+  socket.close();
 });

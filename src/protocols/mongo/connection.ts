@@ -306,6 +306,7 @@ export class MongoConnection implements ClientConnection {
     requestedAt: number,
   ): Promise<void> | undefined {
     this.client.hasWaited = false;
+    this.client.requestedAt = requestedAt;
     const reply = (isTracing() ? dispatchCommandInSpan : dispatchMongoCommand)(
       this.client,
       message,

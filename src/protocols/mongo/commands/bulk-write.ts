@@ -22,7 +22,7 @@ import type { CommandReply } from "../request/reply.ts";
 import { FieldReader } from "../request/fields.ts";
 import { splitNamespace } from "../request/names.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
-import { readMaxTimeMs } from "../request/query-options.ts";
+import { timeLeftOfCommand } from "../request/query-options.ts";
 import { RawFieldReader } from "../request/raw-fields.ts";
 import { runStatementsAsBatch } from "../request/batches.ts";
 import { checkStatementCount, parseStatements } from "../request/statements.ts";
@@ -116,6 +116,7 @@ interface StatementContext {
   readonly context: SessionCallContext;
   readonly args: CommandCall["args"];
   readonly once: RetryableWriteAttempt | undefined;
+  readonly maxTimeMs: number | undefined;
 }
 
 function runStatement(outer: StatementContext, statement: Statement): MaybePromise<Outcome> {
@@ -130,14 +131,14 @@ function runInsert(
   statementContext: StatementContext,
   statement: Statement,
 ): MaybePromise<Outcome> {
-  const { documents, context, args, once } = statementContext;
+  const { documents, context, args, once, maxTimeMs } = statementContext;
   const { collection: bucket, fields } = statement;
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
   const result = documents.insert(context, {
     ...request,
     pausesIfLarge: true,
-    maxTimeMs: readMaxTimeMs(args),
+    maxTimeMs,
   });
   return andThen(result, ({ failed, repeated }) => {
     const [failure] = failed;
@@ -150,7 +151,7 @@ function runUpdate(
   statementContext: StatementContext,
   statement: Statement,
 ): MaybePromise<Outcome> {
-  const { documents, context, args, once } = statementContext;
+  const { documents, context, args, once, maxTimeMs } = statementContext;
   const { collection: bucket, fields } = statement;
   const update = readUpdateSpec(fields, "updateMods");
   const isMulti = fields.flag("multi") === true;
@@ -168,7 +169,7 @@ function runUpdate(
     sort: fields.document("sort"),
     let: addConstantsToLetVariables(args.document("let"), fields.document("constants")),
     bypassValidation: args.flag("bypassDocumentValidation"),
-    maxTimeMs: readMaxTimeMs(args),
+    maxTimeMs,
     once,
   });
   return andThen(result, ({ matched, modified, upsertedId, isRepeated }) => {
@@ -186,7 +187,7 @@ function runDelete(
   statementContext: StatementContext,
   statement: Statement,
 ): MaybePromise<Outcome> {
-  const { documents, context, args, once } = statementContext;
+  const { documents, context, args, once, maxTimeMs } = statementContext;
   const { collection: bucket, fields } = statement;
   const result = documents.delete(context, {
     bucket,
@@ -196,7 +197,7 @@ function runDelete(
     collation: fields.document("collation"),
     hint: fields.hint(),
     let: args.document("let"),
-    maxTimeMs: readMaxTimeMs(args),
+    maxTimeMs,
     once,
   });
   return andThen(result, ({ deletedIds: { length }, isRepeated }) => {
@@ -230,7 +231,8 @@ function runAll(call: CommandCall, statements: readonly Statement[]): MaybePromi
       const statement = statements[idx] as Statement;
       const isMulti = statement.fields.flag("multi") === true;
       const once = retryableStatementId(call, idx, isMulti ? "multi=true" : undefined);
-      return andThen(runStatement({ documents, context, args, once }, statement), (outcome) => {
+      const own = { documents, context, args, once, maxTimeMs: timeLeftOfCommand(call) };
+      return andThen(runStatement(own, statement), (outcome) => {
         for (const [name, count] of Object.entries(outcome.counted)) {
           counts[name as keyof Counts] += count;
         }

@@ -17,7 +17,7 @@ import type { CommandArguments } from "../request/arguments.ts";
 import { isInternalError } from "../request/failure.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
-import { readQueryOptions } from "../request/query-options.ts";
+import { readQueryOptions, timeLeftOfCommand } from "../request/query-options.ts";
 import { readUpdateSpec } from "./writes.ts";
 
 function requestOf(args: CommandArguments): FindAndModifyRequest {
@@ -110,6 +110,7 @@ export const findAndModifyCommands: CommandDefinitions = {
       const { args, context, client } = call;
       const request = {
         ...requestOf(args),
+        maxTimeMs: timeLeftOfCommand(call),
         once: retryableStatementId(call, 0),
         pausesIfLarge: true,
       };

@@ -18,7 +18,7 @@ import { limitErrInfoSize, limitRepeatedMessages } from "../request/failure.ts";
 import type { FieldReader } from "../request/fields.ts";
 import { requireCollectionName } from "../request/names.ts";
 import { retryableStatementId } from "../request/retryable-statement.ts";
-import { readMaxTimeMs } from "../request/query-options.ts";
+import { readMaxTimeMs, timeLeftOfCommand } from "../request/query-options.ts";
 import { RawFieldReader } from "../request/raw-fields.ts";
 import { runWritesAsBatch, runStatementsAsBatch } from "../request/batches.ts";
 import {
@@ -54,7 +54,7 @@ const insert: CommandDefinition = {
       reportsStop: true,
       isOrdered: args.flag("ordered"),
       bypassValidation: args.flag("bypassDocumentValidation"),
-      maxTimeMs: readMaxTimeMs(args),
+      maxTimeMs: timeLeftOfCommand(call),
       once: retryableStatementId(call, 0),
     };
     const result = runWritesAsBatch(call, 1, () =>
@@ -170,8 +170,9 @@ function runUpdates(
     run: (index) => {
       const request = requests[index] as UpdateRequest;
       const once = retryableStatementId(call, index, request.isMulti ? "multi=true" : undefined);
+      const maxTimeMs = timeLeftOfCommand(call);
       return andThen(
-        documents.update(context, { ...request, once, pausesIfLarge: true }),
+        documents.update(context, { ...request, once, maxTimeMs, pausesIfLarge: true }),
         (result) => {
           const { matched, modified, upsertedId, isRepeated } = result;
           if (isRepeated === true) repeated.push(index);
@@ -247,8 +248,9 @@ function runDeletes(
     run: (index) => {
       const request = requests[index] as DeleteRequest;
       const once = retryableStatementId(call, index, request.isMulti ? "limit=0" : undefined);
+      const maxTimeMs = timeLeftOfCommand(call);
       return andThen(
-        documents.delete(context, { ...request, once, pausesIfLarge: true }),
+        documents.delete(context, { ...request, once, maxTimeMs, pausesIfLarge: true }),
         (result) => {
           n += result.deletedIds.length;
           if (result.isRepeated === true) repeated.push(index);
