@@ -17,6 +17,11 @@ const CANDIDATES_MAX = GROWTH_FACTOR ** 4;
 const BATCH_DOCUMENTS = 500;
 const BATCH_BYTES = 1024 * 1024;
 
+/** Returns the number of candidates to find for each wanted document, after `count` were too few. */
+export function moreCandidates(count: number): number {
+  return Math.min(count * GROWTH_FACTOR, CANDIDATES_MAX);
+}
+
 export class FirstMatchCandidates {
   /** The number of documents that the current search returns at most. */
   limit = 1;
@@ -30,8 +35,7 @@ export class FirstMatchCandidates {
 
   beginSearch(losses: number): void {
     // One loss is normal among equally slow writers, which then take turns.
-    if (losses > 1 && !this.isOutOfOrder)
-      this.limit = Math.min(this.limit * GROWTH_FACTOR, CANDIDATES_MAX);
+    if (losses > 1 && !this.isOutOfOrder) this.limit = moreCandidates(this.limit);
     this.#losses = losses;
     this.isOutOfOrder = false;
     this.#firstMoved = undefined;

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
-import { bucketScenario } from "../../../../test/support/bucket-client.ts";
-import type { BucketClient } from "../../../../test/support/bucket-client.ts";
+import { test } from "node:test";
+import { BucketClient, bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { respDatabase } from "../../../../test/support/resp-database.ts";
+import { DocumentService } from "../../../engine/documents/document-service.ts";
+import { InMemoryCursor } from "../../../engine/documents/equality-lookup.ts";
 
 const isNew = { state: "new" };
 const claim = ["BUCKET.UPDATE", "b", isNew, { $set: { state: "taken" } }];
@@ -110,4 +113,25 @@ bucketScenario("a sorted RESP2 loop passes later batches that need no change", a
   const [cursor] = (await client.ask(...mark, "SORT", { n: 1 }, "LIMIT", 2)) as Batch;
   const next = await client.ask("BUCKET.ADVANCE", "UPDATE", cursor);
   assert.deepEqual(next, [cursor, ["job-4", "job-5"]]);
+});
+
+test("a sorted claim gets its documents although others take the first of each search", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const client = await BucketClient.open(await database.connect());
+  await insertJobs(client, 40);
+  const { find } = DocumentService.prototype;
+  let searches = 0;
+  const overtaken: typeof find = async function (this: DocumentService, context, request) {
+    const found = await find.call(this, context, request);
+    if (request.sort === undefined) return found;
+    const documents = await found.next(100, Number.POSITIVE_INFINITY);
+    found.close();
+    await database.engine.bucket("b").deleteMany({ n: { $lt: 2 * ++searches } });
+    return new InMemoryCursor(documents);
+  };
+  t.mock.method(DocumentService.prototype, "find", overtaken);
+  const reply = await client.ask(...claim, "SORT", { n: 1 }, "TOTAL", 2);
+  assert.deepEqual(reply, { cursor_id: -1, object_ids: ["job-6", "job-7"], exhausted: true });
+  assert.equal(await client.ask("BUCKET.COUNT", "b", { state: "taken" }), 2);
 });

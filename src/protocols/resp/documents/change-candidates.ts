@@ -1,6 +1,7 @@
 /**
  * Supplies the documents that BUCKET.UPDATE and BUCKET.DELETE try to change. The search stops after
- * TOTAL documents, so it is repeated for those that another client has taken meanwhile.
+ * TOTAL documents, so it is repeated for those that another client has taken meanwhile. If that
+ * keeps happening, it finds spare candidates, as in engine/documents/first-match-candidates.ts.
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -10,6 +11,7 @@ import type {
   FindRequest,
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
+import { moreCandidates } from "../../../engine/documents/first-match-candidates.ts";
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { LookaheadCursor } from "./lookahead-cursor.ts";
 import type { BucketHandle } from "./open-bucket.ts";
@@ -25,6 +27,9 @@ export class ChangeCandidates {
   readonly #tried: BsonValue[] = [];
   /** The number of documents of the current search that no longer matched. */
   #lost = 0;
+  /** The number of documents that TOTAL still allows. */
+  #wanted: number;
+  #candidatesEach = 1;
   #searches = 1;
   #isClosed = false;
 
@@ -32,6 +37,7 @@ export class ChangeCandidates {
     this.#bucket = bucket;
     this.#request = request;
     this.#found = new LookaheadCursor(found);
+    this.#wanted = request.limit ?? Number.POSITIVE_INFINITY;
   }
 
   get isExhausted(): boolean {
@@ -39,12 +45,13 @@ export class ChangeCandidates {
   }
 
   next(count: number): MaybePromise<readonly Buffer[]> {
-    if (this.isExhausted || !this.#found.isExhausted) return this.#found.next(count);
+    const next = () => this.#found.next(Math.min(count, this.#wanted));
+    if (this.isExhausted || !this.#found.isExhausted) return next();
     return andThen(this.#searchAgain(), (found) => {
       this.#found = new LookaheadCursor(found);
       this.#lost = 0;
       if (this.#isClosed) this.#found.close();
-      return this.#found.next(count);
+      return next();
     });
   }
 
@@ -56,6 +63,8 @@ export class ChangeCandidates {
     if (matched === 0) return;
     this.#searches = 0;
     for (const document of documents) this.#tried.push(documentIdOf(document));
+    this.#wanted -= Math.min(matched, documents.length);
+    if (this.#wanted === 0) this.close();
   }
 
   #searchAgain(): MaybePromise<DocumentCursor> {
@@ -69,7 +78,10 @@ export class ChangeCandidates {
     if (context.isAutocommit) context.seeNewest();
     const untried: BsonDocument = new Map([["_id", new Map([["$nin", [...this.#tried]]])]]);
     const rest = this.#tried.length === 0 ? filter : new Map([["$and", [filter, untried]]]);
-    return documents.find(context, { ...this.#request, filter: rest, limit: this.#lost });
+    if (this.#searches > 2) this.#candidatesEach = moreCandidates(this.#candidatesEach);
+    this.#wanted = Math.min(this.#wanted, this.#lost);
+    const limit = Math.min(this.#wanted * this.#candidatesEach, Number.MAX_SAFE_INTEGER);
+    return documents.find(context, { ...this.#request, filter: rest, limit });
   }
 
   close(): void {

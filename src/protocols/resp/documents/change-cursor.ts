@@ -22,10 +22,12 @@ import { andThen, expectSync, mapInOrder } from "../../../engine/documents/maybe
 import type { DocumentsCursorOptions } from "./find.ts";
 import { isReplyError, ReplyError } from "../reply-error.ts";
 import { toSerializableError } from "../transaction-failure.ts";
-import { nextSlice } from "../../../ports/scheduler.ts";
+import { nextSlice, TIME_SLICE_MS } from "../../../ports/scheduler.ts";
 
 /** A transaction costs twice as much as one operation, so it is used only where that would take long. */
 const SLICED_UPDATES_MIN = 5_000;
+/** This ends a slice under a clock that stands still. */
+const SLICE_BATCHES_MAX = 100;
 const binaryCollation = new Map([["locale", "simple"]]);
 
 export type PauseOptions = Pick<BaseBucketRequest, "pausesIfLarge" | "slowDocumentBytes">;
@@ -145,8 +147,13 @@ export class UpdateOrDeleteCursor implements BucketCursor {
   }
 
   async #changeLater(): Promise<BatchResult> {
-    for (;;) {
-      await this.#pause();
+    const { clock } = this.#options.client.server;
+    // With a pause after each candidate, other clients could take them as fast as they are tried.
+    for (let sliceEnd = 0, tries = 0; ; tries++) {
+      if (tries % SLICE_BATCHES_MAX === 0 || clock.monotonic() >= sliceEnd) {
+        await this.#pause();
+        sliceEnd = clock.monotonic() + TIME_SLICE_MS;
+      }
       const result = await this.#changeNext();
       if (!this.#passesOver(result)) return result;
     }
