@@ -29,6 +29,12 @@ interface Lock {
   waiters: Set<() => void> | undefined;
 }
 
+interface Turn {
+  /** Resolves to the last `workMs` that an earlier turn has reported, or 0. */
+  readonly begun: Promise<number> | undefined;
+  readonly end: (workMs?: number) => void;
+}
+
 /** Thrown to roll back a write that must wait for a lock. */
 export class DocumentLockedError extends Error {
   /**
@@ -50,7 +56,7 @@ export class DocumentLocks {
   readonly #locks = new Map<Key, Lock>();
   readonly #locking = new WeakMap<Transaction, InteractiveTransaction>();
   /** The end of the last turn in each queue of enqueue(). */
-  readonly #lastTurns = new Map<Key, Promise<void>>();
+  readonly #lastTurns = new Map<Key, Promise<number>>();
   /** Whether the running operation can wait for a lock. */
   #canWait = false;
 
@@ -145,17 +151,17 @@ export class DocumentLocks {
    * Joins the queue of writes that pause before they change a document, so that they do not
    * invalidate each other's work. The caller must call `end`, also if it stops waiting.
    */
-  enqueue(row: Key): { readonly begun: Promise<void> | undefined; readonly end: () => void } {
+  enqueue(row: Key): Turn {
     const begun = this.#lastTurns.get(row);
-    let wake: (() => void) | undefined;
-    const ended = new Promise<void>((resolve) => (wake = resolve));
+    let wake: ((workMs: number) => void) | undefined;
+    const ended = new Promise<number>((resolve) => (wake = resolve));
     this.#lastTurns.set(row, ended);
-    let hasBegun = begun === undefined;
-    void begun?.then(() => (hasBegun = true));
-    const end = (): void => {
-      if (!hasBegun) return void begun?.then(end);
+    let earlierMs = begun === undefined ? 0 : undefined;
+    void begun?.then((ms) => (earlierMs = ms));
+    const end = (workMs?: number): void => {
+      if (earlierMs === undefined) return void begun?.then(() => end(workMs));
       if (this.#lastTurns.get(row) === ended) this.#lastTurns.delete(row);
-      wake?.();
+      wake?.(workMs ?? earlierMs);
     };
     return { begun, end };
   }

@@ -224,3 +224,22 @@ test("a write that leaves a queue early does not start the next turn", async (t)
   await clock.advance(0);
   assert.equal(locks.hasQueue("q"), false);
 });
+
+test("awaitSearchTurn() lets others go first if too little time is left for a search", async (t) => {
+  const { shard, clock } = await openTestShard();
+  t.after(() => shard.close());
+  const locks = new DocumentLocks(clock, shard);
+  const begun: number[] = [];
+  const take = async (maxTimeMs: number) => {
+    const deadline = locks.deadlineOf(maxTimeMs);
+    const end = await awaitSearchTurn("q", { locks, clock, deadline, check() {} });
+    begun.push(maxTimeMs);
+    return end;
+  };
+  const endFirst = await take(0);
+  const others = [60, 70, 500].map(async (ms) => (await take(ms))());
+  await clock.advance(50);
+  endFirst();
+  await Promise.all(others);
+  assert.deepEqual(begun, [0, 500, 60, 70]);
+});

@@ -4,7 +4,7 @@
  * only one of them could change it.
  *
  * A write that meets no competition never waits. One that has a turn keeps it for further searches,
- * so the writes end in the order in which they joined the queue.
+ * so later writes cannot take its match.
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -18,6 +18,8 @@ export const ORDERED_LOSSES_MAX = 5;
 const SEARCHES_MAX = 1_000;
 /** After this time the next turn begins, so that one very long search does not stop the others. */
 const TURN_MS_MAX = 2_000;
+/** A write passes its turn on once if it has less time left than this multiple of the last turn. */
+const SEARCH_MARGIN = 2;
 /** The interval at which a waiting write checks killOp. */
 const CHECK_INTERVAL_MS = 100;
 
@@ -72,27 +74,39 @@ export async function searchInTurns<T>(
 }
 
 /** Waits for a turn in `queue`, and returns a function that ends it. */
-export async function awaitSearchTurn(
-  queue: Key,
-  { locks, clock, deadline, check }: TurnRequest,
-): Promise<() => void> {
-  const turn = locks.enqueue(queue);
-  const begun = (turn.begun ?? Promise.resolve()).then(() => {
-    const timer = clock.after(TURN_MS_MAX, turn.end);
-    return (): void => {
-      timer.cancel();
+export async function awaitSearchTurn(queue: Key, request: TurnRequest): Promise<() => void> {
+  const { locks, clock, deadline } = request;
+  for (let hasPassed = false; ; hasPassed = true) {
+    const turn = locks.enqueue(queue);
+    let earlierMs: number;
+    try {
+      earlierMs = await awaitChecking(turn.begun ?? Promise.resolve(0), request);
+    } catch (error) {
       turn.end();
-    };
-  });
-  try {
-    for (;;) {
-      const waitMs = Math.min(CHECK_INTERVAL_MS, timeLeft(clock, deadline) ?? CHECK_INTERVAL_MS);
-      const end = await awaitWithTimeout(clock, waitMs, begun);
-      check();
-      if (end !== undefined) return end;
+      throw error;
     }
-  } catch (error) {
-    void begun.then((end) => end());
-    throw error;
+    const begunAt = clock.monotonic();
+    // In a long queue, every write would otherwise begin just before its deadline, and none finish.
+    if (!hasPassed && deadline !== undefined && deadline - begunAt < SEARCH_MARGIN * earlierMs) {
+      turn.end();
+      continue;
+    }
+    const timer = clock.after(TURN_MS_MAX, () => turn.end());
+    return () => {
+      timer.cancel();
+      turn.end(clock.monotonic() - begunAt);
+    };
+  }
+}
+
+async function awaitChecking(
+  begun: Promise<number>,
+  { clock, deadline, check }: TurnRequest,
+): Promise<number> {
+  for (;;) {
+    const waitMs = Math.min(CHECK_INTERVAL_MS, timeLeft(clock, deadline) ?? CHECK_INTERVAL_MS);
+    const result = await awaitWithTimeout(clock, waitMs, begun);
+    check();
+    if (result !== undefined) return result;
   }
 }

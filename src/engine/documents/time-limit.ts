@@ -15,15 +15,17 @@ export function timeLeft(clock: Clock, deadline: number | undefined): number | u
 }
 
 /** Waits for `ready`, but fails at the deadline. */
-export function awaitInTime(
+export function awaitInTime<T>(
   clock: Clock,
   deadline: number | undefined,
-  ready: Promise<void>,
-): Promise<void> {
+  ready: Promise<T>,
+): Promise<T> {
   if (deadline === undefined) return ready;
-  const isReady = ready.then(() => true);
-  return awaitWithTimeout(clock, Math.max(0, deadline - clock.monotonic()), isReady).then((is) => {
-    if (is === undefined) throw timeLimitError();
+  const leftMs = Math.max(0, deadline - clock.monotonic());
+  const wrapped = ready.then((value) => ({ value }));
+  return awaitWithTimeout(clock, leftMs, wrapped).then((result) => {
+    if (result === undefined) throw timeLimitError();
+    return result.value;
   });
 }
 
