@@ -10,7 +10,7 @@ import type { ChangedDocument } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { LargeWritePreparer } from "./large-write-preparer.ts";
-import type { ShardKeyChange } from "./documents-api.ts";
+import type { FindRequest, ShardKeyChange } from "./documents-api.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
 import { precomputeUpdate, OPERATION_WORK_UNITS_MAX } from "./pausable-evaluator.ts";
 import type {
@@ -40,6 +40,7 @@ export interface UpdateOrDeleteTask {
   readonly among?: readonly BsonValue[] | undefined;
   readonly namespace: SessionNamespace;
   readonly bucket: string;
+  readonly query: Pick<FindRequest, "filter" | "sort">;
   readonly isMulti: boolean;
   readonly skipsValidator?: boolean | undefined;
   /** When the time limit ends, for all attempts and waits together. */

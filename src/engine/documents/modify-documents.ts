@@ -321,7 +321,7 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async inParts(): Promise<number> {
-    const { isMulti, namespace, bucket } = this.#modification;
+    const { isMulti, namespace, bucket, query } = this.#modification;
     if (isMulti) {
       await this.#finish(this.#once());
       return this.#found;
@@ -330,7 +330,7 @@ class TimeSlicedUpdateOrDelete {
     const queue = `search ${namespace.id} ${bucket}`;
     const advice = "add an index for the filter and the sort";
     const limits = { clock, deadline: this.#deadline, check: this.#check };
-    const write = { ...limits, locks: buckets.locks, queue, bucket, advice };
+    const write = { ...limits, locks: buckets.locks, queue, bucket, query, advice };
     const candidates = (this.#candidates = new FirstMatchCandidates());
     return searchInTurns(write, async (search) => {
       this.#search = search;

@@ -6,11 +6,15 @@
  * A write that meets no competition never waits. One that has a turn keeps it for further searches,
  * so later writes cannot take its match.
  */
+import { crc16 } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
+import { encodeDocument } from "../../bson/write.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { DocumentLocks } from "./document-locks.ts";
+import type { FindRequest } from "./documents-api.ts";
 import { timeLeft } from "./time-limit.ts";
 
 /** After this many losses, a sorted write may relax its order, so that it cannot starve. */
@@ -35,6 +39,7 @@ interface CompetingWrite extends TurnRequest {
   /** Names the queue of the competing writes. Without it, the write takes no turns. */
   readonly queue: Key | undefined;
   readonly bucket: string;
+  readonly query: Pick<FindRequest, "filter" | "sort">;
   /** What the error recommends if the write loses every search. */
   readonly advice: string;
 }
@@ -58,19 +63,33 @@ export async function searchInTurns<T>(
     end?.();
     end = undefined;
   };
+  const twins = keyOfTwins(write);
+  const presence = twins === undefined ? undefined : locks.enqueue(twins);
+  const hasTwin = presence?.begun !== undefined;
   try {
     for (let losses = 0; losses < SEARCHES_MAX; losses++) {
-      if (queue !== undefined && end === undefined && (losses > 0 || locks.hasQueue(queue)))
-        end = await awaitSearchTurn(queue, write);
+      if (queue !== undefined && (losses > 0 || hasTwin || locks.hasQueue(queue)))
+        end ??= await awaitSearchTurn(queue, write);
       const result = await attempt({ losses, hasTurn: end !== undefined, endTurn });
       if (result !== undefined) return result;
       write.check();
     }
   } finally {
     endTurn();
+    presence?.end();
   }
   const text = `Other clients changed the matching document of '${bucket}' ${SEARCHES_MAX} times`;
   throw new CronosError("CONFLICT", `${text}: ${advice}`);
+}
+
+/**
+ * Identifies sorted writes with a time limit and the same query. They take turns from the start,
+ * because many overlapping searches would all reach their limit before any has lost its match.
+ * If different queries have the same checksum, their writes merely take turns too.
+ */
+function keyOfTwins({ queue, deadline, query: { filter, sort } }: CompetingWrite): Key | undefined {
+  if (queue === undefined || deadline === undefined || !sort?.size) return undefined;
+  return `${queue}\0${crc16(encodeDocument(bsonDocumentFromFields({ filter, sort })))}`;
 }
 
 /** Waits for a turn in `queue`, and returns a function that ends it. */

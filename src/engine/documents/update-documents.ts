@@ -269,6 +269,7 @@ class UpdateOrDeleteExecution {
     const found = modifyDocuments(this.#deps, context, {
       namespace,
       bucket,
+      query: this.#request,
       isMulti,
       deadline: this.#preparer.deadline,
       keyChange: this.#request.keyChange,

@@ -151,3 +151,12 @@ for (const [name, update] of Object.entries({
     assert.equal((await db.find("b", { filter: { isMine: true, isTaken: null } })).length, 1);
   });
 }
+
+test("equal sorted writes with a time limit do not all search at once", async (t) => {
+  const db = await BucketShards.divided(t, 20);
+  const searches = t.mock.method(DividedBucketReader.prototype, "find").mock;
+  const takes = Array.from({ length: 12 }, () => db.send({ ...takeFirst, maxTimeMS: 60_000 }));
+  await db.all.until(Promise.all(takes));
+  assert.ok(searches.callCount() <= 13, `${searches.callCount()} searches`);
+  assert.deepEqual(await db.find("b"), keyedDocuments(8, 12));
+});

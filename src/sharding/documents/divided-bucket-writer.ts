@@ -112,7 +112,8 @@ export class DividedBucketWriter {
       return { ...call, request: { ...call.request, maxTimeMs: timeLeft(clock, deadline) } };
     };
     const advice = "add the shard key to the filter";
-    const write = { locks, clock, deadline, check: checkInterrupt, queue, bucket, advice };
+    const limits = { clock, deadline, check: checkInterrupt };
+    const write = { ...limits, locks, queue, bucket, query: request, advice };
     let orderedUntil = Number.POSITIVE_INFINITY;
     return searchInTurns(write, async ({ losses }): Promise<DocumentResultOf<Name> | undefined> => {
       if (losses === 1) orderedUntil = clock.monotonic() + ORDERED_MS_MAX;
