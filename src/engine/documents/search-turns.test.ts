@@ -88,12 +88,12 @@ test("a sorted write ends although its only match keeps moving back", async (t) 
 const fasterWrites = {
   deletes: undefined,
   claims: claim.update,
-  "moves back": documentOf({ $inc: { n: 10_000 } }),
+  postpones: documentOf({ $inc: { n: 10_000 } }),
 };
 
 for (const [name, update] of Object.entries(fasterWrites)) {
   for (const sort of [documentOf({ n: 1 }), undefined]) {
-    if (sort === undefined && name === "moves back") continue;
+    if (sort === undefined && name === "postpones") continue;
     const kind = sort === undefined ? "an unsorted" : "a sorted";
     test(`${kind} write gets the first match beside a faster writer that ${name} it`, async (t) => {
       const { engine, documents, session, compete, insert } = await fixture(t);
