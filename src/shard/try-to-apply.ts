@@ -9,14 +9,14 @@ import type { Transaction } from "./transaction.ts";
 
 interface TryOptions {
   readonly bytesMax: number;
-  /** An error with this code is thrown, because the usual way would only fail too. */
-  readonly finalCode?: ErrorCode | undefined;
+  /** An error with one of these codes is thrown, because the usual way would only fail too. */
+  readonly finalCodes?: readonly ErrorCode[];
 }
 
 /** Returns false, and changes nothing, if the steps return false, are refused or write too much. */
 export function* tryToApply(
   tx: Transaction,
-  { bytesMax, finalCode }: TryOptions,
+  { bytesMax, finalCodes = [] }: TryOptions,
   steps: Steps<boolean>,
 ): Steps<boolean> {
   assert(tx instanceof OperationTransaction, "Calls must be applied in an operation");
@@ -26,7 +26,7 @@ export function* tryToApply(
     if ((yield* steps) && tx.writtenBytes - before <= bytesMax) return true;
   } catch (error) {
     if (!isCronosError(error) || isInternalError(error)) throw error;
-    if (error instanceof LongCommitError || error.code === finalCode) throw error;
+    if (error instanceof LongCommitError || finalCodes.includes(error.code)) throw error;
   }
   rollBack();
   return false;

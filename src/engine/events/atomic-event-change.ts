@@ -105,7 +105,7 @@ export class AtomicEventChange implements CommitPreparation {
   /**
    * Applies a large change from its draft, or without it if that is not useful, usually because
    * others have changed the same events. If the change is small, or fails without a draft, it
-   * returns undefined and changes nothing. The refusal of a quota is thrown.
+   * returns undefined and changes nothing. The refusal of a quota or of the size limit is thrown.
    */
   *applyInSteps(tx: Transaction, omitsRows = false): Steps<number | undefined> {
     const { changes } = this.#model;
@@ -125,7 +125,7 @@ export class AtomicEventChange implements CommitPreparation {
     }
     const result = { count: 0 };
     const steps = this.#changeInSteps(tx, result);
-    const options = { bytesMax: Infinity, finalCode: "LIMIT_EXCEEDED" } as const;
+    const options = { bytesMax: Infinity, finalCodes: ["LIMIT_EXCEEDED", "TOO_LARGE"] } as const;
     return (yield* tryToApply(tx, options, steps)) ? result.count : undefined;
   }
 

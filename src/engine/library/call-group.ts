@@ -3,6 +3,7 @@
  * applies them together, usually from a draft. If that is not possible or fails, it applies them one
  * by one, which also gives the client the right error. See docs/design/scheduler.md.
  */
+import type { ErrorCode } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Steps } from "../../base/steps.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
@@ -90,9 +91,8 @@ export abstract class CallGroup implements CommitPreparation {
   /** Applies all calls and sets `isApplied`, or changes nothing. */
   *apply(tx: Transaction, bytesMax = Infinity): Steps<void> {
     if (!this.mayApply) return;
-    // Single changes of events would write even more, and take seconds to fail.
-    const finalCode = this.first.operation.kind === "run" ? undefined : "TOO_LARGE";
-    if (!(yield* tryToApply(tx, { bytesMax, finalCode }, this.applyTogether(tx)))) return;
+    const { finalCodes } = this;
+    if (!(yield* tryToApply(tx, { bytesMax, finalCodes }, this.applyTogether(tx)))) return;
     this.isApplied = true;
     tx.onUndone(
       () => (this.isApplied = false),
@@ -109,6 +109,12 @@ export abstract class CallGroup implements CommitPreparation {
       applyDeferredEventOperation(events, operation);
       yield;
     }
+  }
+
+  /** The errors after which the calls are not tried one by one. */
+  protected get finalCodes(): readonly ErrorCode[] {
+    // Single changes of events would write even more, and take seconds to fail.
+    return this.first.operation.kind === "run" ? [] : ["TOO_LARGE"];
   }
 
   protected get mayApply(): boolean {

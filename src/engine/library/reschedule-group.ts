@@ -1,5 +1,6 @@
 /** Calls that reschedule events by their ids. Each has its own time, but a block is rewritten only once. */
-import { mapInSteps } from "../../base/steps.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import { mapInSteps, wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { LocatedIds } from "../../models/events/changes/located-ids.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -31,7 +32,36 @@ export class RescheduleGroup extends CallGroup {
     this.#located.clear();
   }
 
+  protected override get finalCodes(): readonly ErrorCode[] {
+    return [...super.finalCodes, "LIMIT_EXCEEDED"];
+  }
+
+  /**
+   * Some calls may free the quota that others use, and the group changes their order. So the quota
+   * is checked only at the end. If it is exceeded then, it would also refuse one of the single calls.
+   */
   protected *applyTogether(tx: Transaction): Steps<boolean> {
+    const { model } = this.deps;
+    let pending = 0;
+    const isApplied = yield* wrapEachStep(this.#reschedule(tx), (step) => {
+      const { onStored } = model;
+      model.onStored = (usage) => {
+        if (usage.isMoved === true) pending += usage.pending;
+        else onStored?.(usage);
+      };
+      try {
+        return step();
+      } finally {
+        model.onStored = onStored;
+      }
+    });
+    const { namespaceId } = this.first;
+    if (isApplied && pending > 0)
+      model.onStored?.({ view: tx, namespaceId, pending, bytes: 0, isMoved: true });
+    return isApplied;
+  }
+
+  *#reschedule(tx: Transaction): Steps<boolean> {
     for (const [name, calls] of this.topics) {
       const times = yield* mapInSteps(new Set(calls.values()), ({ ids, operation }) => {
         const { at } = operation as { readonly at: number };

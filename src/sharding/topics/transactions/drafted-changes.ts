@@ -165,7 +165,10 @@ export class DraftedTopicChanges implements CommitPreparation {
       },
       *applyInSteps(tx, omitsRows) {
         // The caller handles a group that fails for another reason, or that needs several operations.
-        const limit = { bytesMax: shard.operationBytesMax, finalCode: "LIMIT_EXCEEDED" } as const;
+        const limit = {
+          bytesMax: shard.operationBytesMax,
+          finalCodes: ["LIMIT_EXCEEDED"],
+        } as const;
         return (yield* tryToApply(tx, limit, publish(tx, omitsRows))) ? {} : undefined;
       },
       release: () => replacement.release(),
