@@ -76,7 +76,7 @@ for (const [by, selector] of Object.entries(selectors)) {
   });
 }
 
-function replaceAll(db: EngineFixture, fields: object): Promise<unknown> {
+function replaceAll(db: EngineFixture, fields: object) {
   const events = ids.map((id) => db.event(id, db.now, fields));
   return db.events.publishBatch(events, { replace: true });
 }
@@ -96,6 +96,92 @@ for (const [by, selector] of Object.entries(selectors)) {
     assert.equal(await db.events.cancel(all), ids.length);
   });
 }
+
+const counts = (pending: number, ready: number) => {
+  const others = { retrying: 0, running: 0, finished: 0, unknown: 0 };
+  return { changed: pending + ready, pending, ready, ...others };
+};
+
+const byIdsOrPrefix = Object.entries(selectors).filter(([by]) => by !== "tag");
+
+for (const [by, selector] of byIdsOrPrefix) {
+  test(`a change by ${by} finds the events of a publish that was not awaited`, async (t) => {
+    const db = await EngineFixture.start(t);
+    await db.events.createGroup("g", "t");
+    const publishing = db.events.publishBatch(ids.map((id) => db.event(id, db.now, { meta })));
+    assert.equal(await db.events.cancel(selector), ids.length);
+    await publishing;
+  });
+
+  test(`a cancel by ${by} counts the events that a later call replaces first`, async (t) => {
+    const db = await openWithDueEvents(t);
+    const calls = [db.events.cancelEvents(selector), replaceAll(db, { meta })] as const;
+    const [cancelled, { replaced }] = await Promise.all(calls);
+    assert.deepEqual([cancelled, replaced], [counts(0, ids.length), 0]);
+  });
+
+  test(`a cancel by ${by} counts an event once that is rescheduled and then replaced`, async (t) => {
+    const db = await openWithDueEvents(t);
+    const stop = inPauses(t, db, async (pause) => {
+      if (pause > 0) return;
+      await db.events.reschedule(all, db.now + HOUR);
+      await replaceAll(db, { meta });
+    });
+    assert.deepEqual(await db.events.cancelEvents(selector), counts(ids.length, 0));
+    stop();
+    assert.equal(await db.events.cancel(all), ids.length);
+  });
+
+  test(`a cancel by ${by} spares a later replacement that is then rescheduled`, async (t) => {
+    const db = await openWithDueEvents(t);
+    const stop = inPauses(t, db, async (pause) => {
+      if (pause > 0) return;
+      await replaceAll(db, { meta });
+      await db.events.reschedule(all, db.now + HOUR);
+    });
+    assert.deepEqual(await db.events.cancelEvents(selector), counts(0, ids.length));
+    stop();
+    assert.equal(await db.events.cancel(all), ids.length);
+  });
+
+  test(`two cancels by ${by} count each event once`, async (t) => {
+    const db = await openWithDueEvents(t);
+    const cancel = () => db.events.cancelEvents(selector);
+    const [first, second] = await Promise.all([cancel(), cancel(), replaceAll(db, { meta })]);
+    const unknown = by === "ids" ? ids.length : 0;
+    assert.deepEqual([first, second], [counts(0, ids.length), { ...counts(0, 0), unknown }]);
+  });
+
+  for (const state of ["pending", "ready"]) {
+    for (const [laterBy, later] of [
+      ...byIdsOrPrefix,
+      ["id", { topic: "t", ids: ["e9"] }] as const,
+    ]) {
+      test(`a reschedule by ${by} of ${state} events precedes a later one by ${laterBy}`, async (t) => {
+        const db = await openWithDueEvents(t);
+        if (state === "pending") await db.events.reschedule(all, db.now + HOUR);
+        const at = db.now + 3 * HOUR;
+        const results = await Promise.all([
+          db.events.rescheduleEvents(selector, db.now + 2 * HOUR),
+          db.events.rescheduleEvents(later, at),
+        ]);
+        const { items } = await db.events.listPending({ topic: "t", from: at, limit: 1000 });
+        const count = laterBy === "id" ? 1 : ids.length;
+        assert.deepEqual(
+          [items.length, ...results.map((it) => [it.changed, it.finished, it.unknown])],
+          [count, [ids.length, 0, 0], [count, 0, 0]],
+        );
+      });
+    }
+  }
+}
+
+test("a cancel counts a running event that a later call replaces as running", async (t) => {
+  const db = await openWithDueEvents(t);
+  await db.subscribe({ handlers: 1, credits: 1 });
+  const [cancelled] = await Promise.all([db.events.cancelEvents(all), replaceAll(db, {})]);
+  assert.deepEqual([cancelled.changed, cancelled.running], [ids.length, 1]);
+});
 
 test("a reschedule of fired events does not overwrite a later one", async (t) => {
   const db = await openWithDueEvents(t);

@@ -51,8 +51,8 @@ test("a cancel by tag finds a running event that fails during its search", async
   const [failing = "", done = ""] = received.map(({ deliveryId }) => deliveryId);
   await subscription.ack(done);
   const { reads } = db.engine.shardParts.topics.model;
-  const run = reads.run.bind(reads);
-  t.mock.method(reads, "run", (read: Parameters<typeof run>[0]) => {
+  const run = reads.runOnTip.bind(reads);
+  t.mock.method(reads, "runOnTip", (read: Parameters<typeof run>[0]) => {
     return run((...args) => subscription.nack(failing, "No").then(() => read(...args)));
   });
   assert.equal((await db.events.cancelEvents(selector)).retrying, 1);

@@ -299,6 +299,7 @@ export class EventsModel implements DerivedState {
       draftEnds: (target) => this.runs.draftEnds(target),
       isRunStored,
       affectsRun: (topic, id, change) => this.runs.isAffectedBy(topic, id, change),
+      isReplacing: () => this.runs.isReplacing,
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,
       dedup: this.dedup.index,

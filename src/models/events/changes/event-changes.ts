@@ -4,8 +4,8 @@
  * A selector may match a million events. Outside a transaction, the work is therefore split into
  * operations of bounded size, and yields to the event loop after each operation. A bulk change
  * affects only the events that existed when it was called. Each event is checked again just before
- * it is changed, because it may have fired or changed in the meantime, so the count is exact. An
- * event that has moved to another offset is followed there (successor-finder.ts).
+ * it is changed, because it may have fired or changed in the meantime, so the count is exact.
+ * tracked-change.ts decides what happens to an event that another call reaches first.
  *
  * Ids are looked up in the tip (the newest state).
  */
@@ -47,11 +47,13 @@ import { changeInSteps, finishDraftedChange } from "./stepped-change.ts";
 import { currentLookups, locateIds } from "./located-ids.ts";
 import type { LocatedIds } from "./located-ids.ts";
 import { MoveTracker } from "./move-tracker.ts";
+import type { EditSource } from "./move-tracker.ts";
 import { rescheduleEach } from "./reschedule-each.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
 import { SuccessorFinder } from "./successor-finder.ts";
 import type { ChangeSearch } from "./successor-finder.ts";
+import { TrackedChange } from "./tracked-change.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -67,7 +69,7 @@ interface ChangeRun extends ChangeSearch {
   readonly counts: EventCountsByState;
 }
 
-type Hooks = Omit<StepHooks, "onCancelled">;
+type Hooks = Omit<StepHooks, "onCancelled" | "onEdited">;
 
 interface TimeOfIds {
   readonly ids: readonly string[];
@@ -95,6 +97,8 @@ export interface CancelRescheduleOptions
   isRunStored(view: ReadView, topic: Topic, id: string): boolean;
   /** Returns whether the change still applies to a run whose event was replaced after the search. */
   affectsRun(topic: Topic, id: string, change: EventChange): boolean;
+  /** Returns whether new events replace those that the running operation cancels now. */
+  isReplacing(): boolean;
 }
 
 export class CancelRescheduleService {
@@ -106,12 +110,16 @@ export class CancelRescheduleService {
   readonly #backlog: ChildBacklog;
   readonly #isRunStored: CancelRescheduleOptions["isRunStored"];
   readonly #affectsRun: CancelRescheduleOptions["affectsRun"];
+  readonly #isReplacing: () => boolean;
   readonly #hooks: StepHooks;
+  /** Background work, such as the release of a join, must not save an event from a running change. */
+  readonly #backgroundHooks: StepHooks;
   readonly #moves = new MoveTracker();
 
   constructor(options: CancelRescheduleOptions) {
     this.#isRunStored = options.isRunStored;
     this.#affectsRun = options.affectsRun;
+    this.#isReplacing = options.isReplacing;
     this.#shard = options.shard;
     this.#reads = options.reads;
     this.#catalog = options.catalog;
@@ -119,15 +127,13 @@ export class CancelRescheduleService {
     this.#backlog = options.backlog;
     const onCancelled = (location: EventLocation, block: EventBlock): void =>
       this.#forgetId(location, block);
-    const publish: StepHooks["publish"] = (tx, partition, events) => {
-      const offsets = options.publish(tx, partition, events);
-      tx.onApplied(() => this.#moves.onCopied(partition, offsets));
-      return offsets;
-    };
-    this.#hooks = { ...options, onCancelled, publish };
+    const onEdited = this.#reportAs("later");
+    this.#hooks = { ...options, onCancelled, onEdited };
+    this.#backgroundHooks = { ...this.#hooks, onEdited: this.#reportAs("earlier") };
     this.preparer = new ChangePreparer({
       ...options,
       onCancelled,
+      onEdited,
       finish: (tx, events, change) =>
         finishDraftedChange(new ChangeStep(tx, change, this.#hooks), events),
     });
@@ -217,22 +223,28 @@ export class CancelRescheduleService {
     if (publishing !== undefined) await publishing;
     const resolved = this.#resolveSelector(selector);
     if (resolved instanceof EventCountsByState) return resolved;
-    const moves = this.#moves.begin(resolved.topic, change);
+    const { topic, selection, unknown } = resolved;
+    const isRun = (id: string): boolean => this.#isRunStored(this.#shard.tip, topic, id);
+    const tracked = new TrackedChange({ topic, selection, change, isRun });
     const isTooNew = (location: EventLocation, id: string): boolean =>
-      !moves.mayFollow(location) && !this.#isRunStored(this.#shard.tip, resolved.topic, id);
+      !tracked.mayChange(location) && !isRun(id);
     const wanted = { ...resolved, foundIds: new Map(), isTooNew };
     const counts = new EventCountsByState();
+    this.#moves.add(tracked);
     const changing = this.#shard.longWrites.run(() =>
-      this.#reads.run((view, pause) => {
+      this.#reads.runOnTip((view, pause) => {
         const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
-        const how = { wanted, view, moves, dedup: this.#dedup, used: new Map() };
-        return this.#changeFound(wanted.topic, search, { ...how, change, pause, counts });
+        const how = { wanted, view, tracked, dedup: this.#dedup };
+        return this.#changeFound(topic, search, { ...how, change, pause, counts });
       }),
     );
-    await changing.finally(moves.end).catch((error: unknown) => {
-      throw counts.changed > 0 ? partlyAppliedError(error) : error;
-    });
-    counts.unknown = wanted.unknown.size;
+    await changing
+      .finally(() => this.#moves.delete(tracked))
+      .catch((error: unknown) => {
+        throw counts.changed + tracked.overtaken.changed > 0 ? partlyAppliedError(error) : error;
+      });
+    counts.addAll(tracked.overtaken);
+    for (const id of unknown) if (!tracked.changedIds.has(id)) counts.unknown++;
     return counts;
   }
 
@@ -255,13 +267,33 @@ export class CancelRescheduleService {
     return this.changeAt(tx, locations, { kind: "cancel" });
   }
 
+  /**
+   * Works like cancel() for a replacing publish. `replaced` leaves out the events that an earlier
+   * cancel, which is still running, counts as its own.
+   */
+  cancelReplaced(tx: Transaction, locations: readonly EventLocation[]) {
+    const running = this.#moves.observers.filter((it) => it instanceof TrackedChange);
+    const blocks = new RecentBlocks();
+    const isTaken = (location: EventLocation): boolean => {
+      const { partition, offset } = location;
+      const block = running.length === 0 ? undefined : blocks.find(tx, partition, offset);
+      const event = block?.event(offset - block.firstOffset);
+      return !!event?.length && running.some((change) => change.willCancel(location, event));
+    };
+    const taken = new Set(locations.filter(isTaken));
+    const others = taken.size === 0 ? locations : locations.filter((it) => !taken.has(it));
+    const count = taken.size === 0 ? 0 : this.cancel(tx, taken).changed;
+    const replaced = this.cancel(tx, others);
+    return { replaced, cancelled: count + replaced.changed };
+  }
+
   /** Cancels or reschedules the given events in the running operation, unless they are finished. */
   changeAt(
     tx: Transaction,
     locations: Iterable<EventLocation>,
     change: EventChange,
   ): EventCountsByState {
-    const step = new ChangeStep(tx, change, this.#hooks);
+    const step = new ChangeStep(tx, change, this.#backgroundHooks);
     step.addEach(locations);
     return step.store();
   }
@@ -474,14 +506,21 @@ export class CancelRescheduleService {
         // Allow the use of reserved disk space. Cancelling must work on a full disk, but the
         // history entry that it writes may be larger than the event that it removes.
         if (how.change.kind === "cancel") tx.useReserve();
-        const { step, successorsOf } = this.#beginStep(tx, how);
-        while (next < batch.length && !step.isFull)
-          step.add(batch[next++] as MatchingOffsets, successorsOf);
-        return step.store();
+        const { step, successorsOf, goneIds } = this.#beginStep(tx, how);
+        while (next < batch.length && !step.isFull) {
+          const { partition, offsets: all } = batch[next++] as MatchingOffsets;
+          const offsets = all.filter((offset) => !how.tracked.isCounted({ partition, offset }));
+          step.add({ partition, offsets }, successorsOf);
+        }
+        return { counts: step.store(), goneIds };
       });
       if (changed === undefined) return;
       at = next;
-      how.counts.addAll(changed);
+      how.counts.addAll(changed.counts);
+      // An event that another call has removed is not finished.
+      how.counts.finished -= changed.goneIds.length;
+      if (how.wanted.selection.kind === "ids")
+        for (const id of changed.goneIds) how.wanted.unknown.add(id);
       await how.pause();
     }
   }
@@ -496,7 +535,16 @@ export class CancelRescheduleService {
       // change itself. So its row decides whether the change applies to its current event.
       return this.#affectsRun(topic, id, how.change) ? this.locationsOf(topic, id) : [];
     };
-    return { step: new ChangeStep(tx, how.change, this.#hooks), successorsOf };
+    const onEdited = this.#reportAs(how.tracked);
+    const step = new ChangeStep(tx, how.change, { ...this.#hooks, onEdited });
+    return { step, successorsOf, goneIds: finder.goneIds };
+  }
+
+  #reportAs(source: EditSource): StepHooks["onEdited"] {
+    return (tx, edit) => {
+      const kind = edit.kind === "cancel" && this.#isReplacing() ? "replace" : edit.kind;
+      tx.onApplied(() => this.#moves.report({ ...edit, kind }, source));
+    };
   }
 
   /** Removes the id's entry from the dedup index: its event no longer exists. */

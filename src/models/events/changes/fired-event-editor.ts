@@ -9,6 +9,7 @@
  * A rescheduled event is published again with its new time. Groups that had already finished the
  * event skip the new copy.
  */
+import { must } from "../../../base/assert.ts";
 import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -19,6 +20,7 @@ import { isUnfinished } from "./event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
+import type { EditedEvent, EditHook } from "./move-tracker.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
@@ -34,7 +36,7 @@ const BLOCK_BYTES = 2048;
 /** Rescheduled events are published again in steps of this many. */
 export const REPUBLISHED_EVENTS_MAX = 1000;
 
-export interface FiredEventEditorHooks {
+export interface FiredEventEditorHooks extends EditHook {
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   /** Revokes a delivery whose event was cancelled. */
@@ -56,6 +58,8 @@ export interface KnownFiredEvent extends FiredEvent {
   readonly isDrafted?: boolean;
   /** The event with its new schedule time. */
   readonly copy?: ListedEvent | undefined;
+  /** A draft does not determine the state. */
+  readonly state?: EventState;
 }
 
 /** Unfinished events by partition, in offset order. */
@@ -63,6 +67,8 @@ export type KnownFiredEvents = ReadonlyMap<Partition, readonly KnownFiredEvent[]
 
 interface EventCopies {
   readonly copies: (Uint8Array | ListedEvent)[];
+  /** For each copy, the position of its event among the changes. */
+  readonly positions: number[];
   /** The groups that had finished an event, and so must skip its copy at `index`. */
   readonly finished: { group: GroupPartitionState; change: FiredEvent; index: number }[];
 }
@@ -72,7 +78,7 @@ export class FiredEventEditor {
   readonly #hooks: FiredEventEditorHooks;
   readonly #states: FiredEventStateReader;
   /** The events to change, keyed by partition and then by offset. */
-  readonly #changes = new Map<Partition, Map<number, FiredEvent>>();
+  readonly #changes = new Map<Partition, Map<number, KnownFiredEvent>>();
   #known: KnownFiredEvents = new Map();
   #bytes = 0;
   #lastBlock: number | undefined;
@@ -98,7 +104,7 @@ export class FiredEventEditor {
     if (!isUnfinished(state)) return state;
     let changes = this.#changes.get(location.partition);
     if (changes === undefined) this.#changes.set(location.partition, (changes = new Map()));
-    changes.set(location.offset, change);
+    changes.set(location.offset, { ...change, state });
     const { firstOffset, bytes } = change.block ?? {};
     if (firstOffset !== this.#lastBlock) this.#bytes += bytes?.length ?? 0;
     this.#lastBlock = firstOffset;
@@ -130,6 +136,7 @@ export class FiredEventEditor {
         added.length === 0 ? known : known.concat(added).sort((a, b) => a.offset - b.offset);
       const publishCopies =
         at === undefined ? undefined : yield* this.#copy(partition, changes, () => at);
+      if (at === undefined) this.#report(partition, changes);
       for (const change of changes) if (!this.#recordHistory(change, at)) break;
       yield* this.#cancel(partition, changes);
       if (publishCopies !== undefined) yield* publishCopies;
@@ -156,32 +163,65 @@ export class FiredEventEditor {
     timeOf: (event: FiredEvent) => number,
   ): Steps<Steps<void>> {
     const groups = [...partition.positions].filter((group) => !group.ephemeral);
-    let part: EventCopies = { copies: [], finished: [] };
+    let part: EventCopies = { copies: [], positions: [], finished: [] };
     const parts = [part];
-    for (const change of changes) {
+    for (const [position, change] of changes.entries()) {
       if (part.copies.length === REPUBLISHED_EVENTS_MAX) {
-        parts.push((part = { copies: [], finished: [] }));
+        parts.push((part = { copies: [], positions: [], finished: [] }));
         yield;
       }
-      const { copies, finished } = part;
+      const { copies, positions, finished } = part;
       const original = change.copy === undefined ? this.#eventOf(change) : undefined;
       const copy =
         original === undefined ? change.copy : withScheduleTime(original, timeOf(change));
       if (copy === undefined) continue;
       const index = copies.push(copy) - 1;
+      positions.push(position);
       // The event is unfinished in at least one group.
       if (groups.length === 1) continue;
       for (const group of groups)
         if (!this.#states.isUnfinishedIn(group, change)) finished.push({ group, change, index });
     }
-    return this.#publish(partition, parts);
+    const copyOffsets: number[] = [];
+    this.#report(partition, changes, copyOffsets);
+    return this.#publish(partition, parts, copyOffsets);
   }
 
-  *#publish(partition: Partition, parts: readonly EventCopies[]): Steps<void> {
-    for (const { copies, finished } of parts) {
+  /** Must be called while the events exist. `copyOffsets` may be filled later in the operation. */
+  #report(
+    partition: Partition,
+    changes: readonly KnownFiredEvent[],
+    copyOffsets?: readonly number[],
+  ): void {
+    const groups = [...partition.positions];
+    const isRunning = (offset: number): boolean =>
+      groups.some((group) => this.#states.holderOf(group, offset)?.isAcknowledged === false);
+    const states = changes.map((it) => it.state ?? (isRunning(it.offset) ? "running" : "ready"));
+    const inRows = changes.map((it) => {
+      const event = it.block === undefined ? this.#eventOf(it) : undefined;
+      return event && Buffer.from(event);
+    });
+    function* events(): Generator<EditedEvent> {
+      for (const [at, { offset, block }] of changes.entries()) {
+        const bytes = block?.event(offset - block.firstOffset) ?? inRows[at];
+        if (bytes === undefined) continue;
+        yield { partition, offset, bytes, state: must(states[at]), copyOffset: copyOffsets?.[at] };
+      }
+    }
+    const kind = copyOffsets === undefined ? "cancel" : "reschedule";
+    this.#hooks.onEdited(this.#tx, { topic: partition.topic, kind, events });
+  }
+
+  *#publish(
+    partition: Partition,
+    parts: readonly EventCopies[],
+    copyOffsets: number[],
+  ): Steps<void> {
+    for (const { copies, positions, finished } of parts) {
       if (copies.length === 0) return;
       if (parts.length > 1) yield;
       const offsets = this.#hooks.publish(this.#tx, partition, copies);
+      for (const [index, at] of positions.entries()) copyOffsets[at] = offsets[index] as number;
       for (const { group, change, index } of finished)
         group.leaveOut(this.#tx, change, offsets[index] as number);
     }

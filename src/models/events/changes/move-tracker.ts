@@ -1,47 +1,74 @@
 /**
- * Decides which events a change in several operations may take as successors (successor-finder.ts).
- * It takes those that were published before its call. Later calls must keep their effect, because
- * their client may not have awaited the change. Only a reschedule cannot save an event from an
- * earlier cancel, so a cancel also takes the copies that reschedules publish while it runs.
+ * Reports each cancelled, replaced or rescheduled event to the changes that run in several
+ * operations on its topic (tracked-change.ts). They find events by location or due
+ * time, and would otherwise miss an event that moves, or overwrite the effect of a later call.
  */
-import { getOrCreate } from "../../../base/maps.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { EventChange } from "./pending-event-editor.ts";
+import type { EventState } from "./event-state.ts";
 
-export interface TrackedMoves {
-  mayFollow(location: EventLocation): boolean;
-  end(): void;
+/** An event as it was before the edit. */
+export interface EditedEvent extends EventLocation {
+  readonly bytes: Buffer;
+  readonly state: EventState;
+  /** The offset of the copy, if the event had fired and was rescheduled. */
+  readonly copyOffset?: number | undefined;
 }
 
-interface RunningCancel {
+export type EditKind = "cancel" | "replace" | "reschedule";
+
+export interface EventEdit {
+  readonly topic: Partition["topic"];
+  readonly kind: EditKind;
+  /** It is called only if the topic is observed, after the operation. So it must not read rows. */
+  events(): Iterable<EditedEvent>;
+}
+
+export interface EditHook {
+  onEdited(tx: Transaction, edit: EventEdit): void;
+}
+
+/** When the call that makes an edit began, compared with the observer's call. */
+export type EditOrder = "earlier" | "own" | "later";
+
+export interface MoveObserver {
   readonly topic: Topic;
-  readonly copies: Map<Partition, OffsetSet>;
+  /** Returns true if the event counts as cancelled by this observer, and so does not exist for later ones. */
+  onEdited(event: EditedEvent, kind: EditKind, order: EditOrder): boolean;
 }
+
+/** The observer that makes an edit, or else the edit's order for all observers. */
+export type EditSource = MoveObserver | Exclude<EditOrder, "own">;
 
 export class MoveTracker {
-  readonly #cancels = new Set<RunningCancel>();
+  /** A set keeps the order of the calls. */
+  readonly #observers = new Set<MoveObserver>();
 
-  begin(topic: Topic, { kind }: EventChange): TrackedMoves {
-    const ends = new Map(topic.partitions.map((partition) => [partition, partition.nextOffset]));
-    const running: RunningCancel = { topic, copies: new Map() };
-    if (kind === "cancel") this.#cancels.add(running);
-    return {
-      mayFollow: ({ partition, offset }) =>
-        offset < (ends.get(partition) ?? 0) ||
-        running.copies.get(partition)?.next(offset) === offset,
-      end: () => void this.#cancels.delete(running),
-    };
+  add(observer: MoveObserver): void {
+    this.#observers.add(observer);
   }
 
-  /** Must be called when a reschedule has published fired events again. */
-  onCopied(partition: Partition, offsets: readonly number[]): void {
-    for (const { topic, copies } of this.#cancels) {
-      if (topic !== partition.topic) continue;
-      const known = getOrCreate(copies, partition, () => new OffsetSet());
-      for (const offset of offsets) known.add(offset, 1);
-    }
+  delete(observer: MoveObserver): void {
+    this.#observers.delete(observer);
+  }
+
+  get observers(): MoveObserver[] {
+    return [...this.#observers];
+  }
+
+  /** Must be called when the edit is applied. */
+  report({ topic, kind, events }: EventEdit, source: EditSource): void {
+    if (this.#observers.size === 0) return;
+    const observers = this.observers.filter((observer) => observer.topic === topic);
+    if (observers.length === 0) return;
+    const own = typeof source === "string" ? -1 : observers.indexOf(source);
+    const orderAt = (at: number): EditOrder => {
+      if (typeof source === "string") return source;
+      return at === own ? "own" : at < own ? "later" : "earlier";
+    };
+    for (const event of events())
+      observers.some((observer, at) => observer.onEdited(event, kind, orderAt(at)));
   }
 }

@@ -21,6 +21,7 @@ import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
+import type { EditedEvent, EditHook, EventEdit } from "./move-tracker.ts";
 import { PendingEventSet, spansOfOffsets, spansWithout } from "./pending-event-set.ts";
 import type { BlockEdit, PartitionEdits } from "./pending-event-set.ts";
 
@@ -29,7 +30,7 @@ export type EventChange =
   | { readonly kind: "reschedule"; readonly at: number };
 
 /** The callbacks that connect `PendingEventEditor` to the rest of the events model. */
-export interface PendingEventEditorHooks {
+export interface PendingEventEditorHooks extends EditHook {
   /** Returns the wall-clock time in Unix milliseconds. */
   wallNow(): number;
   /**
@@ -121,6 +122,7 @@ export class PendingEventEditor {
       for (const rest of spansWithout(span, offsets)) putDueSpan(tx, partition, rest);
     }
     recordChangeHistory(tx, edits, { change, history: hooks.history });
+    hooks.onEdited(tx, editOfPending(edits, change.kind));
     yield* forEachInSteps(edits.blocks.values(), (edit) => {
       editAndStoreBlock(tx, partition, { ...edit, change });
       return edit.block.bytes.length;
@@ -155,6 +157,19 @@ export function recordChangeHistory(
       if (!history.note(tx, { topic, event: block.event(k), note })) return;
     }
   }
+}
+
+export function editOfPending(
+  { partition, blocks }: EditedBlocks,
+  kind: EventChange["kind"],
+): EventEdit {
+  function* events(): Generator<EditedEvent> {
+    for (const { block, isChanged } of blocks.values()) {
+      for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1))
+        yield { partition, offset: block.firstOffset + k, bytes: block.event(k), state: "pending" };
+    }
+  }
+  return { topic: partition.topic, kind, events };
 }
 
 export function countCancelled(tx: Transaction, partition: Partition, count: number): void {

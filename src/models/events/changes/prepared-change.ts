@@ -61,6 +61,7 @@ import { FiredEventStateReader } from "./fired-states.ts";
 import {
   blockChangeOf,
   countCancelled,
+  editOfPending,
   recordChangeHistory,
   reportCancelled,
 } from "./pending-event-editor.ts";
@@ -372,6 +373,7 @@ export class ChangePreparer {
       count += offsets.length;
       countRewrittenBlocks(tx, partition, addedBytes);
       recordChangeHistory(tx, events, { change, history: hooks.history });
+      hooks.onEdited(tx, editOfPending(events, change.kind));
       if (change.kind === "cancel") countCancelled(tx, partition, offsets.length);
       else if (!isDue) tx.onApplied(() => hooks.onScheduled(partition, change.due));
       putPartitionCheckpoint(tx, partition);

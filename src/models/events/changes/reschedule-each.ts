@@ -17,6 +17,7 @@ import type { Partition } from "../topics/partition.ts";
 import { isUnfinished } from "./event-state.ts";
 import { FiredEventEditor } from "./fired-event-editor.ts";
 import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
+import { editOfPending } from "./pending-event-editor.ts";
 import type { EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
 import { PendingEventSet, spansWithout } from "./pending-event-set.ts";
 import type { PartitionEdits } from "./pending-event-set.ts";
@@ -87,6 +88,7 @@ function* storePending(tx: Transaction, pending: PendingTimes, hooks: Hooks): St
     if (meter.add(0)) yield;
   }
   recordHistory(tx, pending, hooks);
+  hooks.onEdited(tx, editOfPending(edits, "reschedule"));
   const changeOf = (offset: number) => {
     const at = must(times.get(offset));
     return { kind: "reschedule", at, due: at <= now ? tx.now : at } as const;

@@ -1,12 +1,12 @@
 /**
  * A change in several operations selects events by location, but an event may move before its turn:
- * a replacement, or a reschedule of a fired event, removes it and publishes its *successor* with the
- * same id. The operation that misses the event looks the id up and changes the successor, so the
- * event cannot move again in between. Each selected event has at most one successor, so the change
- * ends however many events are published meanwhile.
+ * a reschedule of a fired event removes it and publishes its *successor* with the same id. The
+ * operation that misses the event looks the id up and changes the successor, so the event cannot
+ * move again in between. Each selected event has at most one successor, so the change ends however
+ * many events are published meanwhile.
  *
  * Several events can have the same id. So an event is not a successor if the search selects it, if
- * it already stands for another event, or if it comes from a later call (move-tracker.ts).
+ * it already stands for another event, or if it comes from a later call (tracked-change.ts).
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { getOrCreate } from "../../../base/maps.ts";
@@ -17,25 +17,21 @@ import { findEventsById } from "../dedup/find-event.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
-import { OffsetSet } from "../topics/offset-set.ts";
-import type { Partition } from "../topics/partition.ts";
 import type { EventSearchRequest } from "./event-search.ts";
-import type { TrackedMoves } from "./move-tracker.ts";
-
-type OffsetsByPartition = Map<Partition, OffsetSet>;
+import type { TrackedChange } from "./tracked-change.ts";
 
 export interface ChangeSearch {
   readonly wanted: EventSearchRequest;
   /** The snapshot that the search reads. */
   readonly view: ReadView;
   readonly dedup: DedupIndex;
-  readonly moves: TrackedMoves;
-  /** The events that earlier operations have used as successors. */
-  readonly used: OffsetsByPartition;
+  readonly tracked: TrackedChange;
 }
 
 /** It serves one operation, which must look for successors before it writes. */
 export class SuccessorFinder {
+  /** The id of each selected event that no longer exists, and has no successor. */
+  readonly goneIds: string[] = [];
   readonly #tx: Transaction;
   readonly #search: ChangeSearch;
   readonly #blocks = new RecentBlocks();
@@ -51,21 +47,13 @@ export class SuccessorFinder {
   /** Yields the possible successors of a finished event. The caller stops at an unfinished one. */
   *successorsOf(location: EventLocation): Generator<EventLocation, void> {
     // An event that is still stored was acknowledged or is dead.
-    if (this.#stored(location)?.isRemoved === false) return;
+    const stored = this.#stored(location);
+    if (stored?.isRemoved === false) return;
     const id = this.#selectedId(location);
     if (id === undefined) return;
     const untried = getOrCreate(this.#untried, id, () => this.#lookUp(id));
-    for (let next = untried.pop(); next !== undefined; next = untried.pop()) {
-      this.#exclude(next);
-      yield next;
-    }
-  }
-
-  /** Keeps later operations from using the event as a successor, unless this one is undone. */
-  #exclude({ partition, offset }: EventLocation): void {
-    this.#tx.onApplied(() => {
-      getOrCreate(this.#search.used, partition, () => new OffsetSet()).add(offset, 1);
-    });
+    if (stored === undefined && untried.length === 0) this.goneIds.push(id);
+    for (let next = untried.pop(); next !== undefined; next = untried.pop()) yield next;
   }
 
   /** Returns the id of a selected event, even if the event no longer exists. */
@@ -74,14 +62,10 @@ export class SuccessorFinder {
   }
 
   #lookUp(id: string): EventLocation[] {
-    const { wanted, dedup, used, moves } = this.#search;
+    const { wanted, dedup, tracked } = this.#search;
     const views = { tip: this.#tx, view: this.#tx, blocks: this.#blocks };
     return findEventsById(views, dedup, { topic: wanted.topic, id }).places.filter(
-      (it) =>
-        moves.mayFollow(it) &&
-        used.get(it.partition)?.next(it.offset) !== it.offset &&
-        this.#selectedId(it) === undefined &&
-        this.#matches(it),
+      (it) => tracked.mayChange(it) && this.#selectedId(it) === undefined && this.#matches(it),
     );
   }
 
@@ -94,7 +78,7 @@ export class SuccessorFinder {
     );
   }
 
-  /** A replacement may have other tags. */
+  /** Another event with the same id may have other tags. */
   #matches(location: EventLocation): boolean {
     const { selection } = this.#search.wanted;
     if (selection.kind === "ids") return true;

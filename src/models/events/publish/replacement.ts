@@ -113,12 +113,12 @@ export function publishReplacingSameIds(
     locations.push(...each.found);
   }
   const { stored, spared } = withDebounce(tx, deps, { ...events, listed });
-  const replaced = changes.cancel(
+  const { replaced, cancelled } = changes.cancelReplaced(
     tx,
     spared.size === 0 ? locations : locations.filter((it) => !spared.has(locationKey(it))),
   );
   // If no event with these ids is left, the publish need not look them up again.
-  const knownIds = replaced.changed === locations.length ? "moved" : "replace";
+  const knownIds = cancelled === locations.length ? "moved" : "replace";
   const outcome = publish(tx, stored, { namespaceId, knownIds });
   const superseded = listed.flatMap(({ topic: ref, items }) => {
     if (items.length === 1) return [];

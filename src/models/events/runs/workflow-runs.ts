@@ -325,6 +325,10 @@ export class WorkflowRuns {
     }
   }
 
+  get isReplacing(): boolean {
+    return this.#isReplacing;
+  }
+
   /**
    * Returns the tags for an event with which the 0.2.0 library wakes an imported run. Throws if it
    * starts a run that exists, but that it cannot see.

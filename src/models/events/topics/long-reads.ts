@@ -13,6 +13,8 @@ import { mapInSlices } from "../../../ports/map-in-slices.ts";
 /** Yields to the event loop. Rejects with CLOSED if the database is closing. */
 export type EventLoopYield = () => Promise<void>;
 
+type LongRead<T> = (view: Snapshot, pause: EventLoopYield) => Promise<T>;
+
 export class LongReadRunner {
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -29,9 +31,18 @@ export class LongReadRunner {
    * Runs `read` on a snapshot of the durable state. It should await `pause` every few ms, to let
    * the event loop run.
    */
-  async run<T>(read: (view: Snapshot, pause: EventLoopYield) => Promise<T>): Promise<T> {
+  run<T>(read: LongRead<T>): Promise<T> {
+    return this.#run(read, () => this.#shard.snapshot());
+  }
+
+  /** Works like run() on the newest state, for a search that precedes a write. */
+  runOnTip<T>(read: LongRead<T>): Promise<T> {
+    return this.#run(read, () => this.#shard.tipSnapshot());
+  }
+
+  async #run<T>(read: LongRead<T>, snapshot: () => Snapshot): Promise<T> {
     this.checkOpen();
-    const view = this.#shard.snapshot();
+    const view = snapshot();
     this.#running++;
     try {
       return await read(view, () => this.pause());

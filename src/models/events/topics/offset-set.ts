@@ -34,6 +34,18 @@ export class OffsetSet {
     }
   }
 
+  has(offset: number): boolean {
+    const bit = offset % CHUNK_OFFSETS;
+    const word = this.#chunks.get((offset - bit) / CHUNK_OFFSETS)?.[bit >>> 5] ?? 0;
+    return (word & (1 << (bit & 31))) !== 0;
+  }
+
+  delete(offset: number): void {
+    const bit = offset % CHUNK_OFFSETS;
+    const words = this.#chunks.get((offset - bit) / CHUNK_OFFSETS);
+    if (words !== undefined) words[bit >>> 5] = (words[bit >>> 5] as number) & ~(1 << (bit & 31));
+  }
+
   /** Returns the smallest offset in the set that is at least `from`, or -1 if there is none. */
   next(from: number): number {
     const order = (this.#order ??= Float64Array.from(this.#chunks.keys()).sort());
