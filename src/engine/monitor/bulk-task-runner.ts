@@ -1,6 +1,7 @@
 /** Stores and runs a database's bulk tasks (bulk-task.ts). Dry runs are kept only in memory. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import {
   bulkTaskPrefix,
   encodeJsonRowValue,
@@ -12,7 +13,7 @@ import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { isTaskFinished } from "./bulk-task.ts";
+import { cancelsEvents, isTaskFinished } from "./bulk-task.ts";
 import type { BulkTaskRequest, BulkTaskRow, BulkTaskState } from "./bulk-task.ts";
 import { planNextTaskStep, runCrossShardDeleteStep } from "./bulk-task-step.ts";
 import type { BulkTaskStepDependencies } from "./bulk-task-step.ts";
@@ -86,14 +87,14 @@ export class BulkTaskRunner {
     user: string,
   ): Promise<number> {
     const { shard } = this.#deps;
-    const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
-    if (alike.filter((task) => !isTaskFinished(task)).length >= OPEN_TASKS_MAX) {
-      const text = `Task cannot start: ${OPEN_TASKS_MAX} are running or paused, stop one first`;
-      throw new CronosError("OVERLOADED", text);
-    }
+    this.#checkRoom(request);
     const id = ++this.#lastId;
     const begun = { state: "running", scanned: 0, matched: 0, sample: [] } as const;
-    const row = { ...request, ...begun, id, user, createdAt: shard.now, ...scope };
+    const fields = { ...request, ...begun, id, user, ...scope };
+    const tracking = cancelsEvents(request) ? this.#trackMoves(fields) : undefined;
+    if (tracking !== undefined) await tracking;
+    const alike = this.#checkRoom(request);
+    const row = { ...fields, createdAt: shard.now };
     const old = alike.filter(isTaskFinished).slice(0, -ENDED_TASKS_MAX);
     await this.#save(row, (tx) => {
       for (const each of old) tx.delete(bulkTaskPrefix + encodeKeyU32(each.id));
@@ -101,6 +102,26 @@ export class BulkTaskRunner {
     for (const each of old) this.#rows.delete(each.id);
     this.#wake(id);
     return id;
+  }
+
+  /** Returns the dry runs or the real tasks, like the request. Throws if too many of them are open. */
+  #checkRoom(request: BulkTaskRequest): readonly BulkTaskRow[] {
+    const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
+    if (alike.filter((task) => !isTaskFinished(task)).length < OPEN_TASKS_MAX) return alike;
+    const text = `Task cannot start: ${OPEN_TASKS_MAX} are running or paused, stop one first`;
+    throw new CronosError("OVERLOADED", text);
+  }
+
+  /**
+   * Makes the topic's shards note the moves of their present events (task-moves.ts), with a step
+   * that changes nothing. The first real step on a shard may come much later.
+   */
+  #trackMoves(task: Omit<BulkTaskRow, "createdAt">): Promise<unknown> | undefined {
+    const empty = { ...task, limit: 0, createdAt: Number.MAX_SAFE_INTEGER };
+    const remoteStep = this.#deps.awayStep?.(empty);
+    if (remoteStep === undefined) tryOrUndefined(() => planNextTaskStep(this.#deps, empty));
+    // The real steps report a failure.
+    return remoteStep?.catch(() => {});
   }
 
   /** Pauses, resumes or stops a task. A finished task is left unchanged. */
@@ -206,8 +227,7 @@ export class BulkTaskRunner {
     // A step without matches is not stored, because repeating it after a restart is harmless.
     if (count === 0 && !isTaskFinished(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);
-    const isCancelling = task.action === "cancel" && task.dryRun !== true;
-    if (isCancelling && count > 0) this.#deps.metrics.count("eventsCancelled", count);
+    if (cancelsEvents(task) && count > 0) this.#deps.metrics.count("eventsCancelled", count);
     return count;
   }
 

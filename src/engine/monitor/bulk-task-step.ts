@@ -8,7 +8,7 @@ import { readScheduleTime } from "../../models/events/messages/schedule-time.ts"
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
-import { scanEventSlice } from "../../models/events/monitor/event-scan.ts";
+import { scanEventSlice, scanLocations } from "../../models/events/monitor/event-scan.ts";
 import type { EventScanMatch } from "../../models/events/monitor/event-scan.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
@@ -26,7 +26,7 @@ import {
   requireDeadLettersIndexed,
 } from "./filter.ts";
 import { withStoredProgress } from "./bulk-task-progress.ts";
-import { isDeadLetterTask, unfinishedEventStates } from "./bulk-task.ts";
+import { cancelsEvents, isDeadLetterTask, unfinishedEventStates } from "./bulk-task.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
 
@@ -199,26 +199,38 @@ function eventsStep(
   const states = filter.states ?? unfinishedEventStates;
   const scan = buildEventScan(model, topic, { ...filter, states, order: "life" });
   if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
+  const { taskMoves } = model.changes;
+  const moves = cancelsEvents(task)
+    ? taskMoves.track(task.id, shard.tip, { topic, cutoff: newest, matches: scan.matches })
+    : undefined;
+  // This step only begins to track the moves.
+  if (task.limit === 0) return { scanned: 0, isOver: false, cursor: {}, change: () => {} };
   const locations: EventLocation[] = [];
   const take = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
-    // Skip an event that already has the new due time, since the scan may meet it again after
-    // moving it.
-    const isThere = action === "move" && readScheduleTime(bytes, start, end) === at;
-    if (isThere || event.createdAt > newest) return true;
-    if (!batch.add(bytes.subarray(start, end), bytes)) return false;
-    locations.push(event);
-    return true;
+    return batch.add(bytes.subarray(start, end), bytes) && locations.push(event) > 0;
   };
-  const { scanned, next } = scanEventSlice(shard.tip, scan, {
-    open: model.dispatcher.open,
-    cursor,
-    take,
-  });
+  const isSkipped = ({ event }: EventScanMatch): boolean => {
+    if (event.createdAt > newest && moves?.isCopy(event) !== true) return true;
+    // The scan may meet an event again that this step has taken, or an earlier step has moved.
+    if (moves?.unexamined.has(event) === true) return true;
+    return action === "move" && readScheduleTime(event.bytes, event.start, event.end) === at;
+  };
+  const { open } = model.dispatcher;
+  const mayScan =
+    moves === undefined ||
+    scanLocations(shard.tip, scan, { open, locations: moves.unexamined, take });
+  const { scanned, next } = mayScan
+    ? scanEventSlice(shard.tip, scan, { open, cursor, take: (it) => isSkipped(it) || take(it) })
+    : { scanned: 0, next: cursor };
+  const isLast = next === undefined || task.matched + batch.count >= (task.limit ?? Infinity);
+  // A step without matches is not applied.
+  if (isLast && batch.count === 0) taskMoves.end(task.id);
   const change = (tx: Transaction): void => {
     // Allow reserved disk space: cancelling is meant to free space, but its history entry may be
     // larger than a small event.
     if (action === "cancel") tx.useReserve();
+    if (isLast) tx.onApplied(() => taskMoves.end(task.id));
     model.changes.changeAt(
       tx,
       locations,

@@ -92,6 +92,10 @@ export function isDeadLetterTask({ action }: BulkTaskRequest): boolean {
   return action === "retry" || action === "purge";
 }
 
+export function cancelsEvents({ action, dryRun }: BulkTaskRequest): boolean {
+  return action === "cancel" && dryRun !== true;
+}
+
 /** Throws INVALID_ARGUMENT for a filter that does not suit the action. */
 export function checkBulkTaskRequest(request: BulkTaskRequest): void {
   const { action, filter, at } = request;

@@ -53,6 +53,7 @@ import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
 import { SuccessorFinder } from "./successor-finder.ts";
 import type { ChangeSearch } from "./successor-finder.ts";
+import { TaskMovesRegistry } from "./task-moves.ts";
 import { TrackedChange } from "./tracked-change.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
@@ -115,6 +116,7 @@ export class CancelRescheduleService {
   /** Background work, such as the release of a join, must not save an event from a running change. */
   readonly #backgroundHooks: StepHooks;
   readonly #moves = new MoveTracker();
+  readonly taskMoves = new TaskMovesRegistry(this.#moves);
 
   constructor(options: CancelRescheduleOptions) {
     this.#isRunStored = options.isRunStored;

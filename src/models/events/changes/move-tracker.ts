@@ -1,6 +1,6 @@
 /**
  * Reports each cancelled, replaced or rescheduled event to the changes that run in several
- * operations on its topic (tracked-change.ts). They find events by location or due
+ * operations on its topic (tracked-change.ts, task-moves.ts). They find events by location or due
  * time, and would otherwise miss an event that moves, or overwrite the effect of a later call.
  */
 import type { Transaction } from "../../../shard/transaction.ts";

@@ -9,12 +9,14 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { FiredEvent } from "../changes/fired-states.ts";
+import type { LocationSet } from "../changes/location-set.ts";
 import type { EventMatcher } from "../changes/select.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { findDueSpan } from "../topics/due-index.ts";
+import { RecentBlocks } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
-import { traverseEvents } from "./event-traversals.ts";
+import { readVisitedEvent, traverseEvents } from "./event-traversals.ts";
 import type { VisitedEvent, EventTraversalKind, TraversalPosition } from "./event-traversals.ts";
 import { existingDeadLetterKey, retryOrParkedKey } from "./failed-rows.ts";
 
@@ -121,6 +123,34 @@ export function scanEventSlice(
   return { scanned, next: undefined };
 }
 
+export interface LocationScanRequest extends Pick<EventScanSliceRequest, "open"> {
+  readonly locations: LocationSet;
+  /** Receives a match. If it returns false, scanLocations() returns. */
+  readonly take: (found: EventScanMatch) => boolean;
+}
+
+/**
+ * Works like scanEventSlice() for the events at the given locations, and deletes the locations that
+ * do not match. Returns whether it has examined all.
+ */
+export function scanLocations(
+  tip: ReadView,
+  scan: EventScanQuery,
+  { open, locations, take }: LocationScanRequest,
+): boolean {
+  const judge = new ScanFilter(tip, scan, open);
+  const blocks = new RecentBlocks();
+  for (const location of locations) {
+    if (judge.work++ >= SLICE_WORK || blocks.isSliceOver) return false;
+    const block = blocks.find(tip, location.partition, location.offset);
+    const event = block && readVisitedEvent(block, { ...location, fired: undefined });
+    const found = event && judge.findInAnyState(event);
+    if (found === undefined) locations.delete(location);
+    else if (!take(found)) return false;
+  }
+  return true;
+}
+
 /** Returns a string for the cursor, such that the strings sort in the order of the scan. */
 export function cursorSortKey(scan: EventScanQuery, [number, place]: ScanCursor): string {
   if (typeof place !== "object") return encodeKeyU8(number) + (place ?? "");
@@ -199,6 +229,17 @@ class ScanFilter {
     const { matches, states } = this.#scan;
     if (matches !== undefined && !matches(event.bytes, event.start, event.end)) return undefined;
     const state = this.#stateOn(name, event);
+    return state !== undefined && states.has(state) ? { event, state } : undefined;
+  }
+
+  /** Works like find() for an event in a block that no traversal has visited. */
+  findInAnyState(event: VisitedEvent): EventScanMatch | undefined {
+    const { matches, states, from, to } = this.#scan;
+    if (event.due < from || event.due >= to) return undefined;
+    if (matches !== undefined && !matches(event.bytes, event.start, event.end)) return undefined;
+    this.work += STATE_WORK;
+    const isPending = findDueSpan(this.#tip, event.partition, event) !== undefined;
+    const state = isPending ? "pending" : this.#stateOf(this.#states.find(event));
     return state !== undefined && states.has(state) ? { event, state } : undefined;
   }
 

@@ -39,3 +39,20 @@ test("an id with events on several shards does not hide an unknown id", async (t
   const counts = await world.done(events.cancelEvents({ topic: "t", ids: ["a", "none"] }));
   assert.deepEqual([counts.changed, counts.unknown], [8, 1]);
 });
+
+test("a task cancels the due events that are rescheduled before it reaches their shard", async (t) => {
+  const world = await TopicShards.start(t);
+  const { events } = world;
+  const monitor = world.all.engine(0).monitors.of("global");
+  await world.divide("t", [2, 1, 0, 1]);
+  await world.done(events.createGroup("g", "t"));
+  await world.publish("t", 20);
+  const all = { topic: "t", prefix: "" };
+  const request = { action: "cancel", filter: { topic: "t" }, perSecond: 10 } as const;
+  const { id, createdAt } = await world.done(monitor.startTask(request));
+  await world.pass(1);
+  await world.done(events.reschedule(all, createdAt + 3_600_000));
+  await world.rest(5000);
+  const { state, matched } = await world.done(monitor.task(id));
+  assert.deepEqual([state, matched, await world.done(events.cancel(all))], ["done", 20, 0]);
+});

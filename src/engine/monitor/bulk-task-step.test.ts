@@ -1,0 +1,59 @@
+/** A task that cancels follows the events that others reschedule while it runs. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
+import type { BulkTaskRequest } from "./bulk-task.ts";
+
+const topic = "t";
+const all = { topic, prefix: "" };
+const HOUR_MS = 3_600_000;
+const COUNT = 30;
+
+/** Starts a task that cancels one event every 100 ms. */
+async function startTask(t: TestContext, at: number, more: Partial<BulkTaskRequest> = {}) {
+  const db = await EngineFixture.start(t, { topic: { partitions: 2 } });
+  await db.events.createGroup("g", topic);
+  await db.publishRange(0, COUNT, at);
+  const monitor = db.engine.monitors.of("global");
+  const request = { action: "cancel", filter: { topic }, perSecond: 10, ...more } as const;
+  const { id } = await monitor.startTask(request);
+  await db.advance(1);
+  /** Returns the number of events that the task has cancelled, and of those that are left. */
+  const finish = async (betweenSteps?: () => Promise<unknown>) => {
+    for (let steps = 0; (await monitor.task(id)).state !== "done"; steps++) {
+      assert.ok(steps < 2 * COUNT, "The task does not end");
+      await betweenSteps?.();
+      await db.advance(100);
+    }
+    return [(await monitor.task(id)).matched, await db.events.cancel(all)];
+  };
+  return { db, finish };
+}
+
+for (const [when, delayMs] of Object.entries({ later: HOUR_MS, now: 0 })) {
+  test(`a task cancels due events that are rescheduled to ${when} before each step`, async (t) => {
+    const { db, finish } = await startTask(t, T0);
+    assert.deepEqual(await finish(() => db.events.reschedule(all, db.now + delayMs)), [COUNT, 0]);
+  });
+}
+
+test("a task cancels due events that are rescheduled before its start", async (t) => {
+  const { db, finish } = await startTask(t, T0, { at: T0 + 500 });
+  await db.events.reschedule(all, T0 + HOUR_MS);
+  assert.deepEqual(await finish(), [COUNT, 0]);
+});
+
+test("a task cancels pending events that move behind its scan, but not out of its range", async (t) => {
+  const filter = { topic, to: T0 + 3 * HOUR_MS };
+  const { db, finish } = await startTask(t, T0 + 2 * HOUR_MS, { filter });
+  await db.events.reschedule(all, T0 + HOUR_MS);
+  const left = await db.events.reschedule({ topic, prefix: "e2" }, T0 + 4 * HOUR_MS);
+  assert.deepEqual(await finish(), [COUNT - left, left]);
+});
+
+test("a task spares later events and replacements, even if they are rescheduled", async (t) => {
+  const { db, finish } = await startTask(t, T0, { at: T0 + 500 });
+  await db.events.publishBatch([db.event("e0"), db.event("new")], { replace: true });
+  assert.deepEqual(await finish(() => db.events.reschedule(all, db.now)), [COUNT - 1, 2]);
+});

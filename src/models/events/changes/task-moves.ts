@@ -1,0 +1,86 @@
+/**
+ * A bulk task that cancels events scans its topic once, and skips events that are newer than the
+ * task. A reschedule can move an event behind that scan, and the copy of a fired event looks new.
+ * So the task's shard notes where the task's events move, and each step examines these first.
+ *
+ * The notes are only in memory. After a restart or a move of the topic, they begin again.
+ */
+import type { ReadView } from "../../../store/base-tree.ts";
+import { endOffsetOfBlocksOlderThan } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
+import type { Partition } from "../topics/partition.ts";
+import type { Topic } from "../topics/topic.ts";
+import { LocationSet } from "./location-set.ts";
+import type { EditedEvent, EditKind, MoveObserver, MoveTracker } from "./move-tracker.ts";
+import type { EventMatcher } from "./select.ts";
+
+/** A shard does not learn that a task was stopped. This is twice the limit of open tasks. */
+const TASKS_MAX = 64;
+
+export interface TaskSelection {
+  readonly topic: Topic;
+  /** The task selects the events that were created up to this time. */
+  readonly cutoff: number;
+  readonly matches: EventMatcher | undefined;
+}
+
+export class TaskMoves implements MoveObserver {
+  readonly topic: Topic;
+  /** The present locations of the moved events that the task has yet to examine. */
+  readonly unexamined = new LocationSet();
+  readonly #matches: EventMatcher | undefined;
+  /** The offset of each partition's first event after the cutoff. */
+  readonly #ends: ReadonlyMap<Partition, number>;
+  readonly #copies = new LocationSet();
+
+  constructor(tip: ReadView, { topic, cutoff, matches }: TaskSelection) {
+    this.topic = topic;
+    this.#matches = matches;
+    this.#ends = new Map(
+      topic.partitions.map((it) => [it, endOffsetOfBlocksOlderThan(tip, it, cutoff + 1)]),
+    );
+  }
+
+  /** Returns whether the event stands for one that was created up to the cutoff. */
+  isCopy(location: EventLocation): boolean {
+    return this.#copies.has(location);
+  }
+
+  onEdited(event: EditedEvent, kind: EditKind): boolean {
+    const { partition, offset, copyOffset, bytes } = event;
+    if (kind !== "reschedule") return false;
+    const isOld = offset < (this.#ends.get(partition) ?? 0) || this.isCopy(event);
+    if (!isOld || this.#matches?.(bytes, 0, bytes.length) === false) return false;
+    if (copyOffset !== undefined) this.#copies.add({ partition, offset: copyOffset });
+    this.unexamined.add({ partition, offset: copyOffset ?? offset });
+    return false;
+  }
+}
+
+export class TaskMovesRegistry {
+  readonly #tracker: MoveTracker;
+  /** By task id, with the least recently used first. */
+  readonly #byTask = new Map<number, TaskMoves>();
+
+  constructor(tracker: MoveTracker) {
+    this.#tracker = tracker;
+  }
+
+  /** Returns the moves of the task's events since the first call for this task. */
+  track(taskId: number, tip: ReadView, selection: TaskSelection): TaskMoves {
+    const known = this.#byTask.get(taskId);
+    const moves = known?.topic === selection.topic ? known : new TaskMoves(tip, selection);
+    this.end(taskId);
+    const [oldest] = this.#byTask.keys();
+    if (oldest !== undefined && this.#byTask.size === TASKS_MAX) this.end(oldest);
+    this.#byTask.set(taskId, moves);
+    this.#tracker.add(moves);
+    return moves;
+  }
+
+  end(taskId: number): void {
+    const moves = this.#byTask.get(taskId);
+    if (moves !== undefined) this.#tracker.delete(moves);
+    this.#byTask.delete(taskId);
+  }
+}
