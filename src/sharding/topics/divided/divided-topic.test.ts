@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
+import { sleep } from "../../../ports/sleep.ts";
 
 /** test/simulation/divided-topic.fuzz.test.ts compares all calls with those of a whole topic. */
 test("the statistics of a divided topic cover all its shards", async (t) => {
@@ -56,3 +57,26 @@ test("a task cancels the due events that are rescheduled before it reaches their
   const { state, matched } = await world.done(monitor.task(id));
   assert.deepEqual([state, matched, await world.done(events.cancel(all))], ["done", 20, 0]);
 });
+
+for (const [how, keyOf] of Object.entries({
+  "in their partitions": () => ({}),
+  "with other partition keys": (version: number, n: number) => ({ partition_key: version + n }),
+})) {
+  test(`a slow cancel takes effect before its events are replaced ${how}`, async (t) => {
+    const world = await TopicShards.start(t);
+    await world.divide("t", [2, 1, 2, 1]);
+    const ids = Array.from({ length: 600 }, (_, n) => `e${n}`);
+    const eventsOf = (version: number) =>
+      ids.map((id, n) => ({ topic: "t", id, payload: "x", in: 1e6, meta: keyOf(version, n) }));
+    await world.done(world.events.publishBatch(eventsOf(0)));
+    t.mock.method(world.model(2).reads, "pause", () => sleep(world.all.time, 100), { times: 1 });
+    const cancelling = world.events.cancelEvents({ topic: "t", prefix: "e" });
+    await world.pass(5);
+    const replacing = world.eventsAt(1).publishBatch(eventsOf(1), { replace: true });
+    const [{ changed, finished }, { replaced }] = await world.done(
+      Promise.all([cancelling, replacing]),
+    );
+    const left = await world.done(world.events.cancel({ topic: "t", ids }));
+    assert.deepEqual([changed, finished, replaced, left], [ids.length, 0, 0, ids.length]);
+  });
+}
