@@ -16,6 +16,7 @@ import { leasePrefix } from "../../models/events/topics/rows.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { InteractiveTransaction } from "../../shard/interactive.ts";
+import { LONG_WRITE_SHUTDOWN_GRACE_MS } from "../../shard/long-writes.ts";
 import { PausableOperation } from "../../shard/pausable-operation.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import { TransactionSizeTracker } from "../../shard/transaction-size.ts";
@@ -510,6 +511,29 @@ test("close() waits for a paused commit", async (t) => {
   await lives.open();
   assert.deepEqual([code, await done(pending())], ["ok", "a,b"]);
 });
+
+for (const [when, pauseMs] of Object.entries({
+  within: 50,
+  after: 2 * LONG_WRITE_SHUTDOWN_GRACE_MS,
+})) {
+  test(`close() completes a commit whose second attempt resumes ${when} the grace period`, async (t) => {
+    const { lives, db, done, pass, commits, commit, pending } = await start(t);
+    await done(db.events.publish(eventOf("t", "old", 1e6)));
+    const closing = commits.afterSlice(5, async () => {
+      const calls = [codeOf(db.keys.set("waiting", "v")), codeOf(db.close())] as const;
+      await pass(pauseMs);
+      return calls;
+    });
+    const discard = async () => db.shardParts.topics.model.sliced.invalidate();
+    const code = await commit(discard, (tx) => tx.keys().set("k", "v"));
+    const [written, closed] = await done(Promise.all(await closing));
+    assert.deepEqual([commits.attempts, closed], [2, "ok"]);
+    await lives.open();
+    const has = async (key: string) => (await done(lives.db.keys.get(key))) !== undefined;
+    assert.deepEqual([code, await done(pending()), await has("k")], ["ok", "a,b", true]);
+    assert.equal(await has("waiting"), written === "ok");
+  });
+}
 
 test("a commit of thousands of calls is sliced by default, and survives a crash", async (t) => {
   const { lives, db, done, commits } = await start(t);
