@@ -66,12 +66,21 @@ export function transactHandler(
       cursors.close();
       conversation.close();
     };
-    const forget = live.add((reason) => {
-      end();
-      failCall(call, { code: status.UNAVAILABLE, details: reason });
-    });
+    const forget = live.add((reason) =>
+      stopServing(() => {
+        end();
+        failCall(call, { code: status.UNAVAILABLE, details: reason });
+      }),
+    );
     const topicOfDelivery = engine.encoded.topicOfDelivery?.bind(engine.encoded);
-    serveRequests({ engine, call, conversation, cursors, topicOfDelivery, clock });
+    const stopServing = serveRequests({
+      engine,
+      call,
+      conversation,
+      cursors,
+      topicOfDelivery,
+      clock,
+    });
     call.once("cancelled", end);
     call.once("close", end);
   };
@@ -80,15 +89,23 @@ export function transactHandler(
 /**
  * Takes the next request as soon as the previous one is answered. Requests that have arrived
  * together are thus answered together, which resuming a paused stream would not achieve.
+ *
+ * Returns a function that calls `stop` for a shutdown. A commit in progress is answered first,
+ * because it continues anyway, and its client could not look up the outcome on a stopped server.
  */
-function serveRequests(stream: TransactStream): void {
+function serveRequests(stream: TransactStream): (stop: () => void) => void {
   const { call } = stream;
   let serving: Promise<void> | undefined;
+  let isCommitting = false;
+  let afterCommit: (() => void) | undefined;
   const next = (): DataRequest | null => (call.cancelled ? null : (call.read() as DataRequest));
   const serve = async (first: DataRequest): Promise<void> => {
     for (let request: DataRequest | null = first; request !== null; request = next()) {
+      isCommitting = request.operation === "commit" || request.operation === "atomic";
       const answer = await respondTo(stream, request);
+      isCommitting = false;
       if (!call.cancelled && !call.writableEnded) call.write(answer);
+      if (afterCommit !== undefined) return afterCommit();
     }
     serving = undefined;
   };
@@ -97,6 +114,10 @@ function serveRequests(stream: TransactStream): void {
     if (first !== null) serving = serve(first);
   });
   call.once("end", () => void Promise.resolve(serving).then(() => call.end()));
+  return (stop) => {
+    if (isCommitting) afterCommit = stop;
+    else stop();
+  };
 }
 
 /**
