@@ -54,6 +54,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/documents/unique-indexes.fuzz.test.ts",
   "src/engine/events/atomic-event-change.test.ts",
   "src/engine/events/atomic-fired-change.test.ts",
+  "src/engine/events/change-moved-events.test.ts",
   "src/engine/events/dead-letter-admin.test.ts",
   "src/engine/events/disturbed-draft.test.ts",
   "src/engine/events/drafted-run-change.test.ts",

@@ -152,6 +152,19 @@ for (const [by, selector] of byIdsOrPrefix) {
     assert.deepEqual([first, second], [counts(0, ids.length), { ...counts(0, 0), unknown }]);
   });
 
+  test(`calls after a cancel by ${by} count none of its events, and one before counts all`, async (t) => {
+    const db = await openWithDueEvents(t);
+    const some = { topic: "t", ids: ["e9", "e99"] };
+    const results = await Promise.all([
+      db.events.rescheduleEvents(all, db.now),
+      db.events.cancelEvents(selector),
+      db.events.rescheduleEvents(some, db.now),
+      db.events.cancelEvents(some),
+    ]);
+    const none = { ...counts(0, 0), unknown: 2 };
+    assert.deepEqual(results, [counts(0, ids.length), counts(0, ids.length), none, none]);
+  });
+
   for (const state of ["pending", "ready"]) {
     for (const [laterBy, later] of [
       ...byIdsOrPrefix,
@@ -219,7 +232,9 @@ for (const user of ["ann", "bob"]) {
     const db = await openWithDueEvents(t);
     await publishAgain(db, { user: "bob" });
     inPauses(t, db, (pause) => pause === 0 && db.events.cancel({ topic: "t", meta: { user } }));
-    assert.equal(await db.events.reschedule(all, db.now + HOUR), ids.length);
+    // The cancel is later, so the reschedule counts its events too, but none of the others twice.
+    assert.equal(await db.events.reschedule(all, db.now + HOUR), 2 * ids.length);
+    assert.equal((await db.events.cancelEvents(all)).pending, ids.length);
   });
 }
 

@@ -246,7 +246,8 @@ export class CancelRescheduleService {
         throw counts.changed + tracked.overtaken.changed > 0 ? partlyAppliedError(error) : error;
       });
     counts.addAll(tracked.overtaken);
-    for (const id of unknown) if (!tracked.changedIds.has(id)) counts.unknown++;
+    counts.addAll(tracked.taken, -1);
+    counts.unknown = tracked.countUnknown(unknown);
     return counts;
   }
 
@@ -511,7 +512,7 @@ export class CancelRescheduleService {
         const { step, successorsOf, goneIds } = this.#beginStep(tx, how);
         while (next < batch.length && !step.isFull) {
           const { partition, offsets: all } = batch[next++] as MatchingOffsets;
-          const offsets = all.filter((offset) => !how.tracked.isCounted({ partition, offset }));
+          const offsets = all.filter((offset) => !how.tracked.isDone({ partition, offset }));
           step.add({ partition, offsets }, successorsOf);
         }
         return { counts: step.store(), goneIds };

@@ -59,11 +59,11 @@ export class EventCountsByState {
     else this[state]++;
   }
 
-  addAll(counts: EventCountsByState): void {
-    this.pending += counts.pending;
-    this.ready += counts.ready;
-    this.retrying += counts.retrying;
-    this.running += counts.running;
-    this.finished += counts.finished;
+  addAll(counts: EventCountsByState, sign: 1 | -1 = 1): void {
+    this.pending += sign * counts.pending;
+    this.ready += sign * counts.ready;
+    this.retrying += sign * counts.retrying;
+    this.running += sign * counts.running;
+    this.finished += sign * counts.finished;
   }
 }

@@ -33,10 +33,20 @@ export interface EditHook {
 /** When the call that makes an edit began, compared with the observer's call. */
 export type EditOrder = "earlier" | "own" | "later";
 
+export interface EditContext {
+  readonly kind: EditKind;
+  readonly order: EditOrder;
+  /** Whether an observer makes the edit. It then does not count an event that is taken. */
+  readonly isByObserver: boolean;
+}
+
 export interface MoveObserver {
   readonly topic: Topic;
-  /** Returns true if the event counts as cancelled by this observer, and so does not exist for later ones. */
-  onEdited(event: EditedEvent, kind: EditKind, order: EditOrder): boolean;
+  /**
+   * Returns true if the observer is a cancel that *takes* the event: in the order of the calls, the
+   * event no longer exists for later observers. These get `isTaken`.
+   */
+  onEdited(event: EditedEvent, context: EditContext, isTaken: boolean): boolean;
 }
 
 /** The observer that makes an edit, or else the edit's order for all observers. */
@@ -63,12 +73,17 @@ export class MoveTracker {
     if (this.#observers.size === 0) return;
     const observers = this.observers.filter((observer) => observer.topic === topic);
     if (observers.length === 0) return;
-    const own = typeof source === "string" ? -1 : observers.indexOf(source);
-    const orderAt = (at: number): EditOrder => {
-      if (typeof source === "string") return source;
-      return at === own ? "own" : at < own ? "later" : "earlier";
-    };
-    for (const event of events())
-      observers.some((observer, at) => observer.onEdited(event, kind, orderAt(at)));
+    const isByObserver = typeof source !== "string";
+    const own = isByObserver ? observers.indexOf(source) : -1;
+    const notified = observers.map((observer, at) => {
+      const position = at === own ? "own" : at < own ? "later" : "earlier";
+      const context: EditContext = { kind, order: isByObserver ? position : source, isByObserver };
+      return { observer, context };
+    });
+    for (const event of events()) {
+      let isTaken = false;
+      for (const { observer, context } of notified)
+        isTaken = observer.onEdited(event, context, isTaken) || isTaken;
+    }
   }
 }

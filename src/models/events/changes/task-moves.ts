@@ -11,7 +11,7 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { LocationSet } from "./location-set.ts";
-import type { EditedEvent, EditKind, MoveObserver, MoveTracker } from "./move-tracker.ts";
+import type { EditContext, EditedEvent, MoveObserver, MoveTracker } from "./move-tracker.ts";
 import type { EventMatcher } from "./select.ts";
 
 /** A shard does not learn that a task was stopped. This is twice the limit of open tasks. */
@@ -46,7 +46,7 @@ export class TaskMoves implements MoveObserver {
     return this.#copies.has(location);
   }
 
-  onEdited(event: EditedEvent, kind: EditKind): boolean {
+  onEdited(event: EditedEvent, { kind }: EditContext): boolean {
     const { partition, offset, copyOffset, bytes } = event;
     if (kind !== "reschedule") return false;
     const isOld = offset < (this.#ends.get(partition) ?? 0) || this.isCopy(event);

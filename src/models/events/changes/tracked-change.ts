@@ -3,10 +3,12 @@
  * client may not have awaited it, so later calls must keep their effect. If another call reaches a
  * selected event first:
  *
- *   a replacement                          the change counts the event, and spares the new one
- *   a later reschedule, for a reschedule   the same
- *   any other reschedule                   the change follows the event (successor-finder.ts)
- *   a cancel                               the change does not count the event
+ *   an earlier reschedule         the change follows the event (successor-finder.ts)
+ *   an earlier cancel             the change does not count the event
+ *   a later call                  the change counts the event, and leaves it as it is
+ *   but a later reschedule        cannot save the event from a cancel, which follows it
+ *
+ * A later change in several operations does not count the events that a running cancel selects.
  */
 import type { EventLocation } from "../dedup/find-event.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
@@ -14,7 +16,7 @@ import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { EventCountsByState } from "./event-state.ts";
 import { LocationSet } from "./location-set.ts";
-import type { EditedEvent, EditKind, EditOrder, MoveObserver } from "./move-tracker.ts";
+import type { EditContext, EditedEvent, MoveObserver } from "./move-tracker.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 import type { EventSelection } from "./select.ts";
 
@@ -30,13 +32,15 @@ export class TrackedChange implements MoveObserver {
   readonly topic: Topic;
   /** The events that later calls have reached first, by their former state. */
   readonly overtaken = new EventCountsByState();
-  /** For a selection of ids, those of the events that are counted as changed. */
-  readonly changedIds = new Set<string>();
+  /** The events that this change has reached before an earlier cancel, which counts them. */
+  readonly taken = new EventCountsByState();
+  /** For a selection of ids, whether the change counts an event, for each id that it is done with. */
+  readonly #isChangedById = new Map<string, boolean>();
   readonly #options: TrackedChangeOptions;
   /** The `nextOffset` of each partition at the call. */
   readonly #ends: ReadonlyMap<Partition, number>;
   readonly #copies = new LocationSet();
-  readonly #counted = new LocationSet();
+  readonly #done = new LocationSet();
 
   constructor(options: TrackedChangeOptions) {
     this.#options = options;
@@ -45,14 +49,14 @@ export class TrackedChange implements MoveObserver {
   }
 
   /** Returns whether the change is done with the event, and must leave it as it is. */
-  isCounted(location: EventLocation): boolean {
-    return this.#counted.has(location);
+  isDone(location: EventLocation): boolean {
+    return this.#done.has(location);
   }
 
-  /** Returns whether the event precedes the call, or is a followed copy, and is not counted yet. */
+  /** Returns whether the event precedes the call, or is a followed copy, and is not done yet. */
   mayChange(location: EventLocation): boolean {
     const isOld = location.offset < (this.#ends.get(location.partition) ?? 0);
-    return (isOld || this.#copies.has(location)) && !this.isCounted(location);
+    return (isOld || this.#copies.has(location)) && !this.isDone(location);
   }
 
   /** Returns whether the change is a cancel that would count the event if it were replaced now. */
@@ -60,28 +64,44 @@ export class TrackedChange implements MoveObserver {
     return this.#isCancel && this.mayChange(location) && this.#selects(bytes);
   }
 
-  onEdited(event: EditedEvent, kind: EditKind, order: EditOrder): boolean {
+  /** Returns the number of unknown ids, given those for which the change has found no event. */
+  countUnknown(notFound: ReadonlySet<string>): number {
+    let count = 0;
+    for (const id of notFound) if (!this.#isChangedById.has(id)) count++;
+    for (const isChanged of this.#isChangedById.values()) if (!isChanged) count++;
+    return count;
+  }
+
+  onEdited(event: EditedEvent, context: EditContext, isTaken: boolean): boolean {
     const { partition, copyOffset, bytes, state } = event;
+    const { kind, order, isByObserver } = context;
     if (!this.mayChange(event)) return false;
-    const isFollowed = kind === "reschedule" && (this.#isCancel || order === "earlier");
-    if (order === "own") this.#count(event);
-    else if (isFollowed) {
-      if (copyOffset !== undefined) this.#copies.add({ partition, offset: copyOffset });
-    } else if (kind !== "cancel" && this.#selects(bytes)) {
-      this.#count(event);
-      this.overtaken.add(state);
-      return this.#isCancel;
+    if (order === "own") {
+      this.#finish(event, !isTaken);
+      if (isTaken) this.taken.add(state);
+      return false;
     }
-    return false;
+    if (kind === "reschedule" && (this.#isCancel || order === "earlier")) {
+      if (copyOffset !== undefined) this.#copies.add({ partition, offset: copyOffset });
+      return order === "later" && this.#selects(bytes);
+    }
+    // A cancel in one operation counts its events itself, and no event is cancelled twice.
+    const isLost = kind === "cancel" && (order === "earlier" || (this.#isCancel && !isByObserver));
+    if (isLost || !this.#selects(bytes)) return false;
+    this.#finish(event, !isTaken);
+    if (!isTaken) this.overtaken.add(state);
+    return this.#isCancel;
   }
 
   get #isCancel(): boolean {
     return this.#options.change.kind === "cancel";
   }
 
-  #count(event: EditedEvent): void {
-    this.#counted.add(event);
-    if (this.#options.selection.kind === "ids") this.changedIds.add(idOf(event.bytes));
+  #finish(event: EditedEvent, isChanged: boolean): void {
+    this.#done.add(event);
+    if (this.#options.selection.kind !== "ids") return;
+    const id = idOf(event.bytes);
+    this.#isChangedById.set(id, isChanged || this.#isChangedById.get(id) === true);
   }
 
   #selects(bytes: Buffer): boolean {
