@@ -276,3 +276,19 @@ test("a cancel fails if its topic moves to another shard meanwhile", async (t) =
   });
   await assert.rejects(db.events.cancel(all), { code: "UNAVAILABLE", message: /is moving/ });
 });
+
+test("a cancel spares the events that get the offsets of a lost publish", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { partitions: 1 } });
+  await db.publish("first", db.now + HOUR);
+  db.failAppend();
+  const lost = assert.rejects(db.publishRange(0, 10, db.now + HOUR));
+  const stop = inPauses(t, db, async (pause) => {
+    if (pause > 0) return;
+    await lost;
+    await db.advance(2000);
+    await db.publish("other", db.now + HOUR);
+  });
+  await assert.rejects(db.events.cancel({ topic: "t", prefix: "e" }), { code: "UNAVAILABLE" });
+  stop();
+  assert.equal(await db.events.cancel(all), 2);
+});

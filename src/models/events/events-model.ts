@@ -456,6 +456,7 @@ export class EventsModel implements DerivedState {
     this.#load(view);
     this.dispatcher.rebuilt(view);
     this.dedup.rolledBack(view);
+    this.changes.rolledBack();
     this.results.waiters.wakeAll();
     for (const group of this.allGroups()) {
       this.dispatcher.applyLimits(group);

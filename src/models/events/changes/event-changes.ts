@@ -234,10 +234,13 @@ export class CancelRescheduleService {
     const counts = new EventCountsByState();
     this.#moves.add(tracked);
     const changing = this.#shard.longWrites.run(() =>
-      this.#reads.runOnTip((view, pause) => {
+      this.#reads.runOnTip(async (view, yieldThread) => {
+        const pause = () => yieldThread().then(() => tracked.checkValid());
         const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
         const how = { wanted, view, tracked, dedup: this.#dedup };
-        return this.#changeFound(topic, search, { ...how, change, pause, counts });
+        await this.#changeFound(topic, search, { ...how, change, pause, counts });
+        // The count includes edits of other calls, which may not be durable yet.
+        if (tracked.overtaken.changed > 0) await this.#shard.tipDurable();
       }),
     );
     await changing
@@ -249,6 +252,16 @@ export class CancelRescheduleService {
     counts.addAll(tracked.taken, -1);
     counts.unknown = tracked.countUnknown(unknown);
     return counts;
+  }
+
+  /** Must be called when the tip rolls back. */
+  rolledBack(): void {
+    this.taskMoves.endAll();
+    for (const change of this.#runningChanges()) change.onRolledBack();
+  }
+
+  #runningChanges(): TrackedChange[] {
+    return this.#moves.observers.filter((it) => it instanceof TrackedChange);
   }
 
   /**
@@ -275,7 +288,7 @@ export class CancelRescheduleService {
    * cancel, which is still running, counts as its own.
    */
   cancelReplaced(tx: Transaction, locations: readonly EventLocation[]) {
-    const running = this.#moves.observers.filter((it) => it instanceof TrackedChange);
+    const running = this.#runningChanges();
     const blocks = new RecentBlocks();
     const isTaken = (location: EventLocation): boolean => {
       const { partition, offset } = location;
@@ -502,6 +515,7 @@ export class CancelRescheduleService {
       let next = at;
       const changed = await this.#shard.execute((tx) => {
         next = at;
+        how.tracked.checkValid();
         const current = this.#catalog.byId(topic.id);
         // The topic may have been deleted meanwhile, and its rows with it.
         if (current === undefined) return undefined;

@@ -3,7 +3,7 @@
  * task. A reschedule can move an event behind that scan, and the copy of a fired event looks new.
  * So the task's shard notes where the task's events move, and each step examines these first.
  *
- * The notes are only in memory. After a restart or a move of the topic, they begin again.
+ * The notes are only in memory. After a restart, a rollback or a move of the topic, they begin again.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { endOffsetOfBlocksOlderThan } from "../dedup/find-event.ts";
@@ -76,6 +76,11 @@ export class TaskMovesRegistry {
     this.#byTask.set(taskId, moves);
     this.#tracker.add(moves);
     return moves;
+  }
+
+  /** Must be called after a rollback, because other events may get the noted offsets. */
+  endAll(): void {
+    for (const taskId of this.#byTask.keys()) this.end(taskId);
   }
 
   end(taskId: number): void {

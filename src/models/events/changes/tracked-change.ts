@@ -10,6 +10,7 @@
  *
  * A later change in several operations does not count the events that a running cancel selects.
  */
+import { CronosError } from "../../../base/errors.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -41,11 +42,23 @@ export class TrackedChange implements MoveObserver {
   readonly #ends: ReadonlyMap<Partition, number>;
   readonly #copies = new LocationSet();
   readonly #done = new LocationSet();
+  #hasLostWrites = false;
 
   constructor(options: TrackedChangeOptions) {
     this.#options = options;
     this.topic = options.topic;
     this.#ends = new Map(this.topic.partitions.map((it) => [it, it.nextOffset]));
+  }
+
+  onRolledBack(): void {
+    this.#hasLostWrites = true;
+  }
+
+  /** After a rollback, other events get the selected offsets, and counted edits may be undone. */
+  checkValid(): void {
+    if (!this.#hasLostWrites) return;
+    const text = `Events of topic ${this.topic.name} cannot be changed: a write has failed meanwhile`;
+    throw new CronosError("UNAVAILABLE", text);
   }
 
   /** Returns whether the change is done with the event, and must leave it as it is. */
