@@ -14,6 +14,11 @@ import { prepareSelect } from "./select/run/prepare-select.ts";
 import type { SelectExecutionSettings, SelectExecution } from "./select/run/run-select.ts";
 import { createPointLimitCounter } from "./select/run/run-select.ts";
 
+/** A chunk is encoded in one step. This many cells are 10,000 rows of 20 columns. */
+const CHUNK_CELLS_MAX = 200_000;
+/** This many characters of a string take as long to encode as a cell. */
+const CELL_CHARACTERS = 32;
+
 /**
  * Yields the result in chunks, series by series. Errors match InfluxDB 1.x, and those that 1.x
  * detects before execution are thrown before the first chunk.
@@ -39,19 +44,24 @@ export async function* executeSelect(
       if (settings.pacer.isDue()) await settings.pacer.pause();
     }
     const run = prepareSelect(compiled, settings, []);
+    const hasStrings = run.plan.types.includes("string");
     for (const group of await settings.pacer.run(run.planGroups())) {
       if (given.wants?.(group) === false) {
         if (settings.pacer.isDue()) await settings.pacer.pause();
         continue;
       }
       let kept: (readonly CellValue[])[] = [];
+      let keptCells = 0;
       for await (const rows of run.rows(group, wanted)) {
         for (const row of rows) {
-          if (kept.length === limits.chunkRows) {
+          if (kept.length === limits.chunkRows || keptCells >= CHUNK_CELLS_MAX) {
             yield chunkOf(run, group, { rows: kept, isPartial: true });
             kept = [];
+            keptCells = 0;
+            if (settings.pacer.isDue()) await settings.pacer.pause();
           }
           kept.push(row);
+          keptCells += hasStrings ? weighCells(row) : row.length;
         }
       }
       if (kept.length === 0) continue;
@@ -63,6 +73,12 @@ export async function* executeSelect(
   }
   // The warnings explain why a result is empty, so they are dropped if it has rows.
   if (!hasRows) for (const message of warnings) given.warn(message);
+}
+
+function weighCells(row: readonly CellValue[]): number {
+  let cells = row.length;
+  for (const cell of row) if (typeof cell === "string") cells += cell.length / CELL_CHARACTERS;
+  return cells;
 }
 
 function chunkOf(

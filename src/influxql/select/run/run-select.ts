@@ -56,6 +56,8 @@ export class SelectExecution {
   readonly #settings: SelectExecutionSettings;
   readonly #slots: readonly InputColumn[];
   readonly #bounds: ScanTimeBounds;
+  /** The number of rows that are built between two chances to pause. */
+  readonly #stepRows: number;
   #aggregation: GroupAggregator | undefined;
   #seamless: IncrementalAggregator | undefined;
   #builder: RowBuilder | undefined;
@@ -66,6 +68,7 @@ export class SelectExecution {
     this.plan = plan;
     this.#settings = settings;
     this.#slots = collectInputColumns(plan);
+    this.#stepRows = Math.min(ROWS_PER_STEP, Math.ceil(CELLS_PER_STEP / plan.columns.length));
     const { range, isAscending } = plan.compiled;
     this.#bounds = {
       from: range.from ?? POINT_TIME_NS_MIN,
@@ -224,9 +227,15 @@ export class SelectExecution {
       driving,
     };
     for await (const block of readPointBlocks(group.streams, options)) {
-      const rows: CellValue[][] = [];
+      let rows: CellValue[][] = [];
+      let at = 0;
       for (const points of block.points) {
-        const row = block.rows[rows.length] ?? 0;
+        if (rows.length === this.#stepRows) {
+          yield rows;
+          rows = [];
+          if (pacer.isDue()) await pacer.pause();
+        }
+        const row = block.rows[at++] ?? 0;
         state.points = points;
         state.row = row;
         rows.push(builder.build(points.time(row), state));
@@ -293,7 +302,7 @@ export class SelectExecution {
       const { pacer } = this.#settings;
       for (const rows of this.#joinedRows(series)) {
         yield rows;
-        if (rows.length === ROWS_PER_STEP && pacer.isDue()) await pacer.pause();
+        if (rows.length === this.#stepRows && pacer.isDue()) await pacer.pause();
       }
     } finally {
       memory.release(cells * CELL_BYTES);
@@ -329,7 +338,7 @@ export class SelectExecution {
         } else if (!keepsLast) state.values[call] = missing[call] ?? null;
       }
       rows.push(builder.build(time, state));
-      if (rows.length < ROWS_PER_STEP) continue;
+      if (rows.length < this.#stepRows) continue;
       yield rows;
       rows = [];
     }
@@ -338,6 +347,7 @@ export class SelectExecution {
 }
 
 const ROWS_PER_STEP = 1024;
+const CELLS_PER_STEP = 32 * ROWS_PER_STEP;
 /** The estimated memory usage of one buffered function result: its time, value and point. */
 const CELL_BYTES = 60;
 /**
