@@ -4,7 +4,6 @@ import { test } from "node:test";
 import type { QueryResultItem, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import {
   encodeCellJson,
-  indentedJson,
   encodeJsonChunks,
   encodeJsonDocument,
   quoteJsonStringLikeGo,
@@ -84,21 +83,4 @@ test("encodeCellJson() and quoteJsonStringLikeGo() write what Go writes", () => 
     quoteJsonStringLikeGo("<a&\b\n\u2028\\b"),
     '"\\u003ca\\u0026\\u0008\\n\\u2028\\\\b"',
   );
-});
-
-test("indentedJson() keeps strings and empty lists as they are", () => {
-  const text = indentedJson('{"a":[1,{"b":"{,}"}],"c":[],"d":{}}');
-  const expected = [
-    "{",
-    '    "a": [',
-    "        1,",
-    "        {",
-    '            "b": "{,}"',
-    "        }",
-    "    ],",
-    '    "c": [],',
-    '    "d": {}',
-    "}",
-  ];
-  assert.equal(text, `${expected.join("\n")}\n`);
 });

@@ -236,25 +236,3 @@ function goEscape(found: string): string {
   if (found.startsWith("\\")) return found;
   return `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
-
-/** Pretty-prints JSON as Go does, with one member per line and four spaces per level. */
-export function indentedJson(json: string): string {
-  let text = "";
-  let level = 0;
-  const line = (): string => `\n${"    ".repeat(level)}`;
-  const tokens = json.trim().matchAll(/"(?:[^"\\]|\\.)*"|[^"{}[\]:,\s]+|[{}[\]:,]/g);
-  let before = "";
-  for (const [token] of tokens) {
-    if (token === "}" || token === "]") {
-      level--;
-      text += before === "{" || before === "[" ? token : line() + token;
-    } else {
-      if (before === "{" || before === "[") text += line();
-      text += token === ":" ? ": " : token;
-      if (token === ",") text += line();
-      if (token === "{" || token === "[") level++;
-    }
-    before = token;
-  }
-  return `${text}\n`;
-}

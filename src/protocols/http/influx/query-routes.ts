@@ -10,11 +10,14 @@ import { hasWritingStatement } from "../../../engine/operations/series-operation
 import type { QueryResultItem } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
+import { machineClock } from "../../../ports/real-clock.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { negotiateMediaType } from "./accepted-type.ts";
 import { debugRoutes } from "./debug-routes.ts";
 import { encodeCsv } from "./encode-csv.ts";
-import { indentedJson, encodeJsonChunks, encodeJsonDocument } from "./encode-json.ts";
+import { encodeJsonChunks, encodeJsonDocument } from "./encode-json.ts";
 import { encodeMsgpack } from "./encode-msgpack.ts";
+import { indentJson } from "./indent-json.ts";
 import { coalesceChunks } from "./coalesce-chunks.ts";
 import { compressedResponse, joined, shortOrStream } from "./response-body.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
@@ -203,9 +206,10 @@ async function encoded(
   if (!isBuffered(parsedQuery)) {
     return compressedResponse({ type, body: await shortOrStream(document) }, request);
   }
-  let text = "";
-  for await (const piece of document) text += piece;
-  return compressedResponse({ type, body: indentedJson(text) }, request);
+  const pieces: string[] = [];
+  for await (const piece of document) pieces.push(piece);
+  const body = await runInSlices(indentJson(pieces), machineClock);
+  return compressedResponse({ type, body }, request);
 }
 
 function chunkRows(text: string | undefined): number {
