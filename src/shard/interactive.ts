@@ -173,13 +173,17 @@ export class InteractiveTransaction implements Transaction {
     return this.#priority === undefined ? nextSlice() : this.#host.turns.nextSlice(this.#priority);
   }
 
+  get hasReads(): boolean {
+    return !this.#reads.isUnused;
+  }
+
   /**
    * Whether a pause in the commit must not let others write: the transaction is a retry, or has read
    * rows while nobody wrote. An embedded transaction's last try relies on that.
    */
   get mustNotConflict(): boolean {
     if (this.#priority !== undefined) return true;
-    return !this.#reads.isUnused && this.#reads.snapshot.conflict(allRows) === undefined;
+    return this.hasReads && this.#reads.snapshot.conflict(allRows) === undefined;
   }
 
   /** Resolves when a commit that has paused may run again. */

@@ -108,7 +108,7 @@ export class Shard {
   readonly #delayedWriters = new DelayedWriters({
     transaction: (writer) =>
       this.retryPriorities.exclusive?.ended ??
-      (writer === "due" ? this.sliced.dueWorkResumes : this.sliced.writersResume),
+      (writer === "due" ? undefined : this.sliced.writersResume),
     storage: (writer) => this.#storageBackpressure(writer),
   });
   readonly #operation: OperationTransaction;

@@ -80,17 +80,7 @@ export interface FinishedCalls<T> extends SlicedResults<T> {
 
 type Commit<T, R> = (calls: FinishedCalls<T> | undefined) => Promise<R>;
 
-interface HeldUnits extends Pick<SlicedWork<unknown>, "delaysWriters" | "begin" | "release"> {
-  readonly delaysDueWork?: boolean;
-}
-
-export interface PreparedCommitOptions {
-  prepare(): Promise<void>;
-  /** See SlicedWork.delaysWriters. */
-  readonly overtakes: boolean;
-  /** Whether schedules and workflow steps wait too, as they do for an exclusive transaction. */
-  readonly delaysDueWork: boolean;
-}
+type HeldUnits = Pick<SlicedWork<unknown>, "delaysWriters" | "begin" | "release">;
 
 const noCalls: HeldUnits = {
   delaysWriters: true,
@@ -120,7 +110,6 @@ interface Running {
   readonly ended: Promise<void>;
   readonly release: () => void;
   readonly delaysWriters: boolean;
-  readonly delaysDueWork: boolean;
   /** Whether an attempt has been discarded. Writers then wait in any case. */
   isRepeated: boolean;
   isValid: boolean;
@@ -155,11 +144,6 @@ export class SlicedOperationRunner {
     return this.#running?.delaysWriters === true ? this.#running.ended : this.repetitionEnded;
   }
 
-  /** Works like `ended`, if schedules and workflow steps must wait. */
-  get dueWorkResumes(): Promise<void> | undefined {
-    return this.#running?.delaysDueWork === true ? this.#running.ended : undefined;
-  }
-
   /** Works like `ended`, if an attempt has been discarded. */
   get repetitionEnded(): Promise<void> | undefined {
     return this.#running?.isRepeated === true ? this.#running.ended : undefined;
@@ -184,16 +168,16 @@ export class SlicedOperationRunner {
 
   /**
    * Runs `commit` after `prepare`, during which the writes of clients wait. The commit adopts no calls,
-   * so it may still turn out to be long.
+   * so it may still turn out to be long. See SlicedWork.delaysWriters for `overtakes`.
    */
   async runPrepared<R>(
-    { prepare, overtakes, delaysDueWork }: PreparedCommitOptions,
+    { prepare, overtakes }: { prepare(): Promise<void>; readonly overtakes: boolean },
     commit: () => Promise<R>,
   ): Promise<R> {
     const { committed } = await this.#deps.longWrites.run(async () => {
       if (overtakes && this.writersResume === undefined) this.#end(this.#running);
       while (this.#running !== undefined) await this.#running.ended;
-      const running = this.#begin({ ...noCalls, delaysDueWork }, true);
+      const running = this.#begin(noCalls, true);
       try {
         await prepare();
       } finally {
@@ -245,7 +229,7 @@ export class SlicedOperationRunner {
   }
 
   #begin(work: HeldUnits, isRepeated: boolean): Running {
-    const { delaysWriters, delaysDueWork = false } = work;
+    const { delaysWriters } = work;
     let resolve!: () => void;
     const ended = new Promise<void>((it) => (resolve = it));
     const footprint = new OperationFootprint(work.begin());
@@ -258,7 +242,6 @@ export class SlicedOperationRunner {
       ended,
       release,
       delaysWriters,
-      delaysDueWork,
       isRepeated,
       isValid: true,
     });

@@ -20,7 +20,7 @@ import type {
   LineWriteRequest,
 } from "../series/results/write-service.ts";
 import { throwIfPointsRejected } from "../series/statements/series-api.ts";
-import { isPauseUnsafe, isPauseUnsafeForRuns } from "./protected-attempt.ts";
+import { isPauseUnsafe } from "./protected-attempt.ts";
 
 /** The approximate memory overhead of a queued write, excluding its lines. */
 const WRITE_BYTES = 256;
@@ -108,29 +108,20 @@ class DeferredSeries implements CommitPreparation {
     });
   }
 
-  /** If others must not write in its pauses, the draft is left to a refresh, which delays them. */
   get isNeeded(): boolean {
-    const transaction = this.#transaction;
-    return this.#isLarge() && (transaction.holdsWrites || !isPauseUnsafe(transaction));
-  }
-
-  #isLarge(): boolean {
+    if (isPauseUnsafe(this.#transaction)) return false;
     return this.#bytes + this.#groups.length * WRITE_BYTES >= DRAFTED_BYTES_MIN;
-  }
-
-  #draftIfLarge(): DraftedWrites | undefined {
-    return this.#isLarge() ? (this.#draft ??= this.#deps.series.newDraft()) : undefined;
   }
 
   async prepare(): Promise<void> {
     this.#deps.beforeDraft?.();
-    const draft = must(this.#draftIfLarge());
+    const draft = (this.#draft = this.#deps.series.newDraft());
     await draft.build(() => this.#sources(true), this.#transaction);
     await this.#findRejectedCall(draft);
   }
 
   refresh(): Promise<void> | undefined {
-    const draft = this.#draftIfLarge();
+    const draft = this.#draft;
     if (draft?.isOutdated !== true) return undefined;
     this.#deps.beforeDraft?.();
     const refreshed = draft.refresh(() => this.#sources(true), this.#transaction);
@@ -151,10 +142,8 @@ class DeferredSeries implements CommitPreparation {
   /** The draft has the points of all groups. No other write of a transaction depends on them. */
   #apply(tx: Transaction, group: WriteGroup): void {
     if (group === this.#groups[0]) {
-      const draft = this.#draftIfLarge();
-      const delaysDueWork = isPauseUnsafeForRuns(this.#transaction);
-      draft?.restartIfOutdated(this.#transaction, { delaysDueWork });
-      this.#isDraftApplied = draft?.applyTo(tx) === true;
+      this.#draft?.restartIfOutdated(this.#transaction);
+      this.#isDraftApplied = this.#draft?.applyTo(tx) === true;
     }
     if (!this.#isDraftApplied) writeGroup(tx, group);
     else if (group === this.#last?.group) throwIfPointsRejected(this.#last.report);

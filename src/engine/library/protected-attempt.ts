@@ -17,11 +17,6 @@ export function isPauseUnsafe(transaction: InteractiveTransaction): boolean {
   return unprotectedCommits.has(transaction);
 }
 
-/** Returns whether such a commit could also conflict with a workflow that continues in the pause. */
-export function isPauseUnsafeForRuns(transaction: InteractiveTransaction): boolean {
-  return isPauseUnsafe(transaction) && dependingOnRuns.has(transaction);
-}
-
 /** Returns the attempt to whose function the running code belongs. */
 export function currentProtectedAttempt(): LibraryProtectedAttempt | undefined {
   const tx = currentTransactionObject();
@@ -87,7 +82,8 @@ export class LibraryProtectedAttempt implements ProtectedAttempt {
   get #needsProtectedCommit(): boolean {
     const { transaction } = this;
     if (transaction.endedBy !== undefined || !transaction.hasWrites) return false;
-    return this.delaysWriters || transaction.mustNotConflict || dependingOnRuns.has(transaction);
+    const isBlind = !transaction.hasReads && !dependingOnRuns.has(transaction);
+    return !isBlind || this.delaysWriters || transaction.mustNotConflict;
   }
 
   end(): void {

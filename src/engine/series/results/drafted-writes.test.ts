@@ -288,7 +288,7 @@ for (const isProtected of [true, false]) {
       { tries: 1 },
     );
     await Promise.all([committed, written]);
-    assert.deepEqual(applied(), [true]);
+    assert.deepEqual(applied(), isProtected ? [true] : []);
   });
 }
 

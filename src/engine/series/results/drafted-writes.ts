@@ -1,9 +1,9 @@
 /**
  * Drafts the line writes of a transaction in time slices, and applies the draft in its commit. At
  * first nobody waits. If the commit finds the draft outdated, it is undone, and runs again after a
- * refresh during which the writes of clients wait (shard/sliced-operations.ts). A draft that was
- * never built counts as outdated.
+ * refresh during which the writes of clients wait (shard/sliced-operations.ts).
  */
+import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { asOneStep, finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -41,7 +41,6 @@ export class DraftedWrites {
   readonly #databases = new Set<LineIngestInput["database"]>();
   #hasRejectedLine = false;
   #draft: PointsDraft | undefined;
-  #hasStarted = false;
   #delaysWriters = false;
   #enforcesLimits = false;
   #restarts = 0;
@@ -62,31 +61,29 @@ export class DraftedWrites {
   /** Whether the commit would have to parse or encode the points again. */
   get isOutdated(): boolean {
     const draft = this.#draft;
-    if (draft === undefined) return !this.#hasStarted;
+    if (draft === undefined) return false;
     return (
       !this.#isUsable(draft, this.#deps.shard.tip) || !(this.#hasRejectedLine || draft.isEncoded)
     );
   }
 
   /** Throws LongCommitError if the draft needs refresh(), which the transaction then calls. */
-  restartIfOutdated(transaction: InteractiveTransaction, { delaysDueWork = false } = {}): void {
+  restartIfOutdated(transaction: InteractiveTransaction): void {
     const { sliced } = this.#deps.shard;
     if (!sliced.isAvailable || this.#restarts === RESTARTS_MAX || !this.isOutdated) return;
     // The other commit is waiting for the end of this exclusive transaction.
     if (transaction.holdsWrites && sliced.writersResume !== undefined) return;
     this.#restarts++;
     const prepare = () => transaction.resumeCommit();
-    const overtakes = transaction.mustNotConflict || delaysDueWork;
-    const options = { prepare, overtakes, delaysDueWork };
-    throw new LongCommitError((commit) => sliced.runPrepared(options, commit));
+    const overtakes = transaction.mustNotConflict;
+    throw new LongCommitError((commit) => sliced.runPrepared({ prepare, overtakes }, commit));
   }
 
   /** Encodes an outdated draft again, or replaces it. It must be called in a sliced operation. */
   refresh(sources: Sources, transaction: PausingTransaction): Promise<void> {
     const { shard } = this.#deps;
-    const draft = this.#draft;
-    const isUsable = draft !== undefined && this.#isUsable(draft, shard.tip);
-    const steps = isUsable ? draft.encode() : this.#attempts(sources);
+    const draft = must(this.#draft);
+    const steps = this.#isUsable(draft, shard.tip) ? draft.encode() : this.#attempts(sources);
     shard.sliced.delayWriters();
     this.#delaysWriters = true;
     return this.#runInSlices(steps, transaction);
@@ -95,7 +92,6 @@ export class DraftedWrites {
   async #runInSlices(steps: Steps<unknown>, transaction: PausingTransaction): Promise<void> {
     const { shard, models } = this.#deps;
     const scheduler = schedulerOf(models.clock);
-    this.#hasStarted = true;
     // If others are waiting, each slice counts as a request's first, and overtakes long queries.
     const nextSlice = this.#delaysWriters ? () => scheduler.join()() : scheduler.join();
     try {

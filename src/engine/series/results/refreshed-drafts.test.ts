@@ -184,26 +184,30 @@ for (const options of [{ exclusive: true }, { tries: 1 }]) {
     const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
     assert.deepEqual([longSteps(), mock.callCount(), count], [0, 1, 50]);
   });
-
-  test(`a commit whose calls cannot pause beside a long write is drafted: ${JSON.stringify(options)}`, async (t) => {
-    const db = await openLibrary(t);
-    const series = db.series("db");
-    await series.createDatabase();
-    const longSteps = countLongSteps(t);
-    const paused = latch();
-    const write = paused.opened.then(() => db.keys.set("k", "other"));
-    afterDraftSlices(t, () => (paused.open(), waitForIdle()));
-    const long = series.write("other v=1 1\n".repeat(30_000));
-    await db.transact(async (tx) => {
-      await tx.keys().set("k", String(await tx.keys().get("k")));
-      await tx.series("db").write(padding + hosts(50));
-    }, options);
-    assert.equal(longSteps(), 0);
-    await Promise.all([long, write]);
-    const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
-    assert.deepEqual([count, String(await db.keys.get("k"))], [50, "other"]);
-  });
 }
+
+test("last tries with many points beside a long write do not conflict with later writes", async (t) => {
+  const db = await openLibrary(t);
+  const series = db.series("db");
+  await series.createDatabase();
+  const paused = latch();
+  const write = paused.opened.then(() => db.keys.set("k", "other"));
+  afterDraftSlices(t, () => (paused.open(), waitForIdle()));
+  const long = series.write("other v=1 1\n".repeat(30_000));
+  const copy = (name: string) =>
+    db.transact(
+      async (tx) => {
+        await tx.keys().set(name, String(await tx.keys().get("k")));
+        await tx.series("db").write(padding + hosts(50, name));
+      },
+      { tries: 1 },
+    );
+  await Promise.all([copy("a"), copy("b")]);
+  paused.open();
+  await Promise.all([long, write]);
+  const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
+  assert.deepEqual([count, String(await db.keys.get("k"))], [100, "other"]);
+});
 
 test("last tries that begin during a refresh do not conflict with delayed writes", async (t) => {
   const db = await openLibrary(t);
