@@ -1,6 +1,6 @@
 /**
- * The key locks that cross-shard transactions hold on this shard. Locks are granted in the order in
- * which they were requested, and read locks do not block each other.
+ * The key locks that cross-shard transactions hold on this shard. Transactions get their locks in
+ * the order in which they requested them, and read locks do not block each other.
  *
  *   waiting ── no earlier lock conflicts ──▶ granted ── release() ──▶ released
  *
@@ -110,7 +110,7 @@ export class KeyLockTable {
     return this.#enqueue({ nameSet, isWrite: request.isWrite }, this.#earlier(request));
   }
 
-  /** Works like take(), for a command that needs no lock on another shard. */
+  /** Works like take(), for work that needs no lock on another shard. No command overtakes it. */
   takeForCommand(request: KeyLockRequest): KeyLock {
     const { names, isWrite } = request;
     const earlier = this.#earlier(request, (entry) => !mayBeOvertaken(entry));

@@ -71,7 +71,8 @@ export class MovingKeyElementStager {
    */
   #removeIfLeft(name: Key): void {
     const { shard, locks } = this.#own;
-    const lock = locks.take({ names: [name], isWrite: true });
+    // Commands overtake a lock from take(). The key that one creates would then lose its elements.
+    const lock = locks.takeForCommand({ names: [name], isWrite: true });
     const remove = (tx: Transaction): void => {
       const mark = tx.get(partlyMigratedKeyPrefix + name);
       if (mark === undefined) return;

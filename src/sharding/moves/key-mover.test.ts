@@ -4,7 +4,11 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { elementRowPrefix, fieldRowPrefix } from "../../models/keys/rows.ts";
 import type { TestContext } from "node:test";
-import { partlyMigratedKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
+import {
+  partlyMigratedKeyPrefix,
+  preparedTransactionPrefix,
+  rowsWithPrefix,
+} from "../../engine/layout/rows.ts";
 
 const fields = Array.from({ length: 30 }, (_, n) => [`field${n}`, "x".repeat(100_000)]);
 
@@ -58,6 +62,21 @@ for (const killed of [0, 1]) {
     assert.equal(await all.until(all.connect(1).call("HLEN a")), "30");
   });
 }
+
+test("a write does not overtake the deletion of fields that were sent ahead", async (t) => {
+  const { all, client, rows } = await withLargeHash(t);
+  await all.until(client.call("PEXPIRE a 3000"));
+  const other = all.connect(1);
+  void all.shards(0).spreadOver(2);
+  while (rows(preparedTransactionPrefix) === 0) await all.time.advance(1);
+  all.kill(0);
+  // The key expires, so the write needs no further move, and waits only for the prepared one.
+  await all.time.advance(4_000);
+  const written = other.call("HSET a new 1");
+  await all.restart(0);
+  assert.equal(await all.until(written), "1");
+  assert.deepEqual(await all.until(other.pipeline("HKEYS a", "HLEN a")), [["new"], "1"]);
+});
 
 test("large collections move in pieces, also if their new owner is killed", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2, spread: 1, delayMsMax: 2 });
