@@ -5,6 +5,8 @@ import type { TestContext } from "node:test";
 import { documentsDatabase } from "../../../test/support/documents-database.ts";
 import { drainCursor, documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
+import { CronosError } from "../../base/errors.ts";
+import { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import type { FindRequest } from "./documents-api.ts";
 
@@ -113,6 +115,23 @@ test("evictions with many index entries continue in the background", async (t) =
   assert.deepEqual(idsOf(await find()), [98, 99, 100]);
   const [index] = (await documents.check(session.context, "b")).indexes;
   assert.deepEqual([index?.keys, index?.missing, index?.extra], [1_001, 0, 0]);
+});
+
+test("a background eviction that has failed is repeated", async (t) => {
+  const { documents, session, insert, find, clock } = await fixture(t, { size: 600_000 });
+  await documents.createIndexes(session.context, "b", [{ key: documentOf({ tags: 1 }) }]);
+  const tags = Array.from({ length: 500 }, (_, n) => n);
+  await insert(...Array.from({ length: 50 }, (_, _id) => ({ _id, tags })));
+  await insert({ _id: 50, text: "x".repeat(590_000) });
+  const fail = (): void => {
+    throw new CronosError("DISK_FULL", "Disk is full");
+  };
+  t.mock.method(BucketWriter.prototype, "evictExcess", fail, { times: 1 });
+  for (let checks = 0; checks < 2; checks++) {
+    await clock.advance(1_000);
+    await waitForIdle();
+  }
+  assert.deepEqual(idsOf(await find()), [48, 49, 50]);
 });
 
 test("a limit on the number of documents stays exact with many index entries", async (t) => {

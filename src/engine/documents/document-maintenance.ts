@@ -248,8 +248,13 @@ export class DocumentMaintenance {
     const { buckets, shard, clock } = this.#deps;
     const { namespaceId, name } = parseBucketDefinitionKey(definitionKey);
     while (this.#withExcess.delete(definitionKey)) {
-      const count = await evictExcess(this.#deps, { namespaceId, name }, this.#backlog);
-      if (count > 0) this.#withExcess.add(definitionKey);
+      let count: number | undefined;
+      try {
+        count = await evictExcess(this.#deps, { namespaceId, name }, this.#backlog);
+      } finally {
+        // After an error, the next visit must evict again.
+        if (count !== 0) this.#withExcess.add(definitionKey);
+      }
       yield count;
     }
     const bucket = this.#isClosed ? undefined : buckets.catalog.find(shard.tip, namespaceId, name);
