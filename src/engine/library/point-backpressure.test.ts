@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { waitForIdle } from "../../../test/support/engine-fixture.ts";
 import { latch, openLibrary } from "../../../test/support/library-database.ts";
-import { SeriesShards } from "../../../test/support/sharded-series.ts";
+import { hosts, SeriesShards } from "../../../test/support/sharded-series.ts";
 import { CronosError } from "../../base/errors.ts";
 import { HeadBufferSealer } from "../../models/series/points/sealer.ts";
 import { StorageMaintenance } from "../../models/series/points/storage-maintenance.ts";
@@ -100,4 +100,22 @@ test("a cross-shard commit waits for the outbox without its locks, and ignores i
   failed.open();
   await all.until(committed);
   assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 1"]);
+});
+
+test("commits are answered while sealing fails on the shards that store their points", async (t) => {
+  const series = await SeriesShards.start(t, { count: 2, settings: { seriesHeadBytes: 1_000 } });
+  t.mock.method(HeadBufferSealer.prototype, "seal", () => {
+    throw new CronosError("DISK_FULL", "Disk is full");
+  });
+  const session = series.engine.converse();
+  t.after(() => session.close());
+  const text = "x".repeat(50_000);
+  const commit = async (time: number): Promise<void> => {
+    const lines = hosts.map((host) => `m,host=${host} v="${text}" ${time}`).join("\n");
+    await session.begin();
+    session.writeSeries({ database: "db", lines: Buffer.from(lines) });
+    await session.commit();
+  };
+  for (let time = 0; time < 14; time++) await series.all.until(commit(time), 500);
+  assert.deepEqual(await series.ask("SELECT count(v) FROM m"), [`0 ${14 * hosts.length}`]);
 });

@@ -81,9 +81,10 @@ export class HeadBufferManager {
 
   /**
    * Applies backpressure: returns a promise to await if too many heads are waiting to be sealed.
+   * While sealing is stalled, a wait would only last until its next failure.
    */
   backpressure(): Promise<void> | undefined {
-    if (this.#all.length - 1 < FROZEN_BACKPRESSURE) return undefined;
+    if (this.#isStalled || this.#all.length - 1 < FROZEN_BACKPRESSURE) return undefined;
     return this.#nextChange();
   }
 
