@@ -1,3 +1,4 @@
+/** Deletes ranges of rows without leaving range tombstones for the empty ones. */
 import type { RowKeyRange } from "../store/range-tombstones.ts";
 import { TombstoneLimitedScan } from "../store/tombstone-limited-scan.ts";
 import type { Transaction } from "./transaction.ts";
