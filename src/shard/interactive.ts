@@ -90,6 +90,10 @@ export class InteractiveTransaction implements Transaction {
   hasReadConflict = false;
   /** Whether its priority cannot expire in a pause (protected-pauses.ts). */
   hasProtectedPauses = false;
+  /** Set for the commit of an embedded attempt that must not conflict, whoever has written meanwhile. */
+  hasProtectedCommit = false;
+  /** Set while the transaction must not conflict, and nothing would delay other writers in a pause. */
+  avoidsPauses = false;
   /** Whether the commit goes ahead of retries that have no snapshot yet, and so will see it. */
   overtakesStartingRetries = false;
   /** Completes a write that has paused. It is called before any other use of the transaction. */
@@ -170,7 +174,13 @@ export class InteractiveTransaction implements Transaction {
   pause(nextSlice: () => Promise<void>): Promise<void> {
     this.#idle.reset();
     this.onProgress?.();
+    if (!this.mayPause) return Promise.resolve();
     return this.#priority === undefined ? nextSlice() : this.#host.turns.nextSlice(this.#priority);
+  }
+
+  /** Without reads, nothing that others write in a pause can cause a conflict. */
+  get mayPause(): boolean {
+    return !this.avoidsPauses || !this.hasReads;
   }
 
   get hasReads(): boolean {
@@ -178,11 +188,11 @@ export class InteractiveTransaction implements Transaction {
   }
 
   /**
-   * Whether a pause in the commit must not let others write: the transaction is a retry, or has read
-   * rows while nobody wrote. An embedded transaction's last try relies on that.
+   * Whether a pause in the commit must not let others write: the transaction is a retry or an embedded
+   * last try, or has read rows while nobody wrote.
    */
   get mustNotConflict(): boolean {
-    if (this.#priority !== undefined) return true;
+    if (this.#priority !== undefined || this.hasProtectedCommit) return true;
     return this.hasReads && this.#reads.snapshot.conflict(allRows) === undefined;
   }
 
@@ -563,6 +573,7 @@ export class InteractiveTransaction implements Transaction {
     };
     const stage = () => (this.#isStaged() ? this.#stage(finish) : finish());
     try {
+      if (!this.mayPause) return await finish();
       const prepared = this.#hooks.prepare(through !== undefined, this.holdsWrites);
       return await (prepared === undefined ? stage() : this.#host.stager.after(prepared, stage));
     } catch (error) {

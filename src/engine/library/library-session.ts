@@ -135,10 +135,10 @@ export class LibrarySession {
   }
 
   /** Returns undefined with several shards, whose writers one process cannot delay. */
-  protect(): LibraryProtectedAttempt | undefined {
+  protect(mayRetry: boolean): LibraryProtectedAttempt | undefined {
     const { session, spread } = this.#deps;
     if (spread !== undefined || session.transaction === undefined) return undefined;
-    return new LibraryProtectedAttempt(session.pauses, session.transaction);
+    return new LibraryProtectedAttempt(session.pauses, session.transaction, mayRetry);
   }
 
   /** See CrossShardSession.isOnMetaShard. */

@@ -104,7 +104,7 @@ export class LocalConnection implements TransactionConnection<AsyncTransactionWi
     // Open pauses would cause the same conflict again, and make the commits that wait for the
     // retry's priority conflict too. A short retry does not pause, and needs no protection.
     const isProtected = pauses === "protected" || (pauses === "open" && this.#isRetry);
-    const attempt = isProtected ? this.#session.protect() : undefined;
+    const attempt = isProtected ? this.#session.protect(pauses === "open") : undefined;
     this.#isRetry = true;
     this.#protected = attempt;
     this.#isShortRetry = pauses === "open";

@@ -26,8 +26,11 @@ export function currentProtectedAttempt(): LibraryProtectedAttempt | undefined {
 export class LibraryProtectedAttempt implements ProtectedAttempt {
   readonly transaction: InteractiveTransaction;
   readonly #pauses: ProtectedPauses;
+  readonly #mayRetry: boolean;
 
-  constructor(pauses: ProtectedPauses, transaction: InteractiveTransaction) {
+  /** With `mayRetry`, a conflict is better than holding the thread where writers cannot be delayed. */
+  constructor(pauses: ProtectedPauses, transaction: InteractiveTransaction, mayRetry: boolean) {
+    this.#mayRetry = mayRetry;
     this.#pauses = pauses;
     this.transaction = transaction;
     transaction.overtakesStartingRetries = true;
@@ -51,7 +54,12 @@ export class LibraryProtectedAttempt implements ProtectedAttempt {
   }
 
   call<T>(run: () => T | Promise<T>): T | Promise<T> {
-    return this.#pauses.call(this, run);
+    const { transaction } = this;
+    return this.#pauses.call(this, () => {
+      const isProtected = transaction.hasProtectedPauses || transaction.holdsWrites;
+      transaction.avoidsPauses = !isProtected && !this.#mayRetry;
+      return run();
+    });
   }
 
   /** Replaces CallPacer.paced(), whose pause would let others write. */
@@ -66,6 +74,7 @@ export class LibraryProtectedAttempt implements ProtectedAttempt {
       this.end();
       return run();
     }
+    transaction.hasProtectedCommit = transaction.hasReads;
     transaction.onApplied(() => this.end());
     try {
       await this.call(() => {

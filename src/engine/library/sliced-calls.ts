@@ -140,6 +140,7 @@ export class SlicedCalls<T = void> {
     const { model, transaction } = this.#options;
     if (this.#wasLong) return;
     this.#wasLong = true;
+    if (transaction?.mayPause === false) return;
     if (model.sliced.ended !== undefined && transaction?.mustNotConflict === true) {
       // It must overtake the other commit, which may write what it has read.
       if (model.sliced.writersResume !== undefined || isPauseUnsafe(transaction)) return;
