@@ -292,3 +292,20 @@ test("a cancel spares the events that get the offsets of a lost publish", async 
   stop();
   assert.equal(await db.events.cancel(all), 2);
 });
+
+for (const [by, selector] of byIdsOrPrefix) {
+  test(`a cancel by ${by} that finds nothing fails if the cancel before it is lost`, async (t) => {
+    const db = await EngineFixture.start(t, { topic: { partitions: 1 } });
+    await db.publish("e0", db.now + HOUR);
+    db.log.hold();
+    const lost = db.events.cancel({ topic: "t", ids: ["e0"] });
+    const results = Promise.allSettled([lost, db.events.cancel(selector)]);
+    await db.advance(10);
+    db.failAppend();
+    db.log.release();
+    assert.deepEqual(
+      (await results).map((it) => it.status),
+      ["rejected", "rejected"],
+    );
+  });
+}

@@ -234,13 +234,11 @@ export class CancelRescheduleService {
     const counts = new EventCountsByState();
     this.#moves.add(tracked);
     const changing = this.#shard.longWrites.run(() =>
-      this.#reads.runOnTip(async (view, yieldThread) => {
+      this.#reads.runOnTip((view, yieldThread) => {
         const pause = () => yieldThread().then(() => tracked.checkValid());
         const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
         const how = { wanted, view, tracked, dedup: this.#dedup };
-        await this.#changeFound(topic, search, { ...how, change, pause, counts });
-        // The count includes edits of other calls, which may not be durable yet.
-        if (tracked.overtaken.changed > 0) await this.#shard.tipDurable();
+        return this.#changeFound(search, { ...how, change, pause, counts });
       }),
     );
     await changing
@@ -486,7 +484,7 @@ export class CancelRescheduleService {
     return counts;
   }
 
-  async #changeFound(topic: Topic, search: EventSearchGenerator, how: ChangeRun): Promise<void> {
+  async #changeFound(search: EventSearchGenerator, how: ChangeRun): Promise<void> {
     let batch: MatchingOffsets[] = [];
     let events = 0;
     for (const found of search) {
@@ -496,21 +494,25 @@ export class CancelRescheduleService {
         events += found.offsets.length;
       }
       if (events < CHANGED_EVENTS) continue;
-      await this.#changeBatch(topic, batch, how);
+      await this.#changeBatch(batch, how, { isLast: false });
       batch = [];
       events = 0;
     }
-    await this.#changeBatch(topic, batch, how);
+    await this.#changeBatch(batch, how, { isLast: true });
   }
 
-  /** Changes the events of the batch, using as many operations as necessary. */
+  /**
+   * Changes the events of the batch, using as many operations as necessary. An empty batch also gets
+   * an operation, which waits until the writes that the search and the counts rely on are durable.
+   */
   async #changeBatch(
-    topic: Topic,
     batch: readonly MatchingOffsets[],
     how: ChangeRun,
+    { isLast }: { readonly isLast: boolean },
   ): Promise<void> {
+    const { topic } = how.wanted;
     let at = 0;
-    while (at < batch.length) {
+    do {
       // The operation may be undone and run again, so `at` advances only after it.
       let next = at;
       const changed = await this.#shard.execute((tx) => {
@@ -529,7 +531,10 @@ export class CancelRescheduleService {
           const offsets = all.filter((offset) => !how.tracked.isDone({ partition, offset }));
           step.add({ partition, offsets }, successorsOf);
         }
-        return { counts: step.store(), goneIds };
+        const counts = step.store();
+        // Otherwise each edit would be reported to all changes that only wait for the disk.
+        if (isLast && next === batch.length) tx.onApplied(() => this.#moves.delete(how.tracked));
+        return { counts, goneIds };
       });
       if (changed === undefined) return;
       at = next;
@@ -538,8 +543,8 @@ export class CancelRescheduleService {
       how.counts.finished -= changed.goneIds.length;
       if (how.wanted.selection.kind === "ids")
         for (const id of changed.goneIds) how.wanted.unknown.add(id);
-      await how.pause();
-    }
+      if (!isLast || at < batch.length) await how.pause();
+    } while (at < batch.length);
   }
 
   #beginStep(tx: Transaction, how: ChangeRun) {
