@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import { TrackedChange } from "../../models/events/changes/tracked-change.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { EventSelector } from "./events-api.ts";
 
@@ -307,5 +308,23 @@ for (const [by, selector] of byIdsOrPrefix) {
       (await results).map((it) => it.status),
       ["rejected", "rejected"],
     );
+  });
+}
+
+const concurrentIds: Record<string, (n: number) => string[]> = {
+  "the same id": () => ["e0"],
+  "hundreds of different ids": (n) => Array.from({ length: 300 }, (_, k) => `e${300 * n + k}`),
+};
+
+for (const [what, idsOf] of Object.entries(concurrentIds)) {
+  test(`concurrent reschedules of ${what} are not reported to each other`, async (t) => {
+    const db = await EngineFixture.start(t);
+    await db.publishRange(0, 3000, db.now + HOUR);
+    const { mock } = t.mock.method(TrackedChange.prototype, "onEdited");
+    const calls = Array.from({ length: 10 }, (_, n) =>
+      db.events.reschedule({ topic: "t", ids: idsOf(n) }, db.now + 2 * HOUR),
+    );
+    const changed = (await Promise.all(calls)).reduce((sum, count) => sum + count);
+    assert.deepEqual([changed, mock.callCount()], [10 * idsOf(0).length, changed]);
   });
 }

@@ -255,11 +255,7 @@ export class CancelRescheduleService {
   /** Must be called when the tip rolls back. */
   rolledBack(): void {
     this.taskMoves.endAll();
-    for (const change of this.#runningChanges()) change.onRolledBack();
-  }
-
-  #runningChanges(): TrackedChange[] {
-    return this.#moves.observers.filter((it) => it instanceof TrackedChange);
+    for (const it of this.#moves.observers) if (it instanceof TrackedChange) it.onRolledBack();
   }
 
   /**
@@ -286,13 +282,16 @@ export class CancelRescheduleService {
    * cancel, which is still running, counts as its own.
    */
   cancelReplaced(tx: Transaction, locations: readonly EventLocation[]) {
-    const running = this.#runningChanges();
     const blocks = new RecentBlocks();
     const isTaken = (location: EventLocation): boolean => {
       const { partition, offset } = location;
-      const block = running.length === 0 ? undefined : blocks.find(tx, partition, offset);
+      if (!this.#moves.isObserved(partition.topic)) return false;
+      const block = blocks.find(tx, partition, offset);
       const event = block?.event(offset - block.firstOffset);
-      return !!event?.length && running.some((change) => change.willCancel(location, event));
+      if (event === undefined || event.length === 0) return false;
+      return this.#moves
+        .observersOf(partition.topic, event)
+        .some((it) => it instanceof TrackedChange && it.willCancel(location, event));
     };
     const taken = new Set(locations.filter(isTaken));
     const others = taken.size === 0 ? locations : locations.filter((it) => !taken.has(it));

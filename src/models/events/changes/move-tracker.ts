@@ -3,8 +3,11 @@
  * operations on its topic (tracked-change.ts, task-moves.ts). They find events by location or due
  * time, and would otherwise miss an event that moves, or overwrite the effect of a later call.
  */
+import { must } from "../../../base/assert.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { EventState } from "./event-state.ts";
@@ -42,6 +45,8 @@ export interface EditContext {
 
 export interface MoveObserver {
   readonly topic: Topic;
+  /** If it is set, only the events with these ids are reported. */
+  readonly ids?: ReadonlySet<string> | undefined;
   /**
    * Returns true if the observer is a cancel that *takes* the event: in the order of the calls, the
    * event no longer exists for later observers. These get `isTaken`.
@@ -52,38 +57,85 @@ export interface MoveObserver {
 /** The observer that makes an edit, or else the edit's order for all observers. */
 export type EditSource = MoveObserver | Exclude<EditOrder, "own">;
 
+/** The observers of a topic. Each list is in the order of the calls. */
+interface TopicObservers {
+  count: number;
+  readonly ofAllEvents: MoveObserver[];
+  /** Without this index, concurrent changes of different ids would take quadratic time. */
+  readonly byId: Map<string, MoveObserver[]>;
+}
+
 export class MoveTracker {
-  /** A set keeps the order of the calls. */
-  readonly #observers = new Set<MoveObserver>();
+  /** The position of each observer in the order of the calls. */
+  readonly #positions = new Map<MoveObserver, number>();
+  readonly #byTopic = new Map<Partition["topic"], TopicObservers>();
+  #lastPosition = 0;
 
   add(observer: MoveObserver): void {
-    this.#observers.add(observer);
+    this.#positions.set(observer, ++this.#lastPosition);
+    const ofTopic = getOrCreate(this.#byTopic, observer.topic, () => {
+      return { count: 0, ofAllEvents: [], byId: new Map() };
+    });
+    ofTopic.count++;
+    if (observer.ids === undefined) ofTopic.ofAllEvents.push(observer);
+    for (const id of observer.ids ?? []) {
+      const others = ofTopic.byId.get(id);
+      if (others === undefined) ofTopic.byId.set(id, [observer]);
+      else others.push(observer);
+    }
   }
 
   delete(observer: MoveObserver): void {
-    this.#observers.delete(observer);
+    if (!this.#positions.delete(observer)) return;
+    const ofTopic = must(this.#byTopic.get(observer.topic));
+    if (--ofTopic.count === 0) return void this.#byTopic.delete(observer.topic);
+    const removeFrom = (list: MoveObserver[]) => list.splice(list.indexOf(observer), 1);
+    if (observer.ids === undefined) removeFrom(ofTopic.ofAllEvents);
+    for (const id of observer.ids ?? []) {
+      const list = must(ofTopic.byId.get(id));
+      if (list.length === 1) ofTopic.byId.delete(id);
+      else removeFrom(list);
+    }
   }
 
-  get observers(): MoveObserver[] {
-    return [...this.#observers];
+  get observers(): Iterable<MoveObserver> {
+    return this.#positions.keys();
+  }
+
+  isObserved(topic: Partition["topic"]): boolean {
+    return this.#byTopic.has(topic);
+  }
+
+  /** Returns the observers that may select the event, in the order of the calls. */
+  observersOf(topic: Partition["topic"], event: Buffer): readonly MoveObserver[] {
+    const ofTopic = this.#byTopic.get(topic);
+    if (ofTopic === undefined) return [];
+    const { ofAllEvents, byId } = ofTopic;
+    const ofId = byId.size === 0 ? undefined : byId.get(eventIdOf(event));
+    if (ofId === undefined || ofAllEvents.length === 0) return ofId ?? ofAllEvents;
+    return [...ofAllEvents, ...ofId].sort((a, b) => this.#positionOf(a) - this.#positionOf(b));
   }
 
   /** Must be called when the edit is applied. */
   report({ topic, kind, events }: EventEdit, source: EditSource): void {
-    if (this.#observers.size === 0) return;
-    const observers = this.observers.filter((observer) => observer.topic === topic);
-    if (observers.length === 0) return;
+    if (!this.isObserved(topic)) return;
     const isByObserver = typeof source !== "string";
-    const own = isByObserver ? observers.indexOf(source) : -1;
-    const notified = observers.map((observer, at) => {
-      const position = at === own ? "own" : at < own ? "later" : "earlier";
-      const context: EditContext = { kind, order: isByObserver ? position : source, isByObserver };
-      return { observer, context };
-    });
+    const own = isByObserver ? this.#positionOf(source) : 0;
+    const orderFor = (observer: MoveObserver): EditOrder => {
+      if (!isByObserver) return source;
+      if (observer === source) return "own";
+      return this.#positionOf(observer) < own ? "later" : "earlier";
+    };
     for (const event of events()) {
       let isTaken = false;
-      for (const { observer, context } of notified)
+      for (const observer of this.observersOf(topic, event.bytes)) {
+        const context = { kind, order: orderFor(observer), isByObserver };
         isTaken = observer.onEdited(event, context, isTaken) || isTaken;
+      }
     }
+  }
+
+  #positionOf(observer: MoveObserver): number {
+    return must(this.#positions.get(observer));
   }
 }

@@ -12,7 +12,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { findEventIdByteRange } from "../messages/stored-event.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { EventCountsByState } from "./event-state.ts";
@@ -20,6 +20,9 @@ import { LocationSet } from "./location-set.ts";
 import type { EditContext, EditedEvent, MoveObserver } from "./move-tracker.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 import type { EventSelection } from "./select.ts";
+
+/** The tracker indexes so many ids in about 10 ms. A change of more ids examines every edit. */
+const INDEXED_IDS_MAX = 10_000;
 
 export interface TrackedChangeOptions {
   readonly topic: Topic;
@@ -31,6 +34,7 @@ export interface TrackedChangeOptions {
 
 export class TrackedChange implements MoveObserver {
   readonly topic: Topic;
+  readonly ids: ReadonlySet<string> | undefined;
   /** The events that later calls have reached first, by their former state. */
   readonly overtaken = new EventCountsByState();
   /** The events that this change has reached before an earlier cancel, which counts them. */
@@ -47,6 +51,9 @@ export class TrackedChange implements MoveObserver {
   constructor(options: TrackedChangeOptions) {
     this.#options = options;
     this.topic = options.topic;
+    const { selection } = options;
+    const isIndexed = selection.kind === "ids" && selection.ids.size <= INDEXED_IDS_MAX;
+    this.ids = isIndexed ? selection.ids : undefined;
     this.#ends = new Map(this.topic.partitions.map((it) => [it, it.nextOffset]));
   }
 
@@ -113,7 +120,7 @@ export class TrackedChange implements MoveObserver {
   #finish(event: EditedEvent, isChanged: boolean): void {
     this.#done.add(event);
     if (this.#options.selection.kind !== "ids") return;
-    const id = idOf(event.bytes);
+    const id = eventIdOf(event.bytes);
     this.#isChangedById.set(id, isChanged || this.#isChangedById.get(id) === true);
   }
 
@@ -121,13 +128,8 @@ export class TrackedChange implements MoveObserver {
     const { selection, isRun } = this.#options;
     const isSelected =
       selection.kind === "ids"
-        ? selection.ids.has(idOf(bytes))
+        ? selection.ids.has(eventIdOf(bytes))
         : selection.matches(bytes, 0, bytes.length);
-    return isSelected && !(this.topic.jobs.hasRunRows === true && isRun(idOf(bytes)));
+    return isSelected && !(this.topic.jobs.hasRunRows === true && isRun(eventIdOf(bytes)));
   }
-}
-
-function idOf(event: Buffer): string {
-  const { start, end } = findEventIdByteRange(event, 0, event.length);
-  return event.toString("utf8", start, end);
 }
