@@ -41,6 +41,18 @@ for (const access of ["open()", "connect()"]) {
     return { db, database };
   };
 
+  test(`${access}: atomic() names the reschedule that exceeds a quota`, async (t) => {
+    const { db, database } = await start(t);
+    const ids = ["a", "b", "c", "d"];
+    await db.events.publishBatch(ids.map((id) => ({ topic: "t", id, payload: "x", at: 1 })));
+    await database.limits.set({ kind: "namespaces", name: "global" }, { pendingEvents: 2 });
+    const at = Date.UTC(2100, 0);
+    const failed = db.atomic((tx) =>
+      ids.map((id) => tx.events.reschedule({ topic: "t", ids: [id] }, at)),
+    );
+    await assert.rejects(failed, { code: "LIMIT_EXCEEDED", message: /^Call 2, / });
+  });
+
   test(`${access}: atomic() runs its calls in order, and returns their results`, async (t) => {
     const { db } = await start(t);
     const [stock, id, job] = await db.atomic((tx) => order(tx, "tea"));

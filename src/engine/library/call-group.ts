@@ -31,6 +31,8 @@ export interface CallGroupDependencies {
    * divided topic, and the commit may hold locks.
    */
   readonly isRouted?: boolean;
+  /** Whether the error of a commit must name the call that has failed, as for atomic(). */
+  readonly namesFailedCall?: boolean;
 }
 
 export interface GroupedCall {

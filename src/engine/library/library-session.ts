@@ -93,6 +93,8 @@ export class LibrarySession {
   readonly #transactions: TransactionControl;
   readonly #reservers: BatchReserver[] = [];
   readonly #eventChanges = new WeakMap<InteractiveTransaction, LocalEventChanges>();
+  /** The transactions for which markCommit() was called. */
+  readonly #marked = new WeakSet<InteractiveTransaction>();
   readonly #predictors = new WeakMap<InteractiveTransaction, Map<number, RunReplyPredictor>>();
 
   constructor(deps: LibrarySessionDependencies) {
@@ -172,7 +174,10 @@ export class LibrarySession {
    * With several shards it does nothing, because the changes are applied elsewhere.
    */
   markCommit(mark: () => void): void {
-    if (this.#deps.spread === undefined) this.transaction?.atCommit(mark, 0);
+    const { transaction } = this;
+    if (this.#deps.spread !== undefined || transaction === undefined) return;
+    transaction.atCommit(mark, 0);
+    this.#marked.add(transaction);
   }
 
   /**
@@ -305,9 +310,10 @@ export class LibrarySession {
   #localEvents(): LocalEventChanges {
     const { model, session } = this.#deps;
     const transaction = must(this.transaction);
+    const namesFailedCall = this.#marked.has(transaction);
     const changes =
       this.#eventChanges.get(transaction) ??
-      new LocalEventChanges({ model, clock: session.sliceClock }, transaction);
+      new LocalEventChanges({ model, clock: session.sliceClock, namesFailedCall }, transaction);
     this.#eventChanges.set(transaction, changes);
     return changes;
   }

@@ -8,7 +8,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { AtomicEventChange } from "../events/atomic-event-change.ts";
 import type { ReplacementDraftDependencies } from "../events/drafted-replacement.ts";
 import { createTransactionEventsApi } from "../events/events-scope.ts";
-import type { CallGroup, GroupedCall } from "./call-group.ts";
+import type { CallGroup, CallGroupDependencies, GroupedCall } from "./call-group.ts";
 import { CallGrouper } from "./call-grouper.ts";
 import { sortableCallOf } from "./call-order.ts";
 import type { SortableCall } from "./call-order.ts";
@@ -34,7 +34,10 @@ export class LocalEventChanges {
   readonly #topics: TopicName[] = [];
   readonly #sliced: SlicedCalls<unknown>;
 
-  constructor(deps: ReplacementDraftDependencies, transaction: InteractiveTransaction) {
+  constructor(
+    deps: ReplacementDraftDependencies & CallGroupDependencies,
+    transaction: InteractiveTransaction,
+  ) {
     this.#deps = deps;
     this.#transaction = transaction;
     this.#publishes = new LocalPublishes(deps, transaction, this.#atCommit);

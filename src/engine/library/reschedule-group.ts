@@ -33,6 +33,8 @@ export class RescheduleGroup extends CallGroup {
   }
 
   protected override get finalCodes(): readonly ErrorCode[] {
+    // Only the single calls show which of them exceeds the quota.
+    if (this.deps.namesFailedCall === true) return super.finalCodes;
     return [...super.finalCodes, "LIMIT_EXCEEDED"];
   }
 
