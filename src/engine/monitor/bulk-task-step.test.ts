@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
+import { TaskMoves } from "../../models/events/changes/task-moves.ts";
 import type { BulkTaskRequest } from "./bulk-task.ts";
 
 const topic = "t";
@@ -28,7 +29,7 @@ async function startTask(t: TestContext, at: number, more: Partial<BulkTaskReque
     }
     return [(await monitor.task(id)).matched, await db.events.cancel(all)];
   };
-  return { db, finish };
+  return { db, finish, monitor, id };
 }
 
 for (const [when, delayMs] of Object.entries({ later: HOUR_MS, now: 0 })) {
@@ -56,4 +57,15 @@ test("a task spares later events and replacements, even if they are rescheduled"
   const { db, finish } = await startTask(t, T0, { at: T0 + 500 });
   await db.events.publishBatch([db.event("e0"), db.event("new")], { replace: true });
   assert.deepEqual(await finish(() => db.events.reschedule(all, db.now)), [COUNT - 1, 2]);
+});
+
+test("a paused task has one note for each event, however often it moves", async (t) => {
+  const { db, finish, monitor, id } = await startTask(t, T0, { at: T0 + 500 });
+  await monitor.setTaskState(id, "paused");
+  const { mock } = t.mock.method(TaskMoves.prototype, "onEdited");
+  for (let round = 0; round < 3; round++) await db.events.reschedule(all, db.now);
+  const moves = mock.calls[0]?.this as TaskMoves;
+  assert.equal([...moves.unexamined].length, COUNT);
+  await monitor.setTaskState(id, "running");
+  assert.deepEqual(await finish(), [COUNT, 0]);
 });

@@ -14,7 +14,7 @@ import { LocationSet } from "./location-set.ts";
 import type { EditContext, EditedEvent, MoveObserver, MoveTracker } from "./move-tracker.ts";
 import type { EventMatcher } from "./select.ts";
 
-/** A shard does not learn that a task was stopped. This is twice the limit of open tasks. */
+/** A shard may miss the message that a task has ended. This is twice the limit of open tasks. */
 const TASKS_MAX = 64;
 
 export interface TaskSelection {
@@ -51,7 +51,12 @@ export class TaskMoves implements MoveObserver {
     if (kind !== "reschedule") return false;
     const isOld = offset < (this.#ends.get(partition) ?? 0) || this.isCopy(event);
     if (!isOld || this.#matches?.(bytes, 0, bytes.length) === false) return false;
-    if (copyOffset !== undefined) this.#copies.add({ partition, offset: copyOffset });
+    if (copyOffset !== undefined) {
+      // Each event has one note, however often it moves while the task is paused.
+      this.#copies.delete(event);
+      this.unexamined.delete(event);
+      this.#copies.add({ partition, offset: copyOffset });
+    }
     this.unexamined.add({ partition, offset: copyOffset ?? offset });
     return false;
   }

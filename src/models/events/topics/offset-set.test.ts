@@ -34,3 +34,13 @@ test("OffsetSet is full before it needs much memory", () => {
   for (let at = set.next(0); at >= 0; at = set.next(at + 1)) count++;
   assert.equal(count, 65_536);
 });
+
+test("OffsetSet.delete() frees empty chunks, also during an iteration", () => {
+  const set = new OffsetSet();
+  for (let chunk = 0; !set.isFull; chunk++) set.add(chunk * 8192, 2);
+  for (let at = set.next(0); at >= 0; at = set.next(at + 1)) if (at !== 8193) set.delete(at);
+  assert.deepEqual([set.isFull, set.next(0), set.next(8194)], [false, 8193, -1]);
+  set.delete(8193);
+  set.add(8192, 1);
+  assert.deepEqual([set.has(8192), set.next(0)], [true, 8192]);
+});

@@ -15,7 +15,7 @@ const CHUNKS_MAX = 65_536;
 
 export class OffsetSet {
   readonly #chunks = new Map<number, Uint32Array>();
-  /** The chunk numbers in ascending order, or undefined if they must be sorted again. */
+  /** The chunk numbers in ascending order, including freed ones, or undefined if they must be sorted again. */
   #order: Float64Array | undefined;
   #lastNumber = -1;
   #last: Uint32Array = new Uint32Array(0);
@@ -42,8 +42,13 @@ export class OffsetSet {
 
   delete(offset: number): void {
     const bit = offset % CHUNK_OFFSETS;
-    const words = this.#chunks.get((offset - bit) / CHUNK_OFFSETS);
-    if (words !== undefined) words[bit >>> 5] = (words[bit >>> 5] as number) & ~(1 << (bit & 31));
+    const number = (offset - bit) / CHUNK_OFFSETS;
+    const words = this.#chunks.get(number);
+    if (words === undefined) return;
+    words[bit >>> 5] = (words[bit >>> 5] as number) & ~(1 << (bit & 31));
+    if (words[bit >>> 5] !== 0 || nextBit(words, 0) >= 0) return;
+    this.#chunks.delete(number);
+    this.#lastNumber = -1;
   }
 
   /** Returns the smallest offset in the set that is at least `from`, or -1 if there is none. */
@@ -54,7 +59,8 @@ export class OffsetSet {
     let orderIndex = lowerBound(order, number);
     let start = order[orderIndex] === number ? bit : 0;
     for (; orderIndex < order.length; orderIndex++, start = 0) {
-      const found = nextBit(this.#chunk(order[orderIndex] as number), start);
+      const words = this.#chunks.get(order[orderIndex] as number);
+      const found = words === undefined ? -1 : nextBit(words, start);
       if (found >= 0) return (order[orderIndex] as number) * CHUNK_OFFSETS + found;
     }
     return -1;
