@@ -114,7 +114,8 @@ export class BulkTaskRunner {
 
   /**
    * Makes the topic's shards note the moves of their present events (task-moves.ts), with a step
-   * that changes nothing. The first real step on a shard may come much later.
+   * that changes nothing. The first real step on a shard may come much later. For a finished task,
+   * the shards drop their notes.
    */
   #trackMoves(task: Omit<BulkTaskRow, "createdAt">): Promise<unknown> | undefined {
     const empty = { ...task, limit: 0, createdAt: Number.MAX_SAFE_INTEGER };
@@ -158,6 +159,7 @@ export class BulkTaskRunner {
       });
     }
     this.#rows.set(row.id, row);
+    if (cancelsEvents(row) && isTaskFinished(row)) void this.#trackMoves(row);
     return row.dryRun === true ? Promise.resolve() : shard.tipDurable();
   }
 

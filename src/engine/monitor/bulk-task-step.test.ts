@@ -69,3 +69,19 @@ test("a paused task has one note for each event, however often it moves", async 
   await monitor.setTaskState(id, "running");
   assert.deepEqual(await finish(), [COUNT, 0]);
 });
+
+test("stopped tasks do not displace the notes of a paused one", async (t) => {
+  const { db, finish, monitor, id } = await startTask(t, T0, { at: T0 + 500 });
+  await monitor.setTaskState(id, "paused");
+  await db.events.reschedule(all, T0 + HOUR_MS);
+  for (let n = 0; n < 70; n++) {
+    const other = await monitor.startTask({
+      action: "cancel",
+      filter: { topic },
+      at: T0 + HOUR_MS,
+    });
+    await monitor.setTaskState(other.id, "stopped");
+  }
+  await monitor.setTaskState(id, "running");
+  assert.deepEqual(await finish(), [COUNT, 0]);
+});

@@ -26,7 +26,12 @@ import {
   requireDeadLettersIndexed,
 } from "./filter.ts";
 import { withStoredProgress } from "./bulk-task-progress.ts";
-import { cancelsEvents, isDeadLetterTask, unfinishedEventStates } from "./bulk-task.ts";
+import {
+  cancelsEvents,
+  isDeadLetterTask,
+  isTaskFinished,
+  unfinishedEventStates,
+} from "./bulk-task.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
 import type { CrossShardKeysApi } from "../keys/cross-shard-keys-api.ts";
 
@@ -54,8 +59,15 @@ export interface BulkTaskStep {
   change(tx: Transaction): void;
 }
 
-/** Plans the task's next step. Throws NOT_FOUND if its namespace, topic or group was deleted. */
+/**
+ * Plans the task's next step. Throws NOT_FOUND if its namespace, topic or group was deleted. For a
+ * finished task, it only ends the tracking of moves.
+ */
 export function planNextTaskStep(deps: BulkTaskStepDependencies, known: BulkTaskRow): BulkTaskStep {
+  if (isTaskFinished(known)) {
+    deps.model.changes.taskMoves.end(known.id);
+    return { row: known, count: 0, change: () => {} };
+  }
   const task = withStoredProgress(deps.shard.tip, known);
   const batch = new StepBatch(task);
   return stepTo(deps, { task, batch }, stepOf(deps, { task, batch }));
@@ -223,14 +235,10 @@ function eventsStep(
   const { scanned, next } = mayScan
     ? scanEventSlice(shard.tip, scan, { open, cursor, take: (it) => isSkipped(it) || take(it) })
     : { scanned: 0, next: cursor };
-  const isLast = next === undefined || task.matched + batch.count >= (task.limit ?? Infinity);
-  // A step without matches is not applied.
-  if (isLast && batch.count === 0) taskMoves.end(task.id);
   const change = (tx: Transaction): void => {
     // Allow reserved disk space: cancelling is meant to free space, but its history entry may be
     // larger than a small event.
     if (action === "cancel") tx.useReserve();
-    if (isLast) tx.onApplied(() => taskMoves.end(task.id));
     model.changes.changeAt(
       tx,
       locations,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
+import { TaskMoves } from "../../../models/events/changes/task-moves.ts";
 import { sleep } from "../../../ports/sleep.ts";
 
 /** test/simulation/divided-topic.fuzz.test.ts compares all calls with those of a whole topic. */
@@ -78,5 +79,22 @@ for (const [how, keyOf] of Object.entries({
     );
     const left = await world.done(world.events.cancel({ topic: "t", ids }));
     assert.deepEqual([changed, finished, replaced, left], [ids.length, 0, 0, ids.length]);
+  });
+}
+
+for (const [how, passMs] of Object.entries({ "is stopped": 1, "reaches its limit": 5000 })) {
+  test(`no shard notes moves for a task that ${how}`, async (t) => {
+    const world = await TopicShards.start(t);
+    const monitor = world.all.engine(0).monitors.of("global");
+    await world.divide("t", [2, 1, 0, 1]);
+    await world.publish("t", 20);
+    const request = { action: "cancel", filter: { topic: "t" }, perSecond: 10, limit: 8 } as const;
+    const { id, createdAt } = await world.done(monitor.startTask(request));
+    await world.pass(passMs);
+    await world.done(monitor.setTaskState(id, "stopped"));
+    await world.rest(1000);
+    const { mock } = t.mock.method(TaskMoves.prototype, "onEdited");
+    const moving = world.events.reschedule({ topic: "t", prefix: "" }, createdAt + 3_600_000);
+    assert.deepEqual([(await world.done(moving)) >= 12, mock.callCount()], [true, 0]);
   });
 }

@@ -20,8 +20,11 @@ export async function runTaskStepOnShard(
   const anew = { ...task, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
   const own = String(task.parts?.homes) === String(homes) ? task : anew;
   const shards = shardsOfTopic(topic);
-  // A step that may change nothing makes a shard track the moves of the task's events.
-  if (task.limit === 0) await Promise.all(shards.slice(1).map((shard) => step(shard, own)));
+  // A step that may change nothing begins or ends the tracking of moves, on all shards.
+  if (task.limit === 0) {
+    await Promise.all(shards.map((shard) => step(shard, own)));
+    return { row: task, count: 0 };
+  }
   const done = own.parts?.done ?? 0;
   const { row, count } = await step(shards[done] as number, own);
   const hasMore = done + 1 < shards.length && row.matched < (row.limit ?? Infinity);
