@@ -68,6 +68,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/keys/transaction-write.test.ts",
   "src/engine/library/call-group.fuzz.test.ts",
   "src/engine/library/call-group.test.ts",
+  "src/engine/library/last-try-beside-long-write.test.ts",
   "src/engine/library/protected-attempt.test.ts",
   "src/engine/library/sliced-calls.fuzz.test.ts",
   "src/engine/library/sliced-calls.test.ts",

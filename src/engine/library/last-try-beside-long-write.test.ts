@@ -24,7 +24,7 @@ const works: Readonly<Record<string, Work>> = {
       await tx.events.cancel({ topic: name, prefix: "other" });
     }
   },
-  "a large insert": (tx, name) => tx.bucket(name).insertMany(list(5_000, (_id) => ({ _id }))),
+  "a large insert": (tx, name) => tx.bucket(name).insertMany(list(10_000, (_id) => ({ _id }))),
   "a large set": (tx, name) => tx.keys().sets.add(`set ${name}`, ...list(20_000, String)),
 };
 
