@@ -8,9 +8,10 @@
 import type { Key } from "../../base/key.ts";
 import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { SortOrder } from "../../mql/sort-order.ts";
-import { ORDERED_LOSSES_MAX } from "./search-turns.ts";
 import type { ItemConsumer } from "./time-sliced-reader.ts";
 
+/** After this many losses, a write accepts a document that has moved back, so that it cannot starve. */
+const ORDERED_LOSSES_MAX = 5;
 const GROWTH_FACTOR = 64;
 const CANDIDATES_MAX = GROWTH_FACTOR ** 4;
 /** The limits on the candidates that are in memory at a time. */

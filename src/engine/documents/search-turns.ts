@@ -17,8 +17,6 @@ import type { DocumentLocks } from "./document-locks.ts";
 import type { FindRequest } from "./documents-api.ts";
 import { timeLeft } from "./time-limit.ts";
 
-/** After this many losses, a sorted write may relax its order, so that it cannot starve. */
-export const ORDERED_LOSSES_MAX = 5;
 const SEARCHES_MAX = 1_000;
 /** After this time the next turn begins, so that one very long search does not stop the others. */
 const TURN_MS_MAX = 2_000;

@@ -5,6 +5,7 @@ import {
   BucketShards,
   keyedDocuments,
   retryableWriteFields,
+  shardKeyValueFor,
 } from "../../../test/support/sharded-buckets.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { DividedBucketReader } from "./divided-bucket-reader.ts";
@@ -128,6 +129,21 @@ test("the time limit of a sorted write covers all its searches", async (t) => {
   assert.deepEqual(await db.find("b"), keyedDocuments(12, 8));
 });
 
+/** Makes each search that sorts by the field "slow" take 100 ms, and starts `compete` meanwhile. */
+function overtakeSearches(t: TestContext, db: BucketShards, compete: () => Promise<unknown>) {
+  const { find } = DividedBucketReader.prototype;
+  const competitors: Promise<unknown>[] = [];
+  const overtaken: typeof find = async function (this: DividedBucketReader, target, request) {
+    const cursor = await find.call(this, target, request);
+    if (request.sort?.has("slow") !== true || competitors.length === 20) return cursor;
+    competitors.push(compete());
+    await sleep(db.all.time, 100);
+    return cursor;
+  };
+  t.mock.method(DividedBucketReader.prototype, "find", overtaken);
+  return competitors;
+}
+
 for (const [name, update] of Object.entries({
   takes: { $set: { isTaken: true } },
   "changes the sort key of": { $inc: { k: -1 } },
@@ -135,20 +151,38 @@ for (const [name, update] of Object.entries({
   test(`a sorted write ends although a faster writer ${name} each match`, async (t) => {
     const db = await BucketShards.divided(t, 60);
     const take = { findAndModify: "b", query: { isTaken: null }, sort: { k: 1, _id: 1 } };
-    const { find } = DividedBucketReader.prototype;
-    let searches = 0;
-    const overtaken: typeof find = async function (this: DividedBucketReader, target, request) {
-      const cursor = await find.call(this, target, request);
-      if (request.sort?.has("slow") !== true) return cursor;
-      if (++searches > 20) return cursor;
-      await Promise.all([db.send({ ...take, update }, 1), sleep(db.all.time, 100)]);
-      return cursor;
-    };
-    t.mock.method(DividedBucketReader.prototype, "find", overtaken);
+    const competitors = overtakeSearches(t, db, () => db.send({ ...take, update }, 1));
     const sort = { ...take.sort, slow: 1 };
-    await db.run({ ...take, sort, update: { $set: { isMine: true } } });
-    assert.equal(searches, 6);
-    assert.equal((await db.find("b", { filter: { isMine: true, isTaken: null } })).length, 1);
+    const { value } = await db.run({ ...take, sort, update: { $set: { isMine: true } } });
+    assert.ok(competitors.length <= 9, `${competitors.length} searches`);
+    await db.all.until(Promise.all(competitors));
+    assert.deepEqual(Object.keys(value ?? {}), ["_id", "k"]);
+    assert.equal((await db.find("b", { filter: { isMine: true } })).length, 1);
+  });
+}
+
+for (const [name, fields] of Object.entries({
+  "sorted write": {},
+  "retryable write": retryableWriteFields(1, 1),
+})) {
+  test(`a starved ${name} takes the first match of all shards`, async (t) => {
+    const db = await BucketShards.divided(t, 0, "k");
+    // The next match in sort order is always on another shard.
+    const documents = Array.from({ length: 60 }, (_, _id) => ({
+      _id,
+      k: shardKeyValueFor(_id % 3),
+    }));
+    await db.run({ insert: "b", documents });
+    const competitors = overtakeSearches(t, db, () => db.send(takeFirst, 1));
+    const command = { ...takeFirst, sort: { _id: 1, slow: 1 }, ...fields };
+    const { value } = await db.run(command);
+    assert.ok(competitors.length > 5 && competitors.length < 20, `${competitors.length} searches`);
+    // Each earlier search has lost one document, and the last competitor had to wait.
+    assert.deepEqual(value, documents[competitors.length - 1]);
+    await db.all.until(Promise.all(competitors));
+    if ("lsid" in fields) assert.deepEqual((await db.run(command))["value"], value);
+    const left = await db.find("b", { sort: { _id: 1 } });
+    assert.deepEqual(left, documents.slice(competitors.length + 1));
   });
 }
 

@@ -16,7 +16,7 @@ import type {
   UpdateRequest,
   UpdateResult,
 } from "../../engine/documents/documents-api.ts";
-import { ORDERED_LOSSES_MAX, searchInTurns } from "../../engine/documents/search-turns.ts";
+import { searchInTurns } from "../../engine/documents/search-turns.ts";
 import { timeLeft } from "../../engine/documents/time-limit.ts";
 import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
@@ -24,7 +24,7 @@ import { placementOf, shardOfDocument, shardOfSlot } from "../../models/document
 import type { BucketCallRouter, RoutedBucketContext } from "./bucket-call-router.ts";
 import { sumOf } from "./divided-bucket-reader.ts";
 import type { DividedBucketReader } from "./divided-bucket-reader.ts";
-import { transactWithRetries } from "./document-transactions.ts";
+import { transactWithRetries, tryInCrossShardTransaction } from "./document-transactions.ts";
 import type { DocumentResultOf } from "./document-shard-dependencies.ts";
 import type { ShardKeyChangeResult } from "./key-change.ts";
 import { MultiDocumentWriteByIds } from "./listed-writes.ts";
@@ -35,10 +35,10 @@ import { ShardWriteTally } from "./shard-write-tally.ts";
 /** The maximum number of times that shards redirect an upsert to each other. */
 const TRIES_MAX = 1_000;
 /**
- * How long a sorted write that keeps losing insists on the order across shards. A few losses alone
- * are no sign of starvation, because the writes of other processes have their own queues.
+ * A sorted write is starved when it has lost this often and for this long. A few losses alone are
+ * no sign of starvation, because the writes of other processes have their own queues.
  */
-const ORDERED_MS_MAX = 500;
+const STARVATION = { losses: 5, ms: 500 };
 
 type ManyName = "update" | "delete";
 type SingleName = ManyName | "findAndModify";
@@ -114,9 +114,23 @@ export class DividedBucketWriter {
     const advice = "add the shard key to the filter";
     const limits = { clock, deadline, check: checkInterrupt };
     const write = { ...limits, locks, queue, bucket, query: request, advice };
-    let orderedUntil = Number.POSITIVE_INFINITY;
+    let starvedAt = Number.POSITIVE_INFINITY;
     return searchInTurns(write, async ({ losses }): Promise<DocumentResultOf<Name> | undefined> => {
-      if (losses === 1) orderedUntil = clock.monotonic() + ORDERED_MS_MAX;
+      if (losses === 1) starvedAt = clock.monotonic() + STARVATION.ms;
+      if (takesTurns && losses >= STARVATION.losses && clock.monotonic() >= starvedAt) {
+        // Faster writers take each match between the search and the write. The retries of a
+        // transaction make them wait, so the write still gets the first match of all shards.
+        const written = await tryInCrossShardTransaction(routes.host, target.context, (context) => {
+          checkInterrupt();
+          return this.#writeFirstMatch({ ...target, context }, inTime(), {
+            shards,
+            checkInterrupt,
+          });
+        });
+        if (written !== undefined) return written.value;
+        // The search is too long for a transaction, and must not block the others again.
+        starvedAt = Number.POSITIVE_INFINITY;
+      }
       const maxTimeMs = timeLeft(clock, deadline);
       const cursor = this.#reads.find(target, {
         ...options,
@@ -136,10 +150,8 @@ export class DividedBucketWriter {
       const owner = shardOfDocument(placementOf(target.bucket), found);
       // Restrict a sorted write to the document that was found. If another client changes it first,
       // the shard must not pick its own next match, because the next in sort order may be on
-      // another shard. Only a write that faster writers starve lets it do so.
-      const isStarved = losses >= ORDERED_LOSSES_MAX && clock.monotonic() >= orderedUntil;
-      const only = isSorted &&
-        !isStarved && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
+      // another shard.
+      const only = isSorted && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
       const narrowed = { ...call, request: { ...inTime().request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
       return hasMatched(result) ? result : undefined;
