@@ -23,16 +23,11 @@ import type { SessionCallContext } from "../sessions/call-context.ts";
 import { BucketCallOrder } from "./bucket-call-order.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { awaitInTime, timeLimitError } from "./time-limit.ts";
+import { TurnQueues } from "./turn-queues.ts";
 
 interface Lock {
   readonly holder: InteractiveTransaction;
   waiters: Set<() => void> | undefined;
-}
-
-interface Turn {
-  /** Resolves to the last `workMs` that an earlier turn has reported, or 0. */
-  readonly begun: Promise<number> | undefined;
-  readonly end: (workMs?: number) => void;
 }
 
 /** Thrown to roll back a write that must wait for a lock. */
@@ -50,13 +45,13 @@ export class DocumentLockedError extends Error {
 
 export class DocumentLocks {
   readonly callOrder: BucketCallOrder;
+  /** Orders writes that pause before they change a document, which would invalidate each other's work. */
+  readonly turns: TurnQueues;
   readonly #clock: Clock;
   readonly #shard: Shard;
   /** The held locks. The size limit of transactions bounds their number. */
   readonly #locks = new Map<Key, Lock>();
   readonly #locking = new WeakMap<Transaction, InteractiveTransaction>();
-  /** The end of the last turn in each queue of enqueue(). */
-  readonly #lastTurns = new Map<Key, Promise<number>>();
   /** Whether the running operation can wait for a lock. */
   #canWait = false;
 
@@ -64,6 +59,7 @@ export class DocumentLocks {
     this.#clock = clock;
     this.#shard = shard;
     this.callOrder = new BucketCallOrder(clock, shard);
+    this.turns = new TurnQueues(clock);
   }
 
   /** Enables snapshot isolation. Must be called before the transaction reads or writes. */
@@ -141,29 +137,6 @@ export class DocumentLocks {
    */
   tryLock(transaction: InteractiveTransaction, row: Key): void {
     if (!this.#locks.has(row)) this.#lock(row, transaction);
-  }
-
-  hasQueue(row: Key): boolean {
-    return this.#lastTurns.has(row);
-  }
-
-  /**
-   * Joins the queue of writes that pause before they change a document, so that they do not
-   * invalidate each other's work. The caller must call `end`, also if it stops waiting.
-   */
-  enqueue(row: Key): Turn {
-    const begun = this.#lastTurns.get(row);
-    let wake: ((workMs: number) => void) | undefined;
-    const ended = new Promise<number>((resolve) => (wake = resolve));
-    this.#lastTurns.set(row, ended);
-    let earlierMs = begun === undefined ? 0 : undefined;
-    void begun?.then((ms) => (earlierMs = ms));
-    const end = (workMs?: number): void => {
-      if (earlierMs === undefined) return void begun?.then(() => end(workMs));
-      if (this.#lastTurns.get(row) === ended) this.#lastTurns.delete(row);
-      wake?.(workMs ?? earlierMs);
-    };
-    return { begun, end };
   }
 
   #acquire(keys: readonly Key[], transaction: InteractiveTransaction | undefined): void {

@@ -100,7 +100,7 @@ test("a transaction locks a large document before it pauses", async (t) => {
 
 test("the library's later calls wait for a large write, and a watch describes it", async (t) => {
   const { bucket, documents } = await fixture(t);
-  const queued = t.mock.method(documents.shardParts.parts.buckets.locks, "enqueue").mock;
+  const queued = t.mock.method(documents.shardParts.parts.buckets.locks.turns, "join").mock;
   const changes = bucket.watch();
   await changes.opened;
   const [, found] = await Promise.all([

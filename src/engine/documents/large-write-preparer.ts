@@ -140,7 +140,7 @@ export class LargeWritePreparer {
     if (this.#isPrepared(bucket, document)) return this.#prepared;
     if (!this.mayPause) return undefined;
     const row = documentRowKey(bucket, document);
-    if (this.#context.isAutocommit && this.#deps.buckets.locks.hasQueue(row))
+    if (this.#context.isAutocommit && this.#deps.buckets.locks.turns.has(row))
       throw new PreparationNeeded(
         this.#prepareNewest(bucket, update, documentIdKey(document)),
         row,
@@ -254,7 +254,7 @@ export class LargeWritePreparer {
   #retryInTurn<T>({ steps, row }: PreparationNeeded, attempt: () => MaybePromise<T>): Promise<T> {
     const { shard, buckets } = this.#deps;
     const context = this.#context;
-    const turn = row === undefined ? undefined : buckets.locks.enqueue(row);
+    const turn = row === undefined ? undefined : buckets.locks.turns.join(row);
     let entries: SlicedEntryWriter | undefined;
     const ready = context.interruptions.during(async (checkInterrupt) => {
       const check = (): void => {

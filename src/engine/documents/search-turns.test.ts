@@ -167,7 +167,7 @@ test("awaitSearchTurn() passes over a long turn and a waiter that has failed", a
   assert.equal(end, undefined);
   await clock.advance(1);
   (await last)();
-  assert.equal(locks.hasQueue("q"), false);
+  assert.equal(locks.turns.has("q"), false);
 });
 
 test("awaitSearchTurn() fails at the deadline, and the next write keeps waiting", async (t) => {
@@ -192,7 +192,7 @@ test("a search after a wait gets only the rest of the time limit", async (t) => 
   const { engine, documents, session, compete, find } = await fixture(t);
   const { clock } = engine.shardParts;
   const { buckets } = documents.shardParts.parts;
-  const turn = buckets.locks.enqueue(`search ${session.context.namespace.id} b`);
+  const turn = buckets.locks.turns.join(`search ${session.context.namespace.id} b`);
   const late = Promise.all(compete({ ...claim, maxTimeMs: 10_000 }, 1));
   // Each reading advances this clock by 1 ms.
   for (let ms = 0; ms < 9_980; ms++) clock.monotonic();
@@ -216,13 +216,13 @@ test("a write that leaves a queue early does not start the next turn", async (t)
   const { shard, clock } = await openTestShard();
   t.after(() => shard.close());
   const locks = new DocumentLocks(clock, shard);
-  const first = locks.enqueue("q");
-  locks.enqueue("q").end();
+  const first = locks.turns.join("q");
+  locks.turns.join("q").end();
   await clock.advance(0);
-  assert.equal(locks.hasQueue("q"), true);
+  assert.equal(locks.turns.has("q"), true);
   first.end();
   await clock.advance(0);
-  assert.equal(locks.hasQueue("q"), false);
+  assert.equal(locks.turns.has("q"), false);
 });
 
 test("awaitSearchTurn() lets others go first if too little time is left for a search", async (t) => {

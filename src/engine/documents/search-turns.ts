@@ -20,8 +20,6 @@ import { timeLeft } from "./time-limit.ts";
 const SEARCHES_MAX = 1_000;
 /** After this time the next turn begins, so that one very long search does not stop the others. */
 const TURN_MS_MAX = 2_000;
-/** A write passes its turn on once if it has less time left than this multiple of the last turn. */
-const SEARCH_MARGIN = 2;
 /** The interval at which a waiting write checks killOp. */
 const CHECK_INTERVAL_MS = 100;
 
@@ -62,11 +60,11 @@ export async function searchInTurns<T>(
     end = undefined;
   };
   const twins = keyOfTwins(write);
-  const presence = twins === undefined ? undefined : locks.enqueue(twins);
+  const presence = twins === undefined ? undefined : locks.turns.join(twins);
   const hasTwin = presence?.begun !== undefined;
   try {
     for (let losses = 0; losses < SEARCHES_MAX; losses++) {
-      if (queue !== undefined && (losses > 0 || hasTwin || locks.hasQueue(queue)))
+      if (queue !== undefined && (losses > 0 || hasTwin || locks.turns.has(queue)))
         end ??= await awaitSearchTurn(queue, write);
       const result = await attempt({ losses, hasTurn: end !== undefined, endTurn });
       if (result !== undefined) return result;
@@ -93,37 +91,29 @@ function keyOfTwins({ queue, deadline, query: { filter, sort } }: CompetingWrite
 /** Waits for a turn in `queue`, and returns a function that ends it. */
 export async function awaitSearchTurn(queue: Key, request: TurnRequest): Promise<() => void> {
   const { locks, clock, deadline } = request;
-  for (let hasPassed = false; ; hasPassed = true) {
-    const turn = locks.enqueue(queue);
-    let earlierMs: number;
-    try {
-      earlierMs = await awaitChecking(turn.begun ?? Promise.resolve(0), request);
-    } catch (error) {
-      turn.end();
-      throw error;
-    }
-    const begunAt = clock.monotonic();
-    // In a long queue, every write would otherwise begin just before its deadline, and none finish.
-    if (!hasPassed && deadline !== undefined && deadline - begunAt < SEARCH_MARGIN * earlierMs) {
-      turn.end();
-      continue;
-    }
-    const timer = clock.after(TURN_MS_MAX, () => turn.end());
-    return () => {
-      timer.cancel();
-      turn.end(clock.monotonic() - begunAt);
-    };
+  const turn = locks.turns.join(queue, deadline);
+  try {
+    await awaitChecking(turn.begun ?? Promise.resolve(), request);
+  } catch (error) {
+    turn.end();
+    throw error;
   }
+  const timer = clock.after(TURN_MS_MAX, turn.end);
+  return () => {
+    timer.cancel();
+    turn.end();
+  };
 }
 
 async function awaitChecking(
-  begun: Promise<number>,
+  begun: Promise<void>,
   { clock, deadline, check }: TurnRequest,
-): Promise<number> {
+): Promise<void> {
+  const hasBegun = begun.then(() => true);
   for (;;) {
     const waitMs = Math.min(CHECK_INTERVAL_MS, timeLeft(clock, deadline) ?? CHECK_INTERVAL_MS);
-    const result = await awaitWithTimeout(clock, waitMs, begun);
+    const result = await awaitWithTimeout(clock, waitMs, hasBegun);
     check();
-    if (result !== undefined) return result;
+    if (result === true) return;
   }
 }

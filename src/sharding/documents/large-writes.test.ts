@@ -10,7 +10,7 @@ import {
   updateCommand,
 } from "../../../test/support/sharded-buckets.ts";
 import { CallGate } from "../../engine/common/call-gate.ts";
-import { DocumentLocks } from "../../engine/documents/document-locks.ts";
+import { TurnQueues } from "../../engine/documents/turn-queues.ts";
 import { DocumentQueryExecutor } from "../../engine/documents/document-query-executor.ts";
 import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
@@ -152,11 +152,11 @@ test("an update of a large document pauses on its shard, and is applied once des
     documents: [{ _id: 1, a: Array.from({ length: 15_000 }, () => 0) }],
   });
   await db.move("b", 1);
-  const { enqueue } = DocumentLocks.prototype;
+  const { join } = TurnQueues.prototype;
   let moved: Promise<void> | undefined;
-  t.mock.method(DocumentLocks.prototype, "enqueue", function (this: DocumentLocks, row: string) {
+  t.mock.method(TurnQueues.prototype, "join", function (this: TurnQueues, row: string) {
     moved ??= db.beginMove("b", 0);
-    return enqueue.call(this, row);
+    return join.call(this, row);
   });
   const command = {
     ...updateCommand({ _id: 1 }, { $inc: { "a.$[]": 1 } }),
