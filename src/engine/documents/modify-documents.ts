@@ -34,7 +34,7 @@ import { DocumentLockedError } from "./document-locks.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import { FirstMatchCandidates } from "./first-match-candidates.ts";
 import type { DocumentWriteDependencies } from "./insert-documents.ts";
-import { searchInTurns } from "./search-turns.ts";
+import { hasSlowTwin, searchInTurns } from "./search-turns.ts";
 import type { Search } from "./search-turns.ts";
 import { timeLeft, timeLimitError } from "./time-limit.ts";
 import { TimeSlicedReader } from "./time-sliced-reader.ts";
@@ -125,7 +125,9 @@ function tryOneOperation(
     // An atomic call cannot yield, so it runs until it is done or reaches its time limit.
     const { deadline: limit = Number.POSITIVE_INFINITY } = modification;
     const deadline = context.isAtomic ? limit : clock.monotonic() + searchMs;
-    const isLate = (): boolean => clock.monotonic() > deadline;
+    const isLate = (): boolean => {
+      return clock.monotonic() > deadline || mustTakeTurns(deps, context, modification);
+    };
     const isTooMuch = (count: number, bytes: number): boolean => {
       if (!isInTransaction) return count > BATCH_DOCUMENTS || bytes > BATCH_BYTES;
       return bytes > BATCH_BYTES && modification.preparer.mayPause;
@@ -176,6 +178,21 @@ function tryOneOperation(
     if (context.isAtomic) throw timeLimitError();
     return undefined;
   }
+}
+
+function searchQueueOf({ namespace, bucket }: UpdateOrDeleteTask): Key {
+  return `search ${namespace.id} ${bucket}`;
+}
+
+/** Whether a search that does not end at once is known to be too long for one operation. */
+function mustTakeTurns(
+  { buckets }: DocumentWriteDependencies,
+  context: SessionCallContext,
+  modification: UpdateOrDeleteTask,
+): boolean {
+  const { isMulti, deadline, query } = modification;
+  if (isMulti || context.isAtomic || !context.isAutocommit) return false;
+  return hasSlowTwin(buckets.locks, { queue: searchQueueOf(modification), deadline, query });
 }
 
 /**
@@ -321,13 +338,13 @@ class TimeSlicedUpdateOrDelete {
   }
 
   async inParts(): Promise<number> {
-    const { isMulti, namespace, bucket, query } = this.#modification;
+    const { isMulti, bucket, query } = this.#modification;
     if (isMulti) {
       await this.#finish(this.#once());
       return this.#found;
     }
     const { clock, buckets } = this.#deps;
-    const queue = `search ${namespace.id} ${bucket}`;
+    const queue = searchQueueOf(this.#modification);
     const advice = "add an index for the filter and the sort";
     const limits = { clock, deadline: this.#deadline, check: this.#check };
     const write = { ...limits, locks: buckets.locks, queue, bucket, query, advice };

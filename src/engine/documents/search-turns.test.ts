@@ -147,7 +147,7 @@ test("a competing write that waits for a lock does not keep its turn", async (t)
 
 test("maxTimeMs includes the wait for a turn", async (t) => {
   const { compete, find } = await fixture(t);
-  const results = await Promise.allSettled(compete({ ...claim, maxTimeMs: 5_000 }, 100));
+  const results = await Promise.allSettled(compete({ ...claim, maxTimeMs: 1_000 }, 100));
   const errors = results.flatMap((each) => (each.status === "rejected" ? [each.reason] : []));
   assert.ok(errors.length > 0 && errors.every(hasMongoCode(TIME_LIMIT_EXCEEDED)));
   assert.equal((await find({ state: "new" })).length, errors.length);
@@ -242,4 +242,31 @@ test("awaitSearchTurn() lets others go first if too little time is left for a se
   endFirst();
   await Promise.all(others);
   assert.deepEqual(begun, [0, 500, 60, 70]);
+});
+
+test("a write behind a slow search for the same query gives up its first attempt early", async (t) => {
+  const { engine, documents, session, compete } = await fixture(t);
+  const { clock } = engine.shardParts;
+  const { turns } = documents.shardParts.parts.buckets.locks;
+  const turn = turns.join(`search ${session.context.namespace.id} b`);
+  for (let ms = 0; ms < 50; ms++) clock.monotonic();
+  const searches = t.mock.method(DocumentQueryExecutor.prototype, "documents").mock;
+  const writes: Promise<{ matched: number }>[] = [];
+  let total = 0;
+  const examinedBy = (filter: object): number => {
+    writes.push(...compete({ ...claim, filter: documentOf({ ...filter }), maxTimeMs: 60_000 }, 1));
+    const executor = searches.calls.at(-1)?.this;
+    assert.ok(executor instanceof DocumentQueryExecutor);
+    // The queries of an engine share their counters.
+    const examined = executor.counts.documents - total;
+    total += examined;
+    return examined;
+  };
+  const first = examinedBy({ state: "new", n: { $lte: 5_000 } });
+  const twin = examinedBy({ state: "new", n: { $lte: 5_001 } });
+  const other = examinedBy({ state: "new", n: 1_999 });
+  turn.end();
+  const results = await Promise.all(writes);
+  assert.ok(twin <= 256 && first > twin && other > twin, `${first}, ${twin}, ${other}`);
+  assert.deepEqual(new Set(results.map(({ matched }) => matched)), new Set([1]));
 });

@@ -6,12 +6,13 @@
  * A write that meets no competition never waits. One that has a turn keeps it for further searches,
  * so later writes cannot take its match.
  */
-import { crc16 } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { bsonDocumentFromFields } from "../../bson/types.ts";
-import { encodeDocument } from "../../bson/write.ts";
+import { isDocument } from "../../bson/types.ts";
+import type { BsonValue } from "../../bson/types.ts";
+import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { DocumentLocks } from "./document-locks.ts";
 import type { FindRequest } from "./documents-api.ts";
@@ -20,6 +21,11 @@ import { timeLeft } from "./time-limit.ts";
 const SEARCHES_MAX = 1_000;
 /** After this time the next turn begins, so that one very long search does not stop the others. */
 const TURN_MS_MAX = 2_000;
+/** Shorter turns may consist of waiting for the disk, with a search that fits in one operation. */
+const SLOW_TURN_MS = 5 * TIME_SLICE_MS;
+/** Queries that differ only in later fields of their filter count as equal. */
+const COMPARED_FIELDS_MAX = 16;
+const RANGE_OPERATORS = new Set(["$lt", "$lte", "$gt", "$gte"]);
 /** The interval at which a waiting write checks killOp. */
 const CHECK_INTERVAL_MS = 100;
 
@@ -39,6 +45,8 @@ interface CompetingWrite extends TurnRequest {
   /** What the error recommends if the write loses every search. */
   readonly advice: string;
 }
+
+type QueryInQueue = Pick<CompetingWrite, "queue" | "deadline" | "query">;
 
 export interface Search {
   /** The number of earlier searches whose match was taken. */
@@ -79,13 +87,34 @@ export async function searchInTurns<T>(
 }
 
 /**
- * Identifies sorted writes with a time limit and the same query. They take turns from the start,
- * because many overlapping searches would all reach their limit before any has lost its match.
- * If different queries have the same checksum, their writes merely take turns too.
+ * Whether the write will wait behind a slow search for the same query. It must then use hardly any
+ * time before its turn: writes that fail at their limit come back faster than the queue moves.
  */
-function keyOfTwins({ queue, deadline, query: { filter, sort } }: CompetingWrite): Key | undefined {
-  if (queue === undefined || deadline === undefined || !sort?.size) return undefined;
-  return `${queue}\0${crc16(encodeDocument(bsonDocumentFromFields({ filter, sort })))}`;
+export function hasSlowTwin(locks: DocumentLocks, write: QueryInQueue & { queue: Key }): boolean {
+  if (write.deadline === undefined || locks.turns.turnMs(write.queue) < SLOW_TURN_MS) return false;
+  const twins = keyOfTwins(write);
+  return twins !== undefined && locks.turns.has(twins);
+}
+
+/**
+ * Identifies writes with a time limit and the same query. They take turns from the start, because
+ * many overlapping searches would all reach their limit before any has lost its match. If different
+ * queries have the same key, their writes merely take turns too.
+ */
+function keyOfTwins({ queue, deadline, query: { filter, sort } }: QueryInQueue): Key | undefined {
+  if (queue === undefined || deadline === undefined) return undefined;
+  const parts = [queue, formatValueForError(sort)];
+  for (const [path, condition] of filter ?? []) {
+    if (parts.length === 2 + COMPARED_FIELDS_MAX) break;
+    parts.push(`${path} ${describeCondition(condition)}`);
+  }
+  return parts.join("\0");
+}
+
+/** Leaves out the bound of an open range, because claims of due work each pass the current time. */
+function describeCondition(condition: BsonValue): string {
+  const [operator = ""] = isDocument(condition) && condition.size === 1 ? condition.keys() : [];
+  return RANGE_OPERATORS.has(operator) ? operator : formatValueForError(condition);
 }
 
 /** Waits for a turn in `queue`, and returns a function that ends it. */
