@@ -10,6 +10,7 @@ import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
 import { scanEventSlice, scanLocations } from "../../models/events/monitor/event-scan.ts";
 import type { EventScanMatch } from "../../models/events/monitor/event-scan.ts";
+import { scanRunSlice } from "../../models/events/monitor/run-scan.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { deleteKey } from "../../models/keys/generic.ts";
@@ -154,7 +155,7 @@ interface StepInput {
 interface StepResult extends Pick<BulkTaskStep, "change"> {
   readonly scanned: number;
   readonly isOver: boolean;
-  readonly cursor: Pick<BulkTaskRow, "events" | "letters" | "keys">;
+  readonly cursor: Pick<BulkTaskRow, "events" | "runs" | "letters" | "keys">;
 }
 
 function stepOf(deps: BulkTaskStepDependencies, stepping: StepInput): StepResult {
@@ -229,12 +230,6 @@ function eventsStep(
     return action === "move" && readScheduleTime(event.bytes, event.start, event.end) === at;
   };
   const { open } = model.dispatcher;
-  const mayScan =
-    moves === undefined ||
-    scanLocations(shard.tip, scan, { open, locations: moves.unexamined, take });
-  const { scanned, next } = mayScan
-    ? scanEventSlice(shard.tip, scan, { open, cursor, take: (it) => isSkipped(it) || take(it) })
-    : { scanned: 0, next: cursor };
   const change = (tx: Transaction): void => {
     // Allow reserved disk space: cancelling is meant to free space, but its history entry may be
     // larger than a small event.
@@ -245,7 +240,23 @@ function eventsStep(
       action === "move" ? { kind: "reschedule", at } : { kind: "cancel" },
     );
   };
-  return { scanned, isOver: next === undefined, cursor: { events: next }, change };
+  if (moves && !scanLocations(shard.tip, scan, { open, locations: moves.unexamined, take }))
+    return { scanned: 0, isOver: false, cursor: {}, change };
+  if (task.runs !== undefined) {
+    const runs = scanRunSlice(shard.tip, scan, {
+      open,
+      cursor: task.runs,
+      cutoff: newest,
+      locationsOf: (id) => model.changes.locationsOf(topic, id),
+      take: (it) => moves?.unexamined.has(it.event) === true || take(it),
+    });
+    return { scanned: 0, isOver: runs === undefined, cursor: { runs }, change };
+  }
+  const request = { open, cursor, take: (it: EventScanMatch) => isSkipped(it) || take(it) };
+  const { scanned, next } = scanEventSlice(shard.tip, scan, request);
+  const mayHaveMissedRuns = cancelsEvents(task) && topic.jobs.hasRunRows === true;
+  const runs = next === undefined && mayHaveMissedRuns ? {} : undefined;
+  return { scanned, isOver: (next ?? runs) === undefined, cursor: { events: next, runs }, change };
 }
 
 function lettersStep(

@@ -12,6 +12,7 @@ import type { Key } from "../../base/key.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
 import type { ScanCursor } from "../../models/events/monitor/event-scan.ts";
+import type { RunScanCursor } from "../../models/events/monitor/run-scan.ts";
 import type { EventsApi, EventState } from "../events/events-api.ts";
 import type { EventFilter } from "./filter.ts";
 
@@ -76,6 +77,8 @@ export interface BulkTaskRow extends BulkTask {
   readonly topicId?: number | undefined;
   readonly keys?: Key | undefined;
   readonly events?: ScanCursor | undefined;
+  /** It is set when a cancel has scanned the events, and looks for runs with newer ones. */
+  readonly runs?: RunScanCursor | undefined;
   readonly letters?: DeadLetterCursor | undefined;
   /**
    * For a divided topic, its partitions' shards when the task began, and how many shards are

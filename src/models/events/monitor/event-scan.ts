@@ -11,6 +11,7 @@ import { FiredEventStateReader } from "../changes/fired-states.ts";
 import type { FiredEvent } from "../changes/fired-states.ts";
 import type { LocationSet } from "../changes/location-set.ts";
 import type { EventMatcher } from "../changes/select.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { findDueSpan } from "../topics/due-index.ts";
@@ -138,17 +139,38 @@ export function scanLocations(
   scan: EventScanQuery,
   { open, locations, take }: LocationScanRequest,
 ): boolean {
-  const judge = new ScanFilter(tip, scan, open);
-  const blocks = new RecentBlocks();
+  const matcher = createLocationMatcher(tip, scan, open);
   for (const location of locations) {
-    if (judge.work++ >= SLICE_WORK || blocks.isSliceOver) return false;
-    const block = blocks.find(tip, location.partition, location.offset);
-    const event = block && readVisitedEvent(block, { ...location, fired: undefined });
-    const found = event && judge.findInAnyState(event);
+    if (matcher.isSliceOver()) return false;
+    const found = matcher.find(location);
     if (found === undefined) locations.delete(location);
     else if (!take(found)) return false;
   }
   return true;
+}
+
+export interface LocationMatcher {
+  /** Returns the event at the location if it matches the scan. */
+  find(location: EventLocation): EventScanMatch | undefined;
+  isSliceOver(): boolean;
+}
+
+export function createLocationMatcher(
+  tip: ReadView,
+  scan: EventScanQuery,
+  open: Iterable<Delivery>,
+): LocationMatcher {
+  const judge = new ScanFilter(tip, scan, open);
+  const blocks = new RecentBlocks();
+  return {
+    find: (location) => {
+      judge.work++;
+      const block = blocks.find(tip, location.partition, location.offset);
+      const event = block && readVisitedEvent(block, { ...location, fired: undefined });
+      return event && judge.findInAnyState(event);
+    },
+    isSliceOver: () => judge.work >= SLICE_WORK || blocks.isSliceOver,
+  };
 }
 
 /** Returns a string for the cursor, such that the strings sort in the order of the scan. */

@@ -133,6 +133,8 @@ export interface RunRow {
   /** The earliest time at which the run may begin. */
   startAt: number;
   finishedAt?: number | undefined;
+  /** When the run last became unfinished again, by a retry or to undo its steps. */
+  resumedAt?: number | undefined;
   /** The optimistic lock. A worker's write requires the current value, and increments it. */
   revision: number;
   /** The revision at the start or the last restart. */

@@ -19,7 +19,12 @@ import type { ClaimedRun, ClaimRunReply, ClaimRunRequest } from "../run-data/run
 import { countRefusal, eventOfRun, scheduleRun, settleDelivery } from "./run-scheduling.ts";
 import { readSteps } from "./run-steps.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
-import { applySettings, createRun, requestOfEvent, versionOfStartEvent } from "./start-run.ts";
+import {
+  applySettings,
+  createRunOfEvent,
+  requestOfEvent,
+  versionOfStartEvent,
+} from "./start-run.ts";
 import { mayNeedUndo, readDeployment, requireNewestCode } from "./deployment.ts";
 import { takeKeySlot } from "./key-slots.ts";
 
@@ -51,7 +56,7 @@ function startFromEvent(op: RunOperation, event: DecodedEvent, request: ClaimRun
     op.deps.events.settle(op.tx, deliveryId, { error: unknownRunError(event).message });
     return;
   }
-  const run = createRun(op, { ...request, ...requestOfEvent(event), at: op.now });
+  const run = createRunOfEvent(op, event, { ...request, ...requestOfEvent(event), at: op.now });
   applySettings(run, request);
   run.deliveryId = deliveryId;
   run.row.hasBegun = true;

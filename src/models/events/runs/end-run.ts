@@ -164,6 +164,7 @@ export function resumeRun(run: OpenRun, steps: "all" | "forced" | "undo"): void 
   const { row } = run;
   reopenMarkedSteps(run, steps);
   row.state = "running";
+  row.resumedAt = run.op.now;
   row.epoch = ++row.revision;
   row.claims = 0;
   row.finishedAt = row.expiresAt = row.undoError = row.deadLetter = undefined;

@@ -91,12 +91,21 @@ function matches(run: RunInfo, query: ListRunsRequest): boolean {
   return Object.entries(query.meta ?? {}).every(([tag, value]) => run.meta?.[tag] === value);
 }
 
-function* byId(view: ReadView, topicId: number, { after }: ListRunsRequest): Iterable<RunInfo> {
+/** Yields the runs of a topic in the order of their ids. */
+export function* runRowsAfter(
+  view: ReadView,
+  topicId: number,
+  after: string | undefined,
+): Iterable<readonly [id: string, row: RunRow]> {
   const prefix = topicPartPrefix(topicId, "run");
   const start = after === undefined ? prefix : `${runRowKey(topicId, after)}\0`;
   for (const [key, value] of view.range(start, prefixUpperBound(prefix))) {
-    yield infoOfRun(readKeyText(key, prefix.length).text, decodeJsonRowValue(value));
+    yield [readKeyText(key, prefix.length).text, decodeJsonRowValue(value)];
   }
+}
+
+function* byId(view: ReadView, topicId: number, { after }: ListRunsRequest): Iterable<RunInfo> {
+  for (const [id, row] of runRowsAfter(view, topicId, after)) yield infoOfRun(id, row);
 }
 
 /** Without a state or tag, this merges the indexes of all states, which saves one more index. */

@@ -136,7 +136,18 @@ export function versionOfStartEvent({ meta }: Pick<DecodedEvent, "meta">): numbe
 export function createSkippedRun(op: RunOperation, id: string): OpenRun | undefined {
   const event = op.deps.events.find(op.tx, op.topic, id)?.read();
   if (event?.meta[RUN_EVENT_TAG]?.startsWith(CALL_TAG_PREFIX) !== true) return undefined;
-  return createRun(op, requestOfEvent(event));
+  return createRunOfEvent(op, event);
+}
+
+/** Stores the run that was so far only an event. It keeps that event's time of creation. */
+export function createRunOfEvent(
+  op: RunOperation,
+  event: DecodedEvent,
+  request = requestOfEvent(event),
+): OpenRun {
+  const run = createRun(op, request);
+  run.row.createdAt = event.createdAt;
+  return run;
 }
 
 export function requestOfEvent(event: DecodedEvent): StartRunRequest {
@@ -169,7 +180,7 @@ export function findOrCreateRun(op: RunOperation, { id }: RunTarget): OpenRun | 
   if (known !== undefined) return known;
   const event = findStartEvent(op.tx, op.deps.events, { topic: op.topic, id });
   if (event === undefined) return undefined;
-  const run = createRun(op, requestOfEvent(event));
+  const run = createRunOfEvent(op, event);
   scheduleRun(run, run.row.startAt);
   return run;
 }

@@ -6,7 +6,7 @@ import type { TopicLocation } from "./topic-location.ts";
 
 type Step = Omit<BulkTaskStep, "change">;
 
-const atStart = { events: undefined, letters: undefined } as const;
+const atStart = { events: undefined, runs: undefined, letters: undefined } as const;
 
 export async function runTaskStepOnShard(
   task: BulkTaskRow,
