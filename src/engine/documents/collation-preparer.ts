@@ -1,17 +1,26 @@
 /**
- * Builds the tables of the collations that indexes use, in the background. Otherwise, the first write
+ * Builds the tables of the collations of buckets and indexes in the background. Otherwise, the first write
  * of a string such as "é" after each start would hold the thread for half a second.
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Steps } from "../../base/steps.ts";
+import type { BsonDocument } from "../../bson/types.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { makeCollation } from "../../mql/make-collation.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import { nextUpkeepSlice } from "../../ports/scheduler.ts";
+import { collationOf } from "./document-query-executor.ts";
 
 /** The tables of further collations are built on their first use. */
 const WAITING_MAX = 16;
+
+/** Returns the steps that build the tables of a collation, unless they exist. */
+export function missingTablesOf(spec: BsonDocument): (() => Steps<void>) | undefined {
+  // The calls that use an invalid collation report it. Another Node.js may lack a stored locale.
+  const prepare = tryOrUndefined(() => collationOf(spec))?.prepare;
+  // The first step is short, and is also the last if the tables exist.
+  return prepare?.().next().done === false ? prepare : undefined;
+}
 
 export class CollationPreparer {
   readonly #clock: Clock;
@@ -28,13 +37,11 @@ export class CollationPreparer {
     return this.#running;
   }
 
-  add({ indexes }: Bucket): void {
-    for (const { collation } of indexes) {
+  add({ indexes, settings }: Bucket): void {
+    for (const { collation } of [settings, ...indexes]) {
       if (collation === undefined || this.#waiting.size >= WAITING_MAX) continue;
-      // Another version of Node.js may lack a stored locale, which only the bucket's calls report.
-      const prepare = tryOrUndefined(() => makeCollation(collation))?.prepare;
-      // The first step is short, and is also the last if the tables exist.
-      if (prepare === undefined || prepare().next().done === true) continue;
+      const prepare = missingTablesOf(collation);
+      if (prepare === undefined) continue;
       this.#waiting.add(prepare);
       this.#running ??= this.#run();
     }

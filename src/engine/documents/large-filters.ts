@@ -1,5 +1,5 @@
 /**
- * Prepares the large filters of a request in time slices, before the request reads or writes
+ * Prepares the large filters and the collation of a request in time slices, before it reads or writes
  * anything. Compiling and planning cannot pause, but then find their slow parts in caches.
  */
 import { isCronosError } from "../../base/errors.ts";
@@ -19,6 +19,7 @@ import { compileSort } from "../../mql/compile-sort.ts";
 import type { SortField } from "../../mql/sort-order.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import { missingTablesOf } from "./collation-preparer.ts";
 import type { ScanRequest } from "./document-calls.ts";
 import { collationOf } from "./document-query-executor.ts";
 import type {
@@ -55,14 +56,18 @@ export function withFilterPreparation<Request extends FilteredRequest, T>(
   call: Call<Request, T>,
 ): Call<Request, T> {
   return (context, request) => {
-    const filters = context.isAtomic ? undefined : largeFiltersOf(deps, context, request);
-    if (filters === undefined) return call(context, request);
+    if (context.isAtomic) return call(context, request);
+    const filters = largeFiltersOf(deps, context, request);
+    const buildTables = request.collation && missingTablesOf(request.collation);
+    if (filters === undefined && buildTables === undefined) return call(context, request);
     const isOrdered = access === "write" && context.isAutocommit;
     if (access === "write" && !request.pausesIfLarge) return call(context, request);
     // The function of an exclusive transaction may be waiting for a call behind the gate.
     if (isOrdered && deps.shard.retryPriorities.hasExclusive) return call(context, request);
-    const deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
-    const steps = prepareRequest(deps, context, { request, filters, plans: access !== "route" });
+    // The tables serve the whole process, and this request may not even need them.
+    const deadline = buildTables ? undefined : deps.buckets.locks.deadlineOf(request.maxTimeMs);
+    const plans = access !== "route";
+    const steps = prepareRequest(deps, context, { request, filters, buildTables, plans });
     const prepared = runSyncOrInTimeSlices(steps, deps, { context, deadline });
     if (prepared === undefined) return call(context, request);
     const run = () => {
@@ -183,21 +188,25 @@ function filtersWithViews(
 
 interface Preparation {
   readonly request: FilteredRequest;
-  readonly filters: readonly RequestFilter[];
+  readonly filters: readonly RequestFilter[] | undefined;
+  readonly buildTables: (() => Pausable<void>) | undefined;
   readonly plans: boolean;
 }
 
 function* prepareRequest(
   { buckets }: DocumentWriteDependencies,
   context: SessionCallContext,
-  { request, filters, plans }: Preparation,
+  { request, filters = [], buildTables, plans }: Preparation,
 ): Pausable<void> {
   try {
     const namespace = buckets.namespaceOf(context);
     const find = (name: string) => namespace && buckets.findAny(context.view(), namespace, name);
     const own = find(request.bucket);
     // The call must refuse a view without a pause. It is then repeated as a pipeline (views.ts).
-    if (request.pipeline === undefined && own && viewDefinitionOf(own.settings)) return;
+    const isView = own !== undefined && viewDefinitionOf(own.settings) !== undefined;
+    if (request.pipeline === undefined && isView) return;
+    // A view accepts only its own collation, which is prepared in the background.
+    if (buildTables !== undefined && !isView) yield* buildTables();
     const spec = request.collation ?? own?.settings.collation;
     const collation = spec && collationOf(spec);
     const checksShapes = own !== undefined || request.pipeline !== undefined;
