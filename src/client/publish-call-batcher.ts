@@ -6,10 +6,12 @@
 import { status } from "@grpc/grpc-js";
 import { must } from "../base/assert.ts";
 import { isCronosError } from "../base/errors.ts";
+import { getOrCreate } from "../base/maps.ts";
 import type { Clock } from "../ports/clock.ts";
 import { isTracing } from "../ports/tracing.ts";
 import { isServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { PublishEachResponse, PublishResponse } from "../protocols/grpc/messages/messages.ts";
+import { sharedLaneOfCaller } from "./call-metadata.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { isUnavailableError } from "./retries.ts";
 
@@ -25,8 +27,12 @@ interface Publish {
   readonly reject: (error: unknown) => void;
 }
 
-interface Batch {
+interface Destination {
   readonly topic: unknown;
+  readonly lane: number | undefined;
+}
+
+interface Batch extends Destination {
   readonly publishes: Publish[];
   bytes: number;
 }
@@ -35,10 +41,10 @@ export class PublishCallBatcher {
   readonly #calls: Pick<RpcClient, "call" | "hold">;
   readonly #clock: Clock;
   /**
-   * The batches being filled. There is one per topic, as permissions, quotas and shards are per
-   * topic.
+   * The batches being filled. There is one per lane and topic, as permissions, quotas and shards
+   * are per topic.
    */
-  readonly #open = new Map<unknown, Batch>();
+  readonly #open = new Map<Destination["lane"], Map<unknown, Batch>>();
   #inProgress = 0;
   #unsupportedUntil = Number.NEGATIVE_INFINITY;
 
@@ -49,10 +55,11 @@ export class PublishCallBatcher {
 
   /** Publishes one event. `request` is an encoded PublishRequest without options. */
   async publish(topic: unknown, request: Buffer): Promise<PublishResponse> {
-    const isAlone = this.#inProgress++ === 0 || !this.#mayMerge(request);
+    const to = { topic, lane: sharedLaneOfCaller() };
+    const isAlone = this.#inProgress++ === 0 || to.lane === undefined || !this.#mayMerge(request);
     try {
-      if (isAlone) return await this.#call<PublishResponse>("Publish", request, topic);
-      return await new Promise((resolve, reject) => this.#add(topic, { request, resolve, reject }));
+      if (isAlone) return await this.#call<PublishResponse>("Publish", request, to);
+      return await new Promise((resolve, reject) => this.#add(to, { request, resolve, reject }));
     } finally {
       this.#inProgress--;
     }
@@ -64,31 +71,32 @@ export class PublishCallBatcher {
     return this.#clock.monotonic() >= this.#unsupportedUntil;
   }
 
-  #add(topic: unknown, publish: Publish): void {
-    const batch = this.#open.get(topic) ?? this.#begin(topic);
+  #add(to: Destination, publish: Publish): void {
+    const open = getOrCreate(this.#open, to.lane, () => new Map<unknown, Batch>());
+    const batch = open.get(to.topic) ?? this.#begin(to, open);
     batch.publishes.push(publish);
     batch.bytes += publish.request.length;
-    if (batch.publishes.length >= EVENTS_MAX || batch.bytes >= BYTES_MAX) this.#open.delete(topic);
+    if (batch.publishes.length >= EVENTS_MAX || batch.bytes >= BYTES_MAX) open.delete(to.topic);
   }
 
-  #begin(topic: unknown): Batch {
-    const batch: Batch = { topic, publishes: [], bytes: 0 };
-    this.#open.set(topic, batch);
+  #begin({ topic, lane }: Destination, open: Map<unknown, Batch>): Batch {
+    const batch: Batch = { topic, lane, publishes: [], bytes: 0 };
+    open.set(topic, batch);
     this.#calls.hold(() => {
-      if (this.#open.get(topic) === batch) this.#open.delete(topic);
+      if (open.get(topic) === batch) open.delete(topic);
       return batch.publishes.length === 1 ? this.#sendEach(batch) : this.#sendMerged(batch);
     });
     return batch;
   }
 
   async #sendMerged(batch: Batch): Promise<void> {
-    const { topic, publishes, bytes } = batch;
+    const { publishes, bytes } = batch;
     const request = Buffer.concat(
       publishes.map((publish) => publish.request),
       bytes,
     );
     try {
-      const { results } = await this.#call<PublishEachResponse>("PublishEach", request, topic);
+      const { results } = await this.#call<PublishEachResponse>("PublishEach", request, batch);
       for (const [at, { resolve }] of publishes.entries()) resolve(must(results[at]));
     } catch (error) {
       if (isUnimplemented(error)) this.#unsupportedUntil = this.#clock.monotonic() + UNSUPPORTED_MS;
@@ -99,15 +107,15 @@ export class PublishCallBatcher {
     }
   }
 
-  async #sendEach({ topic, publishes }: Batch): Promise<void> {
-    const sent = publishes.map(({ request, resolve, reject }) => {
-      return this.#call<PublishResponse>("Publish", request, topic).then(resolve, reject);
+  async #sendEach(batch: Batch): Promise<void> {
+    const sent = batch.publishes.map(({ request, resolve, reject }) => {
+      return this.#call<PublishResponse>("Publish", request, batch).then(resolve, reject);
     });
     await Promise.all(sent);
   }
 
-  #call<Answer>(rpc: string, request: Buffer, topic: unknown): Promise<Answer> {
-    return this.#calls.call("EventService", rpc, request, { isRepeatable: true, topic });
+  #call<Answer>(rpc: string, request: Buffer, { topic, lane }: Destination): Promise<Answer> {
+    return this.#calls.call("EventService", rpc, request, { isRepeatable: true, topic, lane });
   }
 }
 

@@ -14,6 +14,7 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { wasNotRun } from "../base/outcome.ts";
+import { currentLane } from "../engine/common/handler-lane.ts";
 import { directPathOf, hasDirectPath } from "../protocols/grpc/messages/direct-calls.ts";
 import {
   errorFromStatus,
@@ -23,7 +24,7 @@ import {
 import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { RpcMethod, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import { callMetadata } from "./call-metadata.ts";
+import { callMetadata, laneOfCaller, withLane } from "./call-metadata.ts";
 import { routingKeyOfCall } from "./call-routing-key.ts";
 import type { CallRoutingKey } from "./call-routing-key.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
@@ -57,6 +58,12 @@ export interface CallOptions {
   readonly mayBlock?: boolean;
   /** The topic by which the call is routed, if the request is encoded or does not name it. */
   readonly topic?: unknown;
+  /** The lane in which the call keeps its order, if it is not the caller's (call-metadata.ts). */
+  readonly lane?: number | undefined;
+}
+
+export interface StreamOptions extends Pick<CallOptions, "lane"> {
+  readonly target?: CallRoutingKey | undefined;
 }
 
 export class RpcClient {
@@ -156,11 +163,15 @@ export class RpcClient {
     pending.release();
     if (options.mayBlock === true)
       return runInClientSpan(rpc, () => this.#call(rpc, request, options));
+    // Only this rpc can hold a gate on the server.
+    const lane = name === "Call" ? currentLane() : undefined;
+    lane?.beginRemoteCall(rpc, !isReadOnlyCall(name, request));
     pending.begin();
     try {
       return await runInClientSpan(rpc, () => this.#call<Answer>(rpc, request, options));
     } finally {
       pending.end();
+      lane?.endRemoteCall(rpc);
     }
   }
 
@@ -232,7 +243,8 @@ export class RpcClient {
       const owner = target === undefined ? undefined : routes?.clientFor(target, name);
       const client = owner ?? routes?.metaClient ?? home;
       const method = methodOf({ service, name }, owner);
-      const unaryRequest = { method, request, metadata: callMetadata(this.#metadata), signal };
+      const metadata = callMetadata(this.#metadata, options.lane);
+      const unaryRequest = { method, request, metadata, signal };
       const attempt = attemptUnaryCall(multiplexingChannelOf(client), unaryRequest);
       const isOrdered = routes !== undefined && options.mayBlock !== true;
       const outcome = await (isOrdered ? routes.order.track(route, attempt) : attempt);
@@ -334,7 +346,7 @@ export class RpcClient {
   bidiStream(
     service: ServiceName,
     name: string,
-    target?: CallRoutingKey,
+    { target, lane = laneOfCaller() }: StreamOptions = {},
   ): ClientDuplexStream<object, object> {
     const owner = target === undefined ? undefined : this.#routes?.clientFor(target, name);
     const method = methodOf({ service, name }, owner);
@@ -344,7 +356,7 @@ export class RpcClient {
         (request: object) =>
           Buffer.isBuffer(request) ? request : method.requestSerialize(request),
         method.responseDeserialize,
-        withTraceContext(this.#metadata),
+        withLane(withTraceContext(this.#metadata), lane),
       );
     }, owner);
   }

@@ -4,10 +4,11 @@
  *
  * With several shards, a stream goes to the home of the namespace of its transaction's first call.
  */
-import { pushToMapList } from "../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../base/maps.ts";
 import type { Timer } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { activeTraceFields } from "../ports/trace-context.ts";
+import { sharedLaneOfCaller } from "./call-metadata.ts";
 import type { CallRoutingKey } from "./call-routing-key.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { TransactionStream } from "./transaction-stream.ts";
@@ -27,6 +28,7 @@ interface Pooled {
   readonly usableUntil: number;
   /** The direct connection that the stream uses, if any. */
   readonly route: object | undefined;
+  readonly lane: number | undefined;
 }
 
 /** Supplies the stream for all attempts of one transaction. */
@@ -40,7 +42,7 @@ export interface StreamLease {
 
 export class TransactionStreamPool {
   readonly #calls: RpcClient;
-  readonly #idle = new Map<Pooled["route"], Pooled[]>();
+  readonly #idle = new Map<Pooled["lane"], Map<Pooled["route"], Pooled[]>>();
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -91,15 +93,17 @@ export class TransactionStreamPool {
     const route = target === undefined ? undefined : this.#calls.routeOf(target);
     // A stream belongs to the trace in which it was opened.
     const isTraced = activeTraceFields() !== undefined;
-    const idle = mayReuse && !isTraced ? this.#idle.get(route) : undefined;
+    const lane = sharedLaneOfCaller();
+    const isShared = !isTraced && lane !== undefined;
+    const idle = mayReuse && isShared ? this.#idle.get(lane)?.get(route) : undefined;
     // A new transaction must not overtake calls that are waiting to be merged.
     this.#calls.releaseHeld();
     for (let next = idle?.pop(); next !== undefined; next = idle?.pop()) {
       if (this.#isUsable(next)) return next;
       next.stream.close();
     }
-    const stream = new TransactionStream(this.#calls, route && target);
-    return { stream, route, usableUntil: isTraced ? 0 : clock.monotonic() + AGE_MS_MAX };
+    const stream = new TransactionStream(this.#calls, { target: route && target, lane });
+    return { stream, route, lane, usableUntil: isShared ? clock.monotonic() + AGE_MS_MAX : 0 };
   }
 
   #isUsable({ stream, usableUntil }: Pooled): boolean {
@@ -108,14 +112,16 @@ export class TransactionStreamPool {
   }
 
   #keep(pooled: Pooled): void {
-    pushToMapList(this.#idle, pooled.route, pooled);
+    const ofLane = getOrCreate(this.#idle, pooled.lane, () => new Map());
+    pushToMapList(ofLane, pooled.route, pooled);
     this.#timer ??= clock.after(IDLE_MS_MAX, () => this.#closeIdle());
   }
 
   #closeIdle(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    for (const { stream } of [...this.#idle.values()].flat()) stream.close();
+    for (const ofLane of this.#idle.values())
+      for (const { stream } of [...ofLane.values()].flat()) stream.close();
     this.#idle.clear();
   }
 }

@@ -11,10 +11,9 @@ import { needsOtherFormError } from "../engine/library/run-transaction.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
-import type { CallRoutingKey } from "./call-routing-key.ts";
 import { oversizedRequestMessage } from "./multiplexed-call.ts";
 import { isNotLeaderError } from "./retries.ts";
-import type { RpcClient } from "./rpc-client.ts";
+import type { RpcClient, StreamOptions } from "./rpc-client.ts";
 import type { TransactionRequest } from "./transaction-requests.ts";
 
 /** The fields of a response: `value`, or those of an error. */
@@ -42,10 +41,10 @@ export class TransactionStream {
   #lost: CronosError | undefined;
   #hasResponded = false;
 
-  constructor(calls: RpcClient, target?: CallRoutingKey) {
-    this.isDirect = target !== undefined;
+  constructor(calls: RpcClient, options: StreamOptions = {}) {
+    this.isDirect = options.target !== undefined;
     this.#calls = calls;
-    this.#stream = calls.bidiStream("DataService", "Transact", target);
+    this.#stream = calls.bidiStream("DataService", "Transact", options);
     this.#stream.on("data", (response: DataValueMessage) => {
       this.#hasResponded = true;
       this.#waiting.shift()?.resolve(response.fields?.values ?? {});

@@ -17,6 +17,7 @@ import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/res
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, detachFromTrace } from "../../ports/tracing.ts";
 import { inOwnSequence } from "../common/call-sequence.ts";
+import { HandlerLane } from "../common/handler-lane.ts";
 import { checkShape, objectWithFields, numberShape, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
@@ -176,7 +177,12 @@ export class Worker implements EventWorker {
       const release = current.hold();
       this.#running.add(current);
       try {
-        const result = await (isTracing() ? this.#callInSpan(current) : this.#callHandler(current));
+        const lane = new HandlerLane();
+        const result = await (isTracing()
+          ? this.#callInSpan(current, lane)
+          : this.#callHandler(current, lane));
+        const written = lane.writesEnded();
+        if (written !== undefined) await written;
         if (this.#options.storeResults === true && typeof result === "string") {
           checkTextSize("Result", result, RESULT_BYTES_MAX);
           // Acknowledge with the result before calling takeAfter(), which would record an
@@ -223,18 +229,19 @@ export class Worker implements EventWorker {
     this.#warn(`${what}: ${formatErrorTrace(failure.error)}`, this.#warnings.deadLetter);
   }
 
-  #callInSpan(event: InProgressDelivery): Promise<unknown> {
+  #callInSpan(event: InProgressDelivery, lane: HandlerLane): Promise<unknown> {
     const { group = WORKER_GROUP_NAME_DEFAULT } = this.#options;
-    return runInHandlerSpan(event, group, () => this.#callHandler(event));
+    return runInHandlerSpan(event, group, () => this.#callHandler(event, lane));
   }
 
   /**
    * Calls the handler and returns its result. The call fails if the handler throws or times out.
    */
-  #callHandler(event: InProgressDelivery): unknown {
+  #callHandler(event: InProgressDelivery, lane: HandlerLane): unknown {
     const { timeoutMs } = this.#options;
     // The event doubles as the context, so its signal is created only if the handler reads it.
-    const work = this.#deps.clock.handle(() => inOwnSequence(() => this.#handler(event, event)));
+    const call = () => inOwnSequence(() => this.#handler(event, event));
+    const work = this.#deps.clock.handle(() => lane.run(call));
     return timeoutMs === undefined ? work : this.#withTimeout(timeoutMs, event, work);
   }
 

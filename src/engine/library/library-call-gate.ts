@@ -5,6 +5,8 @@ import type { SchedulerClock } from "../../ports/scheduler.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { CallGate } from "../common/call-gate.ts";
 import { currentSequence } from "../common/call-sequence.ts";
+import { currentLane } from "../common/handler-lane.ts";
+import type { HandlerLane } from "../common/handler-lane.ts";
 import { currentProtectedAttempt } from "./protected-attempt.ts";
 import { isInReservingTransaction } from "./transaction-limiter.ts";
 
@@ -22,6 +24,9 @@ function usesPriorityLane(): boolean {
 
 export class LibraryCallGate extends CallGate {
   readonly #client = ++lastClient;
+  readonly #clock: SchedulerClock;
+  /** The gates that are not idle: those of handlers, and that of all other code. */
+  readonly #busy = new Map<HandlerLane | undefined, CallGate>();
   readonly #pacer: CallPacer;
   readonly #shard: Shard;
   /** The last hold of a paused transaction that has delayed a call. */
@@ -29,6 +34,7 @@ export class LibraryCallGate extends CallGate {
 
   constructor(clock: SchedulerClock, shard: Shard) {
     super(clock);
+    this.#clock = clock;
     this.#pacer = pacerOf(clock);
     this.#shard = shard;
   }
@@ -58,7 +64,8 @@ export class LibraryCallGate extends CallGate {
   }
 
   override get isOpen(): boolean {
-    return super.isOpen || (usesPriorityLane() && this.priorityLane.isOpen);
+    const gate = this.#ownGate;
+    return gate === undefined || gate.isOpen || (usesPriorityLane() && gate.priorityLane.isOpen);
   }
 
   override get sequence(): string {
@@ -66,12 +73,38 @@ export class LibraryCallGate extends CallGate {
   }
 
   override enter(start: () => void): void {
-    if (super.isOpen || !usesPriorityLane()) super.enter(start);
-    else this.priorityLane.enter(start);
+    const gate = this.#ownGate;
+    if (gate === undefined) start();
+    else if (gate.isOpen || !usesPriorityLane()) gate.enter(start);
+    else gate.priorityLane.enter(start);
   }
 
   override hold(work: Promise<unknown>): void {
-    if (usesPriorityLane()) this.priorityLane.hold(work);
-    else super.hold(work);
+    const gate = this.#ownGate ?? this.#createGate(currentLane());
+    (usesPriorityLane() ? gate.priorityLane : gate).hold(work);
+  }
+
+  /** Works like pass(), but in a handler it also waits for the calls of the main program. */
+  passLast<T>(call: () => Promise<T>): Promise<T> {
+    return this.pass(() => {
+      const main = currentLane() && !usesPriorityLane() ? this.#busy.get(undefined) : undefined;
+      return main?.pass(call) ?? call();
+    });
+  }
+
+  get #ownGate(): CallGate | undefined {
+    return this.#busy.size === 0 ? undefined : this.#busy.get(currentLane());
+  }
+
+  #createGate(lane: HandlerLane | undefined): CallGate {
+    return new CallGate(this.#clock, (gate, isIdle) => {
+      if (isIdle) {
+        this.#busy.delete(lane);
+        lane?.endWrite(gate);
+      } else {
+        this.#busy.set(lane, gate);
+        lane?.beginWrite(gate);
+      }
+    });
   }
 }

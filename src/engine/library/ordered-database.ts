@@ -163,7 +163,7 @@ export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
     return orderedKeys({ gate, api: db.namespace(globalNamespace.name, gate).keys });
   });
   const close = (options?: CloseOptions, waitingCalls?: Promise<unknown>): Promise<void> =>
-    gate.pass(() => db.close(options, waitingCalls));
+    gate.passLast(() => db.close(options, waitingCalls));
   const beginInTurn = <T>(
     options: ScopedTransactOptions | undefined,
     begin: (options: ScopedTransactOptions) => Promise<T>,

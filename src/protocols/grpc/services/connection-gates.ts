@@ -18,10 +18,12 @@ interface PeerCall extends Pick<InnerCall, "getPeer"> {
 
 /** Marks a call that takes CallGate.priorityLane. */
 export const priorityLaneHeader = "cronos-priority-lane";
+/** Names the gate of a call among those of its connection (engine/common/handler-lane.ts). */
+export const laneHeader = "cronos-lane";
 
 export class ConnectionGates {
   readonly #clock: SchedulerClock;
-  /** The gates that are not idle, by the peer's address. */
+  /** The gates that are not idle, by keyOf(). */
   readonly #held = new Map<string, CallGate>();
 
   constructor(clock: SchedulerClock) {
@@ -31,21 +33,26 @@ export class ConnectionGates {
   /** Returns the gate of a call's connection. It must be held in this tick, or not at all. */
   of(call: PeerCall): CallGate {
     // A call no longer knows its peer once the connection is closed.
-    const peer = call.getPeer();
+    const key = keyOf(call);
     const onChange = (gate: CallGate, isIdle: boolean): void => {
-      if (isIdle) this.#held.delete(peer);
-      else this.#held.set(peer, gate);
+      if (isIdle) this.#held.delete(key);
+      else this.#held.set(key, gate);
     };
-    return laneOf(this.#held.get(peer) ?? new CallGate(this.#clock, onChange), call);
+    return laneOf(this.#held.get(key) ?? new CallGate(this.#clock, onChange), call);
   }
 
   find(call: PeerCall): CallGate | undefined {
-    const gate = this.#held.size === 0 ? undefined : this.#held.get(call.getPeer());
+    const gate = this.#held.size === 0 ? undefined : this.#held.get(keyOf(call));
     return gate && laneOf(gate, call);
   }
 
   /** This must be the interceptor next to the handler, so that nothing delays a call after it. */
   readonly interceptor: ServerInterceptor = ({ path }, call) => new GatedCall(call, path, this);
+}
+
+function keyOf(call: PeerCall): string {
+  const [lane] = call.metadata?.get(laneHeader) ?? [];
+  return lane === undefined ? call.getPeer() : `${call.getPeer()} ${String(lane)}`;
 }
 
 function laneOf(gate: CallGate, { metadata }: PeerCall): CallGate {
