@@ -7,6 +7,8 @@ import type { CommitStager } from "./staged-commits.ts";
 
 export interface InteractiveTransactionOptions {
   readonly bytesMax?: number;
+  /** Whether it does the work of one operation in slices, and so must accept as much. */
+  readonly replacesOperation?: boolean;
   readonly idleTimeoutMs?: number;
   /** Called when the transaction is rolled back because of the idle timeout. */
   readonly onTimeout?: (timeoutMs: number) => void;

@@ -59,6 +59,8 @@ import type { WriteSink } from "./write-overlay.ts";
 
 /** The default memory limit for the buffered writes and the read set together, in bytes. */
 const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
+/** Enough for a transaction that reads and writes as many small rows as one operation can. */
+const OPERATION_MEMORY_MAX = 512 * 1024 * 1024;
 /** The default idle time after which a transaction is rolled back. */
 const IDLE_TIMEOUT_MS = 60_000;
 /** The assumed size of an atCommit() write if the caller gives none. */
@@ -129,8 +131,11 @@ export class InteractiveTransaction implements Transaction {
       onEnd: (why) => this.end(why),
       stepRows: options.stepRows,
     });
+    const { replacesOperation = false } = options;
     this.#size = new TransactionSizeTracker({
-      bytesMax: options.bytesMax ?? TRANSACTION_BYTES_MAX,
+      bytesMax:
+        options.bytesMax ?? (replacesOperation ? OPERATION_MEMORY_MAX : TRANSACTION_BYTES_MAX),
+      replacesOperation,
       writtenBytesMax: host.writtenBytesMax,
       isMemoryExhausted: host.isMemoryExhausted,
       onTooLarge: (error) => this.end(error),
@@ -396,7 +401,7 @@ export class InteractiveTransaction implements Transaction {
    */
   atCommit(run: (tx: Transaction) => void, heldBytes = SMALL_ROW_BYTES): void {
     this.#use();
-    this.#size.addWrite(heldBytes);
+    this.#size.addDeferredWrite(heldBytes);
     this.#hooks.atCommit.push(run);
   }
 

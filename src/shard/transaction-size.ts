@@ -12,11 +12,21 @@ export const QUERY_OVERHEAD_BYTES = 512;
 /** A transaction looks at the memory of the process whenever it has grown by this much. */
 export const MEMORY_CHECK_BYTES = 256 * 1024;
 
+/** The bytes of a mutation beside its key and value, if both are short. */
+const MUTATION_OVERHEAD_BYTES_MIN = 3;
+/** A write in steps stores its counters in each step, which one operation does only once. */
+const REWRITTEN_SHARE_MAX = 1 / 32;
+
 export interface TransactionSizeLimits {
   /** The memory limit for the buffered writes and the read set together. */
   readonly bytesMax: number;
   /** The limit on the encoded size of the commit's writes. */
   readonly writtenBytesMax: number;
+  /**
+   * Whether to refuse a write only if one operation would certainly refuse it too. The commit then
+   * checks the exact size. Otherwise a write is refused if the commit might be.
+   */
+  readonly replacesOperation: boolean;
   /** Whether this transaction must end for lack of memory, after it has grown by `bytes`. */
   readonly isMemoryExhausted: (bytes: number) => boolean;
   /** Called before the error for too much memory is thrown. */
@@ -28,7 +38,9 @@ export class TransactionSizeTracker {
   #bytes = 0;
   /** The part of `#bytes` that is used by writes. */
   #writeBytes = 0;
+  /** An upper and a lower bound on the size of the commit. */
   #writtenBytes = 0;
+  #leastWrittenBytes = 0;
   #memoryCheckAt = MEMORY_CHECK_BYTES;
 
   constructor(limits: TransactionSizeLimits) {
@@ -48,11 +60,22 @@ export class TransactionSizeTracker {
    * transaction can continue without it.
    */
   addWrite(bytes: number, heldBytes = 0): void {
-    const writtenBytes = this.#writtenBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
-    const { writtenBytesMax } = this.#limits;
-    if (!(writtenBytes <= writtenBytesMax))
-      throw invalidWriteSizeError(writtenBytes, writtenBytesMax);
-    this.#writtenBytes = writtenBytes;
+    this.#addWrite(bytes, bytes + MUTATION_OVERHEAD_BYTES_MIN, heldBytes);
+  }
+
+  /** Works like addWrite() for a write at the commit, of which only an estimate is known. */
+  addDeferredWrite(bytes: number): void {
+    this.#addWrite(bytes, 0, 0);
+  }
+
+  #addWrite(bytes: number, leastBytes: number, heldBytes: number): void {
+    const most = this.#writtenBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
+    const least = this.#leastWrittenBytes + leastBytes;
+    const { writtenBytesMax, replacesOperation } = this.#limits;
+    const counted = replacesOperation ? Math.ceil(least * (1 - REWRITTEN_SHARE_MAX)) : most;
+    if (!(counted <= writtenBytesMax)) throw invalidWriteSizeError(counted, writtenBytesMax);
+    this.#writtenBytes = most;
+    this.#leastWrittenBytes = least;
     const memory = bytes + heldBytes + WRITE_OVERHEAD_BYTES;
     this.#writeBytes += memory;
     this.add(memory);
@@ -62,7 +85,9 @@ export class TransactionSizeTracker {
     this.#bytes += bytes;
     const { bytesMax, isMemoryExhausted } = this.#limits;
     if (this.#bytes > bytesMax) {
-      const text = `Transaction must stay within ${bytesMax} bytes: it has ${this.#bytes}`;
+      const text =
+        `Transaction must stay within ${bytesMax} bytes: it has ${this.#bytes} or more; ` +
+        "read and change fewer keys, elements or documents at a time";
       this.#fail(new CronosError("TOO_LARGE", text, { details: { bytes: this.#bytes, bytesMax } }));
     }
     if (this.#bytes < this.#memoryCheckAt) return;
@@ -80,10 +105,12 @@ export class TransactionSizeTracker {
   mark(): () => void {
     const writeBytes = this.#writeBytes;
     const writtenBytes = this.#writtenBytes;
+    const leastWrittenBytes = this.#leastWrittenBytes;
     return () => {
       this.#bytes -= this.#writeBytes - writeBytes;
       this.#writeBytes = writeBytes;
       this.#writtenBytes = writtenBytes;
+      this.#leastWrittenBytes = leastWrittenBytes;
     };
   }
 }

@@ -78,7 +78,7 @@ export function tryInOwnTransaction<T>(
         if (attempts === OWN_TRANSACTION_ATTEMPTS_MAX) priority = await excludeWriters(shard);
         else if (failed) priority = await protect(shard, context, { attempts, failed, holdsGate });
         await (priority === undefined ? pause() : shard.retryPriorities.nextSlice(priority));
-        const own = (transaction = shard.begin({ turn: priority }));
+        const own = (transaction = shard.begin({ turn: priority, replacesOperation: true }));
         const value = await write(own, () => pause(own));
         await own.commit(commitOf(own));
         return { value };
@@ -87,7 +87,7 @@ export function tryInOwnTransaction<T>(
           await error.rerun(async () => {});
           continue;
         }
-        if (isLimitOfTransactions(error)) break;
+        if (mayFitOperation(error, transaction)) break;
         failed = transaction?.failed ?? failed;
         if (isCronosError(error, "CONFLICT")) continue;
         // An error such as "duplicate key" can reveal a write that is not durable yet.
@@ -133,7 +133,11 @@ function exclusiveEnd(shard: Shard): Promise<void> | undefined {
   return shard.retryPriorities.exclusive?.ended;
 }
 
-/** A single operation may still succeed, or reports the same error. */
-function isLimitOfTransactions(error: unknown): boolean {
-  return (["TOO_LARGE", "OVERLOADED", "CLOSED"] as const).some((it) => isCronosError(error, it));
+/**
+ * The limit on its memory ends a transaction. Other size limits also apply to one operation, which
+ * would hold the thread for a second only to fail in the same way.
+ */
+function mayFitOperation(error: unknown, transaction: InteractiveTransaction | undefined): boolean {
+  if (isCronosError(error, "TOO_LARGE")) return transaction?.endedBy === error;
+  return isCronosError(error, "OVERLOADED") || isCronosError(error, "CLOSED");
 }

@@ -12,9 +12,6 @@ import type { KeyRangeSet, RetryPriority } from "../../shard/retry-priorities.ts
 import type { Shard } from "../../shard/shard.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller } from "./sliced-key-write.ts";
 
-/** Enough for a transaction that writes as many small rows as one operation can. */
-const TRANSACTION_BYTES_MAX = 256 * 1024 * 1024;
-
 export interface TransactionWrite<T> {
   readonly shard: Shard;
   readonly clock: Clock;
@@ -45,7 +42,7 @@ export async function writeInTransaction<T>(
   try {
     // No client can leave this transaction idle, so its calls need not read the clock.
     transaction = shard.begin({
-      bytesMax: TRANSACTION_BYTES_MAX,
+      replacesOperation: true,
       idleTimeoutMs: Infinity,
       turn: priority,
     });
