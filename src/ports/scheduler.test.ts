@@ -218,3 +218,46 @@ test("work that continues after I/O can be named, and a request keeps its name",
   }
   assert.deepEqual(names, ["commit bob", "commit bob", "EXEC ann"]);
 });
+
+test("slices wait for the expected calls of a transaction, but keep a third of the time", async () => {
+  const { scheduler, log, spend, request, now } = setUp();
+  const query = request(workOf("q"), 10);
+  // Each round trip outlasts the turns that follow any slice.
+  while (count(log, "q") < 10) {
+    await nextTurn();
+    spend(".", 1);
+    scheduler.expectCall(now());
+  }
+  await query;
+  assert.match(log.join(""), /^\.*(q\.{8}){9}q\.*$/);
+});
+
+test("an expected call that does not come delays slices by 2 ms, and no queued request", async () => {
+  const { scheduler, log, spend, request, now } = setUp();
+  const idleTurns = async (ms: number): Promise<void> => {
+    spend("", ms);
+    for (let turn = 0; turn < 10; turn++) await nextTurn();
+  };
+  await request(workOf("q"), 1);
+  await nextTurn();
+  scheduler.expectCall(now());
+  const query = request(workOf("q"), 1);
+  await idleTurns(1.5);
+  assert.equal(count(log, "q"), 1);
+  await idleTurns(0.5);
+  assert.equal(count(log, "q"), 2);
+  await query;
+  scheduler.expectCall(now());
+  await scheduler.joinAlone()();
+});
+
+test("a transaction that uses slices itself expects no call", async () => {
+  const { scheduler, spend, now } = setUp();
+  for (let slice = 0; slice < 3; slice++) {
+    await scheduler.nextSlice();
+    spend("long call");
+    // Time stands still between the slices, so a wait would never end.
+    scheduler.expectCall(now());
+  }
+  assert.equal(now(), 3 * TIME_SLICE_MS);
+});

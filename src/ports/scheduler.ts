@@ -39,6 +39,11 @@ const FREE_TURNS = { count: 4, ms: 1 };
  * wait for urgent writes, for at most half of its time.
  */
 const LONG_SLICE_MS = 3 * TIME_SLICE_MS;
+/**
+ * Slices wait for an expected call for about a round trip. All such waits after a slice take at most
+ * `perSlice` times as long as that slice, so long work keeps a third of the time.
+ */
+const EXPECTED_CALL = { ms: 2, perSlice: 2 };
 /** While memory is short, no request begins if this many long ones are waiting. */
 const WAITING_IN_SHORTAGE_MAX = 3;
 /** While only the budget is nearly used, this many long requests still share the slices. */
@@ -99,6 +104,9 @@ export class Scheduler {
   #yieldsUntil = 0;
   /** It is set while slices wait for an urgent write. */
   #yieldTimer: Timer | undefined;
+  /** Until when a call is expected, and until when slices may wait for such calls. */
+  #expectsUntil = 0;
+  #mayExpectUntil = 0;
 
   constructor(clock: SchedulerClock) {
     this.#clock = clock;
@@ -154,6 +162,15 @@ export class Scheduler {
     };
     const write = { ended: written.then(end, end), timers };
     this.#urgentWrite = write;
+  }
+
+  /**
+   * Makes slices wait briefly for the next call of a client's transaction. If a slice ran in each of
+   * its round trips, a hot row would get only a few dozen commits a second.
+   */
+  expectCall(now: number): void {
+    // In a slice, the transaction is waiting for its own long call.
+    if (this.#deferred === undefined) this.#expectsUntil = now + EXPECTED_CALL.ms;
   }
 
   /** Whether the running code has no name, for example because it continues after I/O. */
@@ -243,6 +260,8 @@ export class Scheduler {
     if (!this.#hasWaiters()) return;
     const now = this.#clock.monotonic();
     if (this.#freeTurns-- > 0 && now < this.#freeUntil) return this.#planTurn();
+    const isCallExpected = now < Math.min(this.#expectsUntil, this.#mayExpectUntil);
+    if (isCallExpected && this.#requests.size === 0) return this.#planTurn();
     this.#runRequests(now, this.#requests.size);
   };
 
@@ -268,6 +287,8 @@ export class Scheduler {
     this.#deferred = undefined;
     this.#freeTurns = isFull || this.areRequestsOver(since) ? FREE_TURNS.count : 0;
     this.#freeUntil = now + FREE_TURNS.ms;
+    if (now > since)
+      this.#mayExpectUntil = now + EXPECTED_CALL.perSlice * Math.min(now - since, LONG_SLICE_MS);
     if (now - since >= LONG_SLICE_MS) this.#yieldsUntil = now + (now - since) / 2;
     this.#requestsSince = undefined;
     if (this.#hasWaiters()) this.#planTurn();

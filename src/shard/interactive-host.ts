@@ -9,6 +9,8 @@ export interface InteractiveTransactionOptions {
   readonly bytesMax?: number;
   /** Whether it does the work of one operation in slices, and so must accept as much. */
   readonly replacesOperation?: boolean;
+  /** Whether its calls come from another process, with a round trip between them. */
+  readonly isRemote?: boolean;
   readonly idleTimeoutMs?: number;
   /** Called when the transaction is rolled back because of the idle timeout. */
   readonly onTimeout?: (timeoutMs: number) => void;

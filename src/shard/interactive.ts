@@ -111,6 +111,7 @@ export class InteractiveTransaction implements Transaction {
   /** Who has begun the transaction, for the report of a long commit. */
   requestOrigin: string | undefined;
   readonly #host: InteractiveTransactionServices;
+  readonly #isRemote: boolean;
   readonly #reads: TransactionReadTracker;
   readonly #size: TransactionSizeTracker;
   readonly #priority: RetryPriority | undefined;
@@ -125,6 +126,8 @@ export class InteractiveTransaction implements Transaction {
 
   constructor(host: InteractiveTransactionServices, options: InteractiveTransactionOptions = {}) {
     this.#host = host;
+    this.#isRemote = options.isRemote === true;
+    if (this.#isRemote) host.turns.noteRemoteCall();
     this.now = host.now;
     this.requestOrigin = schedulerOf(host.clock).requestOrigin;
     this.#reads = new TransactionReadTracker(host, {
@@ -220,6 +223,7 @@ export class InteractiveTransaction implements Transaction {
   keepAlive(): void {
     this.#idle.reset();
     this.keepPriority();
+    if (this.#isRemote) this.#host.turns.noteRemoteCall();
   }
 
   /** Keeps the retry priority from expiring as idle. */

@@ -39,6 +39,8 @@ export const PRIORITY_MS_MAX = 10_000;
  * the first, and the commit drafts them before it tests the conditions.
  */
 const IDLE_MS_PER_CONDITION = 1;
+/** The shard counts as contended for this long after a retry has begun. */
+const CONTENDED_MS = 1_000;
 /** More single keys than this, or more ranges, are replaced by one range that covers them. */
 const KEYS_MAX = 1_000;
 
@@ -214,6 +216,7 @@ export class RetryPriorityRegistry {
   readonly #priorities = new Map<RetryPriority, PriorityState>();
 
   readonly #delay: PriorityDelay | undefined;
+  #contendedUntil: number | undefined;
 
   constructor(clock: Clock, delay?: PriorityDelay) {
     this.#delay = delay;
@@ -225,6 +228,7 @@ export class RetryPriorityRegistry {
    * (`footprint`), or undefined if too many priorities exist.
    */
   take(footprint: ReadWriteSet, idleMsMax = IDLE_MS_MAX): RetryPriority | undefined {
+    this.noteRetry();
     if (this.#priorities.size >= PRIORITIES_MAX) return undefined;
     const earlier = this.overlapping(footprint);
     const waits = earlier.map(({ ended }) => ended);
@@ -281,6 +285,22 @@ export class RetryPriorityRegistry {
   markUsed(priority: RetryPriority): void {
     const state = this.#priorities.get(priority);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
+  }
+
+  /** Notes that a transaction is retried, possibly after a conflict on another shard. */
+  noteRetry(): void {
+    this.#contendedUntil = this.#clock.monotonic() + CONTENDED_MS;
+  }
+
+  /**
+   * Notes a call of a remote client's transaction. While transactions conflict, the longer each one
+   * takes, the more of them conflict and wait for each other.
+   */
+  noteRemoteCall(): void {
+    if (this.#contendedUntil === undefined) return;
+    const now = this.#clock.monotonic();
+    if (now < this.#contendedUntil) schedulerOf(this.#clock).expectCall(now);
+    else this.#contendedUntil = undefined;
   }
 
   /** Returns a promise if priorities reserve namespaces, or will when they have begun. */

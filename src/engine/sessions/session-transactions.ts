@@ -39,6 +39,7 @@ interface SessionTransactionsDependencies {
 /** The members of Session that its transactions use. */
 interface OwningSession {
   readonly owner: string;
+  readonly isRemote: boolean;
   readonly context: SessionCallContext;
   useTransaction(transaction: InteractiveTransaction | undefined): void;
 }
@@ -89,8 +90,13 @@ export class SessionTransactionManager {
     if (isExclusive) {
       throw new CronosError("OVERLOADED", "Transaction cannot be exclusive: too many are waiting");
     }
-    this.#session.useTransaction(this.#deps.shard.begin({ onTimeout: this.#reportTimeout }));
+    this.#beginNow();
     return undefined;
+  }
+
+  #beginNow(turn?: RetryPriority): void {
+    const options = { turn, isRemote: this.#session.isRemote, onTimeout: this.#reportTimeout };
+    this.#session.useTransaction(this.#deps.shard.begin(options));
   }
 
   readonly #reportTimeout = (timeoutMs: number): void => {
@@ -117,7 +123,7 @@ export class SessionTransactionManager {
       // Do not begin if the client has disconnected meanwhile, or its transaction would stay open.
       if (context.isAbandoned) return priority.end();
       const { shard } = this.#deps;
-      this.#session.useTransaction(shard.begin({ turn: priority, onTimeout: this.#reportTimeout }));
+      this.#beginNow(priority);
       if (this.#conflicts < CONFLICTS_BEFORE_RESERVING || this.#hasOverrun) return;
       priority.onOverdue = () => (this.#hasOverrun = true);
       const namespaces = priority.reservesNamespaces ? this.#conflictedNamespaces : [];

@@ -37,6 +37,8 @@ import { SessionWatchedKeys } from "./session-watches.ts";
 import type { ZMapWatch, ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import type { SlicedKeyWriter } from "../keys/sliced-key-writer.ts";
 
+const LOCAL_OWNER = "A session";
+
 const FROZEN_TTL_ORIGIN_MS = 1_000;
 
 /** The engine services that a session depends on. */
@@ -63,7 +65,7 @@ export class Session {
   readonly #zmapWatches: ZMapWatchRegistry;
   readonly #metrics: EngineMetrics;
   /** A description of the session's client, for log messages. */
-  owner = "A session";
+  owner = LOCAL_OWNER;
   /** Set with several shards. Throws unless the namespace's ordered map is on this shard. */
   checkMap: ((namespaceId: number) => void) | undefined;
   #namespace: CachedNamespaceResolver;
@@ -87,6 +89,11 @@ export class Session {
     this.#transactions = new SessionTransactionManager(host, this, this.#state);
     this.#namespace = new CachedNamespaceResolver(this.#state, globalNamespace.name);
     this.#context = this.#contextFor(undefined);
+  }
+
+  /** Whether the client is in another process. Only such clients are given a description. */
+  get isRemote(): boolean {
+    return this.owner !== LOCAL_OWNER;
   }
 
   /** The context for a call that starts now. */

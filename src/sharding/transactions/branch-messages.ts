@@ -13,6 +13,8 @@ export interface BranchBeginRequest {
   readonly id: string;
   /** The version of the slot map that the transaction uses. */
   readonly version: number;
+  /** Whether its last attempt had a conflict on any shard. */
+  readonly isRetry?: boolean | undefined;
   /** For the report of a long commit. */
   readonly requestOrigin?: string | undefined;
   readonly lock?: KeyLockRequest | undefined;

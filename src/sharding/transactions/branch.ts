@@ -242,6 +242,7 @@ export class TransactionBranch {
 
   #start(request: BranchBeginRequest): OpenTransaction {
     this.rollback();
+    if (request.isRetry === true) this.#host.shard.retryPriorities.noteRetry();
     this.session.assumedPaths.clear();
     const open: OpenTransaction = {
       ...request,

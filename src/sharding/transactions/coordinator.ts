@@ -319,6 +319,7 @@ export class CrossShardCoordinator implements TransactionControl {
     open.used.add(shard);
     open.hasWrites ||= isWrite;
     open.keepAlive();
+    if (!open.isLocked) this.#host.shard.retryPriorities.noteRemoteCall();
   }
 
   /** Aborts the transaction with `error`, and throws the error. */
@@ -397,6 +398,7 @@ export class CrossShardCoordinator implements TransactionControl {
       for (const shard of routes.map.shards) if (isWanted(shard)) await links.whenUp(shard);
       const open = this.#start(routes.map, false);
       open.isLazy = isLazy;
+      if (retry.conflicts > 0) open.isRetry = true;
       open.avoidsMeta = avoidsMeta;
       const all = new Set([...open.map.shards.filter(isWanted), links.own].sort((a, b) => b - a));
       const shards = [...all].filter((shard) => links.linkToken(shard) !== undefined);

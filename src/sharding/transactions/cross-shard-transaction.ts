@@ -71,6 +71,8 @@ export class CrossShardTransaction {
   readonly map: ShardPlacement;
   /** Whether the transaction took its locks when it began. */
   readonly isLocked: boolean;
+  /** See BranchBeginRequest.isRetry. */
+  isRetry: true | undefined;
   /**
    * The shards on which the transaction is in progress, each with a token for the connection on
    * which it began there. A different token later reveals a reconnect.
@@ -191,8 +193,9 @@ export class CrossShardTransaction {
   }
 
   #beginRequest(): BranchBeginRequest {
-    const { id, map } = this;
-    return { id, version: map.version, isLong: this.#isLong, requestOrigin: this.#requestOrigin };
+    const { id, map, isRetry } = this;
+    const requestOrigin = this.#requestOrigin;
+    return { id, version: map.version, isLong: this.#isLong, isRetry, requestOrigin };
   }
 
   /**
