@@ -64,10 +64,10 @@ const LOCK_MS_MAX = 10_000;
 /** How often a long call reports to the other shards. An idle priority expires after four times this. */
 const PROLONG_MS = 250;
 /**
- * The memory limit of a transaction that locks all keys or at least `keys` of them. It lets a shard
- * accept as large a part of an MSET as a single process accepts.
+ * The memory limit of a transaction that begins with its locks. It lets a shard accept as large a part
+ * of an MSET, or as large a result of ZUNIONSTORE, as a single process accepts.
  */
-const LARGE = { keys: 50_000, bytesMax: 256 * 1024 * 1024 };
+const LOCKED_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface TransactionBranchDependencies extends CommandAdmissionDependencies {
   readonly prepared: PreparedTransactionStore;
@@ -185,10 +185,11 @@ export class TransactionBranch {
     if (request.lock === undefined || request.isExclusive === true) {
       await this.#beginInteractive(open);
     } else {
-      const isLarge = (request.lock.names?.length ?? LARGE.keys) >= LARGE.keys;
-      const size = isLarge && { bytesMax: LARGE.bytesMax };
       // The lock's timer ends an idle transaction.
-      const transaction = shard.begin({ ...size, idleTimeoutMs: 2 * LONG_LOCK_MS_MAX });
+      const transaction = shard.begin({
+        bytesMax: LOCKED_BYTES_MAX,
+        idleTimeoutMs: 2 * LONG_LOCK_MS_MAX,
+      });
       this.session.useTransaction(transaction);
       this.#prolongWhileBusy(open, transaction);
       transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
