@@ -9,6 +9,7 @@ import { allSettledOrThrow } from "../../engine/common/all-settled-or-throw.ts";
 import { Keyspace, shortenLongName } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { numberedDatabaseId } from "../../models/namespaces/databases.ts";
+import { isInternalError } from "../../shard/operation.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { ShardKeyUsage } from "../transactions/coordinator.ts";
@@ -174,6 +175,30 @@ export class LockPlan {
     }
     await coordinator.end();
     return result;
+  }
+}
+
+/**
+ * Runs a long read on one snapshot of all shards, so that writers need not wait for its locks.
+ * Returns undefined if the caller must take them after all, which also reports a lasting error.
+ */
+export async function tryReadOnSnapshot<T>(
+  coordinator: CrossShardCoordinator,
+  read: (shards: readonly number[]) => Promise<T>,
+): Promise<T | undefined> {
+  // The snapshots could miss a key that is on its way to another shard.
+  if (coordinator.isOpen || coordinator.map.isMoving) return undefined;
+  try {
+    await coordinator.begin(false, "all");
+    if (coordinator.map.isMoving) return undefined;
+    const result = await read(coordinator.map.shards);
+    await coordinator.end();
+    return result;
+  } catch (error) {
+    if (isInternalError(error)) throw error;
+    return undefined;
+  } finally {
+    coordinator.rollback();
   }
 }
 

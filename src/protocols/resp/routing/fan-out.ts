@@ -9,7 +9,11 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
-import { LockPlan, listKeysAcrossShards } from "../../../sharding/keys/several-keys.ts";
+import {
+  LockPlan,
+  listKeysAcrossShards,
+  tryReadOnSnapshot,
+} from "../../../sharding/keys/several-keys.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
 import type { RespClient, ParsedCommand } from "../command.ts";
 import { cacheParameters } from "../commands/cache-settings.ts";
@@ -92,24 +96,31 @@ export async function runOnAllShards(
 ): Promise<void> {
   if (command.spec.name === "scan") return scan(routingContext, command.args, reply);
   const { coordinator, client } = routingContext;
-  const plan = new LockPlan(coordinator).addAll();
-  plan.isWrite = isWriteCommand(command);
-  const replies = await plan.atomically(async () => {
-    for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
+  const isWrite = isWriteCommand(command);
+  const run = async (shards: readonly number[]): Promise<Buffer[]> => {
+    for (const shard of shards) coordinator.use(shard, isWrite);
     // Wait for all shards, or a part that is still pending at rollback would run outside the
     // transaction.
     const all = await allSettledOrThrow(
-      plan.shards.map((shard) => routingContext.runOnShard(shard, command)),
+      shards.map((shard) => routingContext.runOnShard(shard, command)),
     );
     const failed = all.filter((each) => findFirstErrorReply([each]) !== undefined);
     // Abort an enclosing MULTI or BEGIN, which would otherwise commit the successful parts.
-    if (plan.isWrite && failed.length > 0 && failed.length < all.length) {
+    if (isWrite && failed.length > 0 && failed.length < all.length) {
       coordinator.fail(parseErrorReply(failed[0] as Buffer));
     }
     throwIfError(all);
     return all;
-  });
-  if (command.spec.name === "keys")
+  };
+  const runLocked = (): Promise<Buffer[]> => {
+    const plan = new LockPlan(coordinator).addAll();
+    plan.isWrite = isWrite;
+    return plan.atomically(() => run(plan.shards));
+  };
+  const isKeys = command.spec.name === "keys";
+  const unlocked = isKeys ? await tryReadOnSnapshot(coordinator, run) : undefined;
+  const replies = unlocked ?? (await runLocked());
+  if (isKeys)
     return reply.raw(await runInSlices(mergeKeyLists(replies), client.session.sliceClock));
   return (merges[command.spec.name] ?? first)(reply, { replies, args: command.args, client });
 }

@@ -376,3 +376,43 @@ test("commands across shards do not take turns with the slices of a write", asyn
   await all.until(Promise.all(stored));
   assert.ok(endedBefore <= 2, `${endedBefore} commands have ended before the write`);
 });
+
+test("KEYS reads one moment of all shards, and writers do not wait for it", async (t) => {
+  const { all, a, b, c, keys, mset, client } = await start(t);
+  await all.until(client.pipeline(mset, ["SET", `{${a}}token`, "1"]));
+  const writer = all.connect(1);
+  const places = [a, c].map((tag) => `{${tag}}token`);
+  const moves: unknown[] = [];
+  let moving: Promise<unknown> | undefined;
+  // KEYS stays in its first pause until the writes have ended.
+  onPause(t, () => {
+    moving ??= writer.pipeline(["RENAME", ...places], ["DEL", b]).then((it) => moves.push(...it));
+    return moving;
+  });
+  const listed = await all.until(client.call("KEYS *"));
+  assert.deepEqual([moves, listed], [["OK", "1"], [...keys, places[0]].toSorted()]);
+  assert.deepEqual(await all.until(client.call("KEYS *token")), [places[1]]);
+});
+
+test("a command with few keys may use as much memory on a shard as one with many", async (t) => {
+  const { all, a, b, client } = await start(t);
+  const { mock } = t.mock.method(all.engine(1).shardParts.shard, "begin");
+  await all.until(client.pipeline(["ZADD", a, "1", "m"], ["ZUNIONSTORE", b, "1", a]));
+  assert.equal(mock.calls[0]?.arguments[0]?.bytesMax, 256 * 1024 * 1024);
+});
+
+test("after a conflict, all shards of a client's transaction expect its calls for a second", async (t) => {
+  const { all, a, b, c, client } = await start(t);
+  const { mock } = t.mock.method(Scheduler.prototype, "expectCall");
+  const transact = async (meanwhile?: string): Promise<[unknown, number]> => {
+    mock.resetCalls();
+    await all.until(client.pipeline("BEGIN", `GET ${b}`, `SET ${a} 1`, `SET ${c} 1`));
+    if (meanwhile !== undefined) await all.until(all.connect(1).call(meanwhile));
+    const reply = await all.until(client.call("COMMIT"));
+    return [String(reply).split(" ")[0], new Set(mock.calls.map((it) => it.this)).size];
+  };
+  assert.deepEqual(await transact(`SET ${b} 2`), ["-NOT_COMMITTED", 0]);
+  assert.deepEqual(await transact(), ["OK", 3]);
+  await all.time.advance(1_000);
+  assert.deepEqual(await transact(), ["OK", 0]);
+});
