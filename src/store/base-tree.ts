@@ -11,6 +11,7 @@
  */
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
+import type { ValueSearch } from "./value-search.ts";
 
 /** The maximum length of a row's key, in bytes. LMDB's limit with 4 KiB pages is 1978. */
 export const keyBytesMax = 1900;
@@ -36,6 +37,8 @@ export interface RangeScanOptions {
    * it returns true, the scan ends, and has returned all rows up to that key.
    */
   readonly stopsAtTombstone?: ((key: Key) => boolean) | undefined;
+  /** Allows a view to leave out rows that do not have the value that the caller looks for. */
+  readonly search?: ValueSearch | undefined;
   /** Allows a base tree to return rows in a buffer that it reuses (see borrowed-row.ts). */
   readonly borrows?: boolean;
 }

@@ -100,10 +100,12 @@ class BaseSource implements LayerEntryCursor {
   #tombstones: Key[] | undefined = undefined;
   #passed = 0;
 
-  constructor(base: ReadView, { reverse = false, where, stopsAtTombstone }: RangeScanOptions) {
+  constructor(base: ReadView, options: RangeScanOptions) {
+    const { reverse = false, where, search, stopsAtTombstone } = options;
     this.#base = base;
     this.#options = {
       reverse,
+      search,
       borrows: where !== undefined,
       stopsAtTombstone:
         stopsAtTombstone && ((key) => (this.#tombstones ??= []).push(key) >= TOMBSTONES_AHEAD_MAX),
@@ -215,7 +217,8 @@ class LayeredScan implements TombstoneObserver {
   }
 
   endAt(row: Key | undefined): void {
-    if (this.#tombstones >= SKIP_RANGE_TOMBSTONES_MIN) {
+    // A search leaves out live rows, so it does not know where a sequence of tombstones begins.
+    if (this.#tombstones >= SKIP_RANGE_TOMBSTONES_MIN && this.#options.search === undefined) {
       const before = this.#lastRow;
       const last = this.#lastTombstone;
       const gap = this.#reverse

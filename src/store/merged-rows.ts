@@ -7,6 +7,7 @@ import type { RangeScanOptions, Row } from "./base-tree.ts";
 import { firstUndeletedRange, lastUndeletedRange } from "./range-tombstones.ts";
 import type { DeletedRanges, RowKeyRange } from "./range-tombstones.ts";
 import { createUnreadableRow } from "./unreadable-row.ts";
+import type { ValueSearch } from "./value-search.ts";
 
 /** A cursor over the entries of one layer. `key` is undefined at the end. */
 export interface LayerEntryCursor {
@@ -23,6 +24,11 @@ export interface LayerEntryCursor {
    * method.
    */
   keep?(): void;
+  /**
+   * If the current entry starts a sequence of live rows that cannot match, this may move to the
+   * last of them. It does not reach `bound`, which is a key in the scan's direction.
+   */
+  skip?(search: ValueSearch, bound: Key | undefined): void;
   close(): void;
 }
 
@@ -72,6 +78,11 @@ export class RangeDeletionFilter implements LayerEntryCursor {
     this.#skipHidden();
   }
 
+  skip(search: ValueSearch, bound: Key | undefined): void {
+    const edge = this.#reverse ? this.#gap.start : this.#gap.end;
+    this.#source.skip?.(search, nearerKey(bound, edge, this.#reverse));
+  }
+
   keep(): void {
     this.#source.keep?.();
   }
@@ -104,14 +115,23 @@ export function keyRangeContains(span: RowKeyRange, key: Key): boolean {
   return key >= span.start && (span.end === undefined || key < span.end);
 }
 
+/** Returns the key that a scan reaches first. Undefined stands for the end of the scan. */
+function nearerKey(a: Key | undefined, b: Key | undefined, reverse: boolean): Key | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return (reverse ? a > b : a < b) ? a : b;
+}
+
 /** The rows of a merged scan. They can be iterated only once. */
 export class MergedRowIterator implements IterableIterator<Row> {
   readonly #open: () => LayerEntryCursor[];
   readonly #reverse: boolean;
   readonly #where: RangeScanOptions["where"];
   readonly #stopsAtTombstone: RangeScanOptions["stopsAtTombstone"];
+  readonly #search: ValueSearch | undefined;
   readonly #tombstones: TombstoneObserver | undefined;
   #left: number;
+  /** Whether only one source has entries left, so that no keys have to be compared. */
+  #isAlone = false;
   #sources: LayerEntryCursor[] | undefined = undefined;
 
   /**
@@ -128,6 +148,7 @@ export class MergedRowIterator implements IterableIterator<Row> {
     this.#reverse = options.reverse ?? false;
     this.#where = options.where;
     this.#stopsAtTombstone = options.stopsAtTombstone;
+    this.#search = options.search;
     this.#left = options.limit ?? Number.POSITIVE_INFINITY;
   }
 
@@ -140,6 +161,8 @@ export class MergedRowIterator implements IterableIterator<Row> {
     this.#sources ??= this.#open();
     for (;;) {
       const source = this.#nearest(this.#sources);
+      if (this.#search !== undefined && source?.skip !== undefined)
+        source.skip(this.#search, this.#nearestOtherKey(this.#sources, source));
       if (source?.key === undefined) return this.#end();
       const { key } = source;
       let value: Uint8Array | null | undefined;
@@ -155,6 +178,7 @@ export class MergedRowIterator implements IterableIterator<Row> {
       if (value && this.#where !== undefined) value = this.#ifWanted(source, value);
       // When the limit is reached, close the cursors instead of reading ahead.
       if (value !== null && --this.#left <= 0) this.return();
+      else if (this.#isAlone && value !== null) source.advance();
       else this.#advancePast(this.#sources, key);
       if (value === null) continue;
       // Copy values that are in a reused read buffer, because other code may read from the tree
@@ -195,12 +219,27 @@ export class MergedRowIterator implements IterableIterator<Row> {
   /** Returns the source whose key comes next in the scan. The newest source wins a tie. */
   #nearest(sources: readonly LayerEntryCursor[]): LayerEntryCursor | undefined {
     let nearest: LayerEntryCursor | undefined;
-    for (const source of sources) {
+    let nearestKey: Key | undefined;
+    let liveCount = 0;
+    for (let at = 0; at < sources.length; at++) {
+      const source = sources[at] as LayerEntryCursor;
       const { key } = source;
       if (key === undefined) continue;
-      if (nearest?.key === undefined) nearest = source;
-      else if (this.#reverse ? key > nearest.key : key < nearest.key) nearest = source;
+      liveCount++;
+      if (nearestKey !== undefined && (this.#reverse ? key <= nearestKey : key >= nearestKey))
+        continue;
+      nearest = source;
+      nearestKey = key;
     }
+    this.#isAlone = liveCount === 1;
+    return nearest;
+  }
+
+  /** A source must not skip a key that another one has, because one of the two hides the other. */
+  #nearestOtherKey(sources: readonly LayerEntryCursor[], own: LayerEntryCursor): Key | undefined {
+    let nearest: Key | undefined;
+    for (const source of sources)
+      if (source !== own) nearest = nearerKey(nearest, source.key, this.#reverse);
     return nearest;
   }
 

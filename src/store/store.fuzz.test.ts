@@ -15,6 +15,7 @@ import type { Mutation, RangeScanOptions, ReadView, Row, Snapshot } from "./base
 import { MemoryTreeStorage, openMemoryTree } from "./memory/memory-tree.ts";
 import { Store } from "./store.ts";
 import type { StoreSavepoint } from "./store.ts";
+import { ValueSearch } from "./value-search.ts";
 
 type Model = ReadonlyMap<Key, string>;
 
@@ -123,7 +124,22 @@ function checkView(view: ReadView, model: Model, query: Query): void {
   assert.deepEqual([...view.range(start, end, options)].map(row), modelRange(model, query));
   assert.deepEqual([...view.range("", undefined)].map(row), modelRange(model, everything));
   const value = view.get(start);
+  checkSearch(view, model, { start, end, options: { reverse: options.reverse ?? false } });
   assert.equal(value === undefined ? undefined : text(value), model.get(start));
+}
+
+/** Looks for the value of the middle row. Only rows with other values may be left out. */
+function checkSearch(view: ReadView, model: Model, query: Query): void {
+  const all = modelRange(model, query);
+  const value = view.get(all[all.length >> 1]?.[0] ?? "a") ?? Uint8Array.of(0);
+  const search = new ValueSearch(value);
+  let at = 0;
+  for (const [key, found] of view.range(query.start, query.end, { ...query.options, search })) {
+    for (const end = at + search.takeSkipped(); at < end; at++)
+      assert.notEqual(all[at]?.[1], text(value));
+    assert.deepEqual([key, text(found)], all[at++]);
+  }
+  assert.equal(at, all.length);
 }
 
 const everything: Query = { start: "", end: undefined, options: {} };

@@ -2,8 +2,10 @@
 import type { Key } from "../../base/key.ts";
 import type { ValueOrTombstone } from "../base-tree.ts";
 import type { LayerEntryCursor } from "../merged-rows.ts";
-import { packKey } from "../packed-key.ts";
+import { packKey, PackedKey } from "../packed-key.ts";
 import type { RowKeyRange } from "../range-tombstones.ts";
+import { SKIPPED_ROWS_MAX } from "../value-search.ts";
+import type { ValueSearch } from "../value-search.ts";
 import { SortedKeyCursor } from "./sorted-key-index.ts";
 import { UNWRITTEN_ROW_MARKER } from "./versioned-rows.ts";
 import type { VersionedReadState, VersionedRows } from "./versioned-rows.ts";
@@ -53,6 +55,9 @@ export class KeyIdRangeCursor {
   }
 }
 
+/** The cursor of ids may call packKey() as it moves, so a bound needs a buffer of its own. */
+const skipBound = new PackedKey();
+
 /** Iterates over a memtable's entries as of the reader's version. */
 export class MemtableEntryCursor implements LayerEntryCursor {
   key: Key | undefined = undefined;
@@ -60,11 +65,15 @@ export class MemtableEntryCursor implements LayerEntryCursor {
   readonly #rows: VersionedRows;
   readonly #reader: VersionedReadState;
   readonly #ids: KeyIdRangeCursor;
+  readonly #direction: 1 | -1;
+  /** Whether `#ids` has already moved past the current entry. */
+  #isAhead = false;
 
   constructor(rows: VersionedRows, reader: VersionedReadState, reverse: boolean) {
     this.#rows = rows;
     this.#reader = reader;
     this.#ids = new KeyIdRangeCursor(rows, reverse);
+    this.#direction = reverse ? -1 : 1;
   }
 
   seek(span: RowKeyRange): void {
@@ -73,8 +82,28 @@ export class MemtableEntryCursor implements LayerEntryCursor {
   }
 
   advance(): void {
-    this.#ids.advance();
+    if (!this.#isAhead) this.#ids.advance();
     this.#read();
+  }
+
+  skip(search: ValueSearch, bound: Key | undefined): void {
+    if (this.#isAhead) return;
+    const rows = this.#rows;
+    const ids = this.#ids;
+    const { words } = rows.keys.list;
+    const stop = bound === undefined ? undefined : skipBound.pack(bound);
+    let last = 0;
+    let count = 0;
+    for (; ids.id !== 0 && count <= SKIPPED_ROWS_MAX; ids.advance(), count++) {
+      if (!rows.isMismatch(ids.id, this.#reader, search)) break;
+      if (stop !== undefined && stop.compare(words, ids.id) * this.#direction <= 0) break;
+      last = ids.id;
+    }
+    this.#isAhead = count > 0;
+    if (count <= 1) return;
+    search.skipped += count - 1;
+    this.value = rows.valueFound(rows.lengthOf(last, this.#reader));
+    this.key = rows.keys.keyOf(last);
   }
 
   close(): void {
@@ -83,6 +112,7 @@ export class MemtableEntryCursor implements LayerEntryCursor {
   }
 
   #read(): void {
+    this.#isAhead = false;
     const rows = this.#rows;
     for (const ids = this.#ids; ids.id !== 0; ids.advance()) {
       const length = rows.lengthOf(ids.id, this.#reader);

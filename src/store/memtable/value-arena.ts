@@ -7,6 +7,7 @@
  * value is its index in a list.
  */
 import { bufferView } from "../../base/buffer-view.ts";
+import type { ValueSearch } from "../value-search.ts";
 
 /**
  * Chunks are small (64 KB), because a value that a reader retains keeps its whole chunk in memory.
@@ -63,6 +64,15 @@ export class ValueArena {
     const chunk = this.#chunks[address >>> OFFSET_BITS] as Uint8Array;
     const offset = address & (CHUNK_BYTES - 1);
     return (chunk[offset] as number) ^ (chunk[offset + length - 1] as number);
+  }
+
+  /** Returns false if a value is known to differ from that of the search. */
+  mayMatch(address: number, length: number, search: ValueSearch): boolean {
+    if (length !== search.value.length) return false;
+    if (length === 0) return true;
+    if (length > COPIED_BYTES_MAX) return search.mayBeAt(this.#large[address] as Uint8Array, 0);
+    const chunk = this.#chunks[address >>> OFFSET_BITS] as Uint8Array;
+    return search.mayBeAt(chunk, address & (CHUNK_BYTES - 1));
   }
 
   get(address: number, length: number): Uint8Array {

@@ -11,6 +11,7 @@
  */
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
+import type { ValueSearch } from "../value-search.ts";
 import { SortedKeyIndex } from "./sorted-key-index.ts";
 import { KeyHashTable } from "./key-hash-table.ts";
 import { SweepMarks } from "./sweep-marks.ts";
@@ -169,6 +170,12 @@ export class VersionedRows {
    */
   valueFound(length: number): Uint8Array {
     return this.#values.get(this.#address, length);
+  }
+
+  /** Whether the reader sees a value for the key, and that value cannot match. */
+  isMismatch(id: number, reader: VersionedReadState, search: ValueSearch): boolean {
+    const length = this.lengthOf(id, reader);
+    return length >= 0 && !this.#values.mayMatch(this.#address, length, search);
   }
 
   prefetch(ids: readonly number[]): void {

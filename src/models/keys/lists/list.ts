@@ -10,11 +10,13 @@
  * Invariant: within a lane, positions are in list order. So the positions beyond both ends of the
  * list are free, and a span of the list is one range of rows in each lane.
  */
-import { joinKey, encodeKeyU32, encodeKeyU48 } from "../../../base/key.ts";
+import { joinKey, encodeKeyU32, encodeKeyU48, readKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { ValueSearch } from "../../../store/value-search.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import { corruptListError, ListRunTree } from "./list-run-tree.ts";
 import type { ListElementRun, ListIndexRange } from "./list-run-tree.ts";
@@ -33,6 +35,15 @@ const POINT_READS_MAX = 8;
 const POINT_DELETES_MAX = 64;
 /** The number of runs that one step removes. */
 const STEP_RUNS = 128;
+/** What a row that a search has skipped counts towards a step. */
+const SKIPPED_ROW_BYTES = 256;
+
+export interface ListScan {
+  readonly value: Uint8Array;
+  readonly reverse: boolean;
+  /** Receives the index of each match, and returns whether the scan continues. */
+  readonly visit: (index: number) => boolean;
+}
 
 export class List {
   readonly #view: ReadView;
@@ -76,11 +87,46 @@ export class List {
       const first = this.#row(piece.id, start);
       const end = this.#row(piece.id, start + count);
       const expected = done + count;
-      for (const [, value] of this.#view.range(first, end, { reverse })) {
+      for (const row of this.#view.range(first, end, { reverse })) {
         done++;
-        yield value;
+        yield row[1];
       }
       if (done < expected) throw corruptListError(`${expected - done} elements are missing`);
+    }
+  }
+
+  /** Looks for a value in an index range. It is much faster than comparing all values(). */
+  *search({ from, to }: ListIndexRange, { value, reverse, visit }: ListScan): Steps<void> {
+    const meter = new StepMeter();
+    const search = new ValueSearch(value);
+    for (let done = 0; done < to - from;) {
+      const index = reverse ? to - 1 - done : from + done;
+      const { piece, offset } = this.#pieces.find(index);
+      const position = piece.start + offset;
+      const count = Math.min(to - from - done, reverse ? offset + 1 : piece.count - offset);
+      // Start with point reads, because a search often ends at one of the first elements.
+      if (count <= POINT_READS_MAX || done === 0) {
+        for (let n = 0; n < Math.min(count, POINT_READS_MAX); n++, done++) {
+          const distance = reverse ? -n : n;
+          const element = this.#read(piece.id, position + distance);
+          if (search.matches(element) && !visit(index + distance)) return;
+          if (meter.add(element.length)) yield;
+        }
+        continue;
+      }
+      const start = reverse ? position + 1 - count : position;
+      const first = this.#row(piece.id, start);
+      const end = this.#row(piece.id, start + count);
+      let missing = count;
+      for (const row of this.#view.range(first, end, { reverse, search })) {
+        const element = row[1];
+        if (search.matches(element) && !visit(index + positionOf(row[0]) - position)) return;
+        const skipped = search.takeSkipped();
+        missing -= 1 + skipped;
+        if (meter.add(element.length + skipped * SKIPPED_ROW_BYTES)) yield;
+      }
+      if (missing > 0) throw corruptListError(`${missing} elements are missing`);
+      done += count;
     }
   }
 
@@ -166,6 +212,10 @@ export class List {
 
 export function elementKeySuffix(lane: number, position: number): Key {
   return encodeKeyU48(lane) + encodeKeyU32(position);
+}
+
+function positionOf(row: Key): number {
+  return readKeyU32(row, row.length - 4);
 }
 
 /**

@@ -6,6 +6,7 @@ import { countElementRows, countRowAccesses } from "../../../../test/support/row
 import { seeds } from "../../../../test/support/torture.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import {
+  findElementIndexes,
   getElement,
   getElements,
   insertElement,
@@ -89,4 +90,35 @@ test("operations on a long list touch few rows, and its header stays small", asy
   assert.deepEqual(read, { gets: 4, ranges: 0, writes: 0 });
   assert.ok(work((tx, at) => trimList(tx, at, { key, start: 4_000, stop: 4_000 })).writes < 100);
   assert.equal(countElementRows(db), 1);
+});
+
+test("a search reports indexes from both ends, pauses, and sees the writes of its operation", async () => {
+  const db = await listOf(Array.from({ length: 3_000 }, (_, n) => (n % 1_000 === 700 ? 0 : n + 1)));
+  const search = { key, value: bytes(0), rank: 1, count: 0, comparedMax: 0 };
+  db.run((tx, at) => {
+    const find = (options = {}) => findElementIndexes(tx, at, { ...search, ...options });
+    assert.ok([...find()].length >= 8);
+    assert.deepEqual(finishSteps(find()), [700, 1_700, 2_700]);
+    assert.deepEqual(finishSteps(find({ rank: -2 })), [1_700, 700]);
+    assert.deepEqual(finishSteps(find({ comparedMax: 1_700 })), [700]);
+    setElement(tx, at, { key, index: 700, value: bytes(1) });
+    setElement(tx, at, { key, index: 900, value: bytes(0) });
+    finishSteps(
+      insertElement(tx, at, { key, pivot: bytes(1_001), value: bytes(0), isAfter: false }),
+    );
+    assert.deepEqual(finishSteps(find()), [900, 1_000, 1_701, 2_701]);
+    assert.deepEqual(finishSteps(find({ rank: -1, count: 3 })), [2_701, 1_701, 1_000]);
+  });
+});
+
+test("a search reports a missing element", async () => {
+  const db = await listOf(Array.from({ length: 1_000 }, (_, n) => n));
+  const { elements, elementsEnd } = db.context().space;
+  const rows = [...db.shard.tip.range(elements, elementsEnd)];
+  db.run((tx) => rows.slice(500, 501).forEach(([row]) => tx.delete(row)));
+  const search = { key, value: bytes(-1), rank: 1, count: 0, comparedMax: 0 };
+  assert.throws(() => finishSteps(findElementIndexes(db.shard.tip, db.context(), search)), {
+    code: "CORRUPTION",
+    message: /1 elements are missing/,
+  });
 });

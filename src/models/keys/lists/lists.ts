@@ -366,24 +366,14 @@ function* forEachMatch(
   const { value, rank, count, comparedMax } = search;
   const reverse = rank < 0;
   const span = spanAt(list, reverse ? "right" : "left", comparedMax || list.length);
-  const meter = new StepMeter();
-  let index = reverse ? list.length - 1 : 0;
   let found = 1 - Math.abs(rank);
-  for (const element of list.values(span, reverse)) {
-    if (isSame(element, value) && ++found > 0) {
-      visit(index);
-      if (found === count) break;
-    }
-    index += reverse ? -1 : 1;
-    if (meter.add(element.length)) yield;
-  }
+  const visitRanked = (index: number): boolean => {
+    if (++found <= 0) return true;
+    visit(index);
+    return found !== count;
+  };
+  yield* list.search(span, { value, reverse, visit: visitRanked });
   return Math.max(0, found);
-}
-
-/** Compares the last byte first. Ids usually differ there, which avoids the native call. */
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  const { length } = a;
-  return length === b.length && a[length - 1] === b[length - 1] && Buffer.compare(a, b) === 0;
 }
 
 function indexIn({ length }: List, index: number): number | undefined {
