@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { OrderedTree, TreeCursor, treeFloor, treeGet } from "./ordered-tree.ts";
+import { OrderedTree, TreeCursor, treeCeiling, treeFloor, treeGet } from "./ordered-tree.ts";
 import type { TreeNode } from "./ordered-tree.ts";
 
 const key = fc.integer({ min: 0, max: 3000 }).map((n) => String(n).padStart(4, "0"));
@@ -43,6 +43,7 @@ function checkSame(root: TreeNode<number>, model: Map<string, number>, probe: st
   assert.deepEqual(rowsBackward(root, probe), before);
   assert.equal(treeGet(root, probe), model.get(probe));
   assert.equal(treeFloor(root, probe), model.get(probe) ?? before.at(-1)?.[1]);
+  assert.equal(treeCeiling(root, probe), from[0]?.[0]);
 }
 
 test("OrderedTree agrees with a sorted map and its captures never change", () => {

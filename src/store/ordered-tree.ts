@@ -105,6 +105,21 @@ export function treeFloor<V>(root: TreeNode<V>, key: Key): V | undefined {
   return left?.values[left.values.length - 1];
 }
 
+/** The smallest key that is >= `key` in the tree under `root`. */
+export function treeCeiling<V>(root: TreeNode<V>, key: Key): Key | undefined {
+  let node = root;
+  let right: TreeNode<V> | undefined;
+  while (node.children !== undefined) {
+    const position = childPosition(node.keys, key);
+    if (position + 1 < node.children.length) right = node.children[position + 1];
+    node = node.children[position] as TreeNode<V>;
+  }
+  const at = lowerBound(node.keys, key);
+  if (at < node.keys.length) return node.keys[at];
+  while (right?.children !== undefined) right = right.children[0];
+  return right?.keys[0];
+}
+
 export class OrderedTree<V> {
   #root: TreeNode<V>;
   #edit: EditToken | undefined;
@@ -166,6 +181,9 @@ export class OrderedTree<V> {
    */
   deleteRange(start: Key, end: Key | undefined, onRemoved: (key: Key, value: V) => void): void {
     if (end !== undefined && end <= start) return;
+    // Most ranges of a transaction have none of its writes, and then no node is copied or spliced.
+    const first = treeCeiling(this.#root, start);
+    if (first === undefined || (end !== undefined && first >= end)) return;
     this.#edit ??= {};
     let root = this.#makeMutable(this.#root);
     this.#removeIn(root, { start, end, onRemoved });
@@ -350,13 +368,12 @@ export class TreeCursor<V> {
 
   /** Descends to the leaf in which `key` belongs, or to the last leaf if `key` is undefined. */
   #descend(key: Key | undefined): void {
-    this.#branches.length = 0;
-    this.#positions.length = 0;
     let node = this.#root;
-    while (node.children !== undefined) {
+    // All leaves have the same depth, so this overwrites the whole previous path.
+    for (let level = 0; node.children !== undefined; level++) {
       const position = key === undefined ? node.keys.length - 1 : childPosition(node.keys, key);
-      this.#branches.push(node);
-      this.#positions.push(position);
+      this.#branches[level] = node;
+      this.#positions[level] = position;
       node = node.children[position] as TreeNode<V>;
     }
     this.#leaf = node;

@@ -7,7 +7,7 @@
  * Scans look up the visible range at or next to a key, and seek to it (layered-view.ts).
  */
 import type { Key } from "../base/key.ts";
-import { TreeCursor, treeFloor } from "./ordered-tree.ts";
+import { TreeCursor, treeCeiling, treeFloor } from "./ordered-tree.ts";
 import type { OrderedTree, TreeNode } from "./ordered-tree.ts";
 
 /** An immutable set of deleted ranges. */
@@ -33,6 +33,11 @@ export function addDeletedRange(
   start: Key,
   end: Key | undefined,
 ): void {
+  // Most ranges touch no other, which two lookups show without a cursor.
+  const next = treeCeiling(ranges.current, start);
+  const endsBeforeNext = next === undefined || (end !== undefined && end < next);
+  if (endsBeforeNext && !reaches(ranges.floor(start), start))
+    return void ranges.set(start, end ?? null);
   const cursor = new TreeCursor(ranges.current);
   let isMerged = false;
   let from = start;
