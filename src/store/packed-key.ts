@@ -5,7 +5,7 @@
  *   word 0     length in bytes
  *   word 1…    the bytes, big-endian, padded with zeros
  */
-import { decodeLatin1 } from "../base/buffer-view.ts";
+import { charCodeList, decodeLatin1, SHORT_STRING_LENGTH_MAX } from "../base/buffer-view.ts";
 import type { Key } from "../base/key.ts";
 import { keyBytesMax } from "./base-tree.ts";
 
@@ -34,14 +34,16 @@ export class PackedKey {
     const length = Math.min(key.length, PACKED_BYTES_MAX);
     let hash = length;
     let count = 1;
-    let word = 0;
-    for (let at = 0; at < length; at++) {
-      word = (word << 8) | (key.charCodeAt(at) & 0xff);
-      if ((at & 3) !== 3) continue;
+    let at = 0;
+    for (; at + 4 <= length; at += 4) {
+      const high = (key.charCodeAt(at) << 24) | ((key.charCodeAt(at + 1) & 0xff) << 16);
+      const word = high | ((key.charCodeAt(at + 2) & 0xff) << 8) | (key.charCodeAt(at + 3) & 0xff);
       words[count++] = word;
       hash = mix(hash, word);
     }
-    if ((length & 3) !== 0) {
+    if (at < length) {
+      let word = 0;
+      for (; at < length; at++) word = (word << 8) | (key.charCodeAt(at) & 0xff);
       word <<= 32 - 8 * (length & 3);
       words[count++] = word;
       hash = mix(hash, word);
@@ -102,10 +104,28 @@ const unpackedWords = new DataView(unpackedBytes.buffer, unpackedBytes.byteOffse
 
 export function unpackKey(words: Int32Array, at: number): Key {
   const length = words[at] as number;
+  if (length <= SHORT_STRING_LENGTH_MAX) return unpackShortKey(words, at + 1, length);
   for (let byte = 0; byte < length; byte += 4) {
     unpackedWords.setInt32(byte, words[at + 1 + (byte >> 2)] as number);
   }
   return decodeLatin1(unpackedBytes, 0, length);
+}
+
+/** A scan unpacks the key of each row, so a short one is not copied to a buffer first. */
+function unpackShortKey(words: Int32Array, first: number, length: number): Key {
+  const codes = charCodeList(length);
+  let byte = 0;
+  let at = first;
+  for (; byte + 4 <= length; byte += 4) {
+    const word = words[at++] as number;
+    codes[byte] = word >>> 24;
+    codes[byte + 1] = (word >> 16) & 0xff;
+    codes[byte + 2] = (word >> 8) & 0xff;
+    codes[byte + 3] = word & 0xff;
+  }
+  for (let shift = 24; byte < length; shift -= 8)
+    codes[byte++] = ((words[at] as number) >> shift) & 0xff;
+  return String.fromCharCode(...codes);
 }
 
 /** Returns the four bytes of a key at `offset`, as a signed number with the same sort order. */

@@ -15,6 +15,7 @@ const BASE_TIME_MS = 5_000;
 /** For this many rows, a script gets the base limits once more. */
 const ROWS_PER_BASE = 25_000;
 const FACTOR_MAX = 12;
+const EARNING_ROWS_MAX = (FACTOR_MAX - 1) * ROWS_PER_BASE;
 /** The first rows earn nothing, so that an ordinary script does not pay for remembering them. */
 const IGNORED_READS = 100;
 /** Twice as many bits as the rows that earn the most keep the estimate within 1 %. */
@@ -69,7 +70,7 @@ export class ScriptBudget implements ScriptLimits, OperationObserver {
   }
 
   found(row: Key): void {
-    if (++this.#reads <= IGNORED_READS || this.factor === FACTOR_MAX) return;
+    if (++this.#reads <= IGNORED_READS || this.rows >= EARNING_ROWS_MAX) return;
     const seen = (this.#seen ??= new Uint8Array(BITMAP_BITS / 8));
     const bit = hashOf(row) >>> (32 - BITMAP_BITS_LOG);
     const before = seen[bit >> 3] as number;

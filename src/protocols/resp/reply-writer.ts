@@ -209,7 +209,11 @@ export class ReplyWriter {
     const { length } = text;
     this.#header(0x24, length);
     this.#reserve(length + 2);
-    this.#at += this.#buffer.write(text, this.#at, length, "latin1");
+    const buffer = this.#buffer;
+    const at = this.#at;
+    if (length > SHORT_BYTES_MAX) buffer.write(text, at, length, "latin1");
+    else for (let index = 0; index < length; index++) buffer[at + index] = text.charCodeAt(index);
+    this.#at = at + length;
     this.#end();
   }
 

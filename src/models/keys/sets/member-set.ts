@@ -150,8 +150,8 @@ export class MemberSet {
     return this.#view.range(prefix + from, keyAfterPrefix(prefix), { limit });
   }
 
-  #memberOf([row, value]: Row): Key {
-    return decodeMember(row.slice(this.collection.prefix.length + HASH_BYTES), value);
+  #memberOf(row: Row): Key {
+    return decodeMember(row[0].slice(this.collection.prefix.length + HASH_BYTES), row[1]);
   }
 
   #rowOf(member: Key): Key {

@@ -142,7 +142,16 @@ export function moveBetweenSets(
  * Yields the members of a union, an intersection or a difference, each once. It yields undefined
  * for each other member that it reads or looks up, so that the caller can pause.
  */
-export function* combineSets(
+export function combineSets(
+  operation: SetOperation,
+  sets: readonly (MemberSet | undefined)[],
+): Generator<Key | undefined> {
+  // SMEMBERS passes one set, and a second generator would slow down each of its members.
+  const only = sets.length === 1 ? sets[0] : undefined;
+  return only?.members() ?? combineSeveralSets(operation, sets);
+}
+
+function* combineSeveralSets(
   operation: SetOperation,
   sets: readonly (MemberSet | undefined)[],
 ): Generator<Key | undefined> {

@@ -255,7 +255,8 @@ export class SortedSet {
     for (const found of this.#rows(near.places, { reverse: near.reverse, limit })) {
       if (found === undefined) yield undefined;
       if (found === undefined || skip-- > 0) continue;
-      const [row, value] = found;
+      const row = found[0];
+      const value = found[1];
       if (value.length > 0 && tied?.has(row) !== true) {
         tied = this.#tied(row.slice(0, memberAt + LONG_MEMBER_BYTES_MIN));
       }

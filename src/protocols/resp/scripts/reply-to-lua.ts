@@ -12,6 +12,7 @@ import { Table, tableFromFields } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 
 const CR = 0x0d;
+const BULK = 0x24;
 
 interface Input {
   readonly bytes: Buffer;
@@ -29,6 +30,8 @@ function read(input: Input): Value {
   let end = at + 1;
   while (end < bytes.length && bytes[end] !== CR) end++;
   input.at = end + 2;
+  // Most elements of a long reply are bulk strings, which need not wait for the comparisons below.
+  if (bytes[at] === BULK) return readBulk(input, integerIn(bytes, at + 1, end));
   const type = String.fromCharCode(bytes[at] as number);
   switch (type) {
     case ":":
@@ -52,13 +55,18 @@ function read(input: Input): Value {
   }
 }
 
+function readBulk(input: Input, length: number): string | false {
+  if (length < 0) return false;
+  chargeAllocation(STRING_OVERHEAD_BYTES);
+  const text = decodeLatin1(input.bytes, input.at, input.at + length);
+  input.at += length + 2;
+  return text;
+}
+
 function readBody(input: Input, type: string, length: number): Value {
   if (length < 0) return false;
-  if (type === "$" || type === "=") {
-    chargeAllocation(STRING_OVERHEAD_BYTES);
-    const text = decodeLatin1(input.bytes, input.at, input.at + length);
-    input.at += length + 2;
-    if (type === "$") return text;
+  if (type === "=") {
+    const text = readBulk(input, length) || "";
     const verbatim = tableFromFields({ format: text.slice(0, 3), string: text.slice(4) });
     return new Table().set("verbatim_string", verbatim);
   }
