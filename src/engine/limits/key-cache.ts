@@ -30,6 +30,11 @@ const SIZE_SAMPLES = 64;
 /** After this many rounds without an eviction, the remaining keys are all locked. */
 const EMPTY_ROUNDS_MAX = 6;
 const LARGE_KEYS_MAX = 64;
+/**
+ * The size of an empty string with an empty name. A smaller cache has room for no key, so it is
+ * full even when it is empty, like Redis with `maxmemory 1`.
+ */
+const KEY_BYTES_MIN = 13;
 /** Writers wait once they have exceeded the size by this much. docs/guides/cache.md states it. */
 const DEBT_MAX = { share: 1 / 32, leastBytes: 64 * 1024 };
 
@@ -163,7 +168,7 @@ export class KeyCache {
   checkRoom(growth: Growth, unreported: number): void {
     const { maxBytes: max, policy } = this.#settings;
     const usedBytes = this.usage.bytes + unreported;
-    if (usedBytes <= max) return;
+    if (usedBytes <= max && max >= KEY_BYTES_MIN) return;
     // Other shards make room for an empty one, and the keys of unfinished writes can be evicted soon.
     const evictsAll = policy === "allkeys-lru";
     if (evictsAll && this.ownBytes <= this.ownBytesMax) return;

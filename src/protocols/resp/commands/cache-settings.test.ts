@@ -87,6 +87,16 @@ test("a script keeps its keys until it ends, and fails whole in a full cache", a
   assert.deepEqual(await client.raw(run, "SET {a}4 1", "DBSIZE"), [oom, oom, ":1\r\n"]);
 });
 
+test("a cache that has room for no key is full even when it is empty", async (t) => {
+  const { client } = await setUp(t);
+  await client.call("CONFIG SET maxmemory 1");
+  const script = ["EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "k"];
+  assert.deepEqual(await client.raw("SET k 1", script, "DBSIZE"), [oom, oom, ":0\r\n"]);
+  await client.call("CONFIG SET maxmemory 13");
+  assert.equal(await client.call(["SET", "", ""]), "OK");
+  assert.match(String(await client.call("INFO memory")), /dataset:13\r\n/);
+});
+
 for (const flush of ["FLUSHDB", "FLUSHALL"]) {
   test(`${flush} makes room in a full cache and in a storage quota`, async (t) => {
     const { database, client } = await setUp(t);
