@@ -215,10 +215,14 @@ export class ClusterNode {
     return { node: name, leader: this.leader, epoch, ...about, nodes };
   }
 
+  /** Like `role`, but a follower is "joining" until it has checked its data against the log. */
+  get checkedRole(): NodeRole {
+    return this.#role === "following" && !this.#rows.isChecked ? "joining" : this.#role;
+  }
+
   get #reportedRole(): NodeView["role"] {
-    if (this.#role === "following" && !this.#rows.isChecked) return "joining";
     const isPaused = this.#role === "leading" && !this.#lease.isHeld && this.#lease.isOurs;
-    return isPaused ? "paused" : this.#role;
+    return isPaused ? "paused" : this.checkedRole;
   }
 
   #reportPause(): void {

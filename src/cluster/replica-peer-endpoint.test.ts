@@ -18,6 +18,7 @@ function twoShards() {
   const held = new Set<object>();
   const node: ReplicaPeerEndpointDependencies["node"] = {
     role: "following",
+    checkedRole: "following",
     epoch: 1,
     index: logIndex(9),
     holdsLease: false,
@@ -112,7 +113,7 @@ test("ReplicaPeerEndpoint sends its store to another node, and never the beginni
 for (const obstacle of ["lag", "copy", "unchecked rows", "backup"] as const) {
   test(`ReplicaPeerEndpoint is surplus only after this obstacle is gone: ${obstacle}`, async () => {
     const { clock, soon, node, start } = twoShards();
-    const leading = { ...node, role: "leading", holdsLease: true } as const;
+    const leading = { ...node, role: "leading", checkedRole: "leading", holdsLease: true } as const;
     const meta = start(0, "b", { node: leading });
     const storage = (isWhole: boolean) => ({ isWhole, isFull: false });
     const index = logIndex(obstacle === "lag" ? 8 : 9);
@@ -139,4 +140,11 @@ test("ReplicaPeerEndpoint flushes another shard's replica", async (t) => {
   await clock.advance(1_000);
   await soon(meta.flush(1));
   assert.equal(flush.mock.callCount(), 1);
+});
+
+test("a replica is announced as joining until it has checked its data", async () => {
+  const { clock, node, start, meta } = twoShards();
+  start(2, "a", { node: { ...node, checkedRole: "joining" } });
+  await clock.advance(500);
+  assert.equal(meta.roster.replicas.find(({ shard }) => shard === 2)?.role, "joining");
 });

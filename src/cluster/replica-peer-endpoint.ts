@@ -66,7 +66,7 @@ export interface ReplicaPeerEndpointDependencies {
   readonly name: string;
   readonly node: Pick<
     ClusterNode,
-    | ("role" | "epoch" | "index" | "holdsLease" | "storage" | "capabilities")
+    | ("role" | "checkedRole" | "epoch" | "index" | "holdsLease" | "storage" | "capabilities")
     | ("transfer" | "holdLog" | "keepLogFor" | "flush")
   > & { readonly check: Pick<ReplicaConsistencyChecker, "differing" | "compare"> };
   /** The messaging with the processes of all shards. */
@@ -245,7 +245,7 @@ export class ReplicaPeerEndpoint {
       index,
       check: { differing },
     } = node;
-    const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.role;
+    const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.checkedRole;
     const announces = shard === META_SHARD && role === "leading" && this.#announced.epoch === epoch;
     const replica = { shard, node: name, role, epoch, index, zone, isCurrent: this.#isCurrent };
     return {

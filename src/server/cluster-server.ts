@@ -277,7 +277,7 @@ export class ClusterServer {
         brokers: async () => (await this.#node).report(),
         verify: async (after) => (await this.#node).verify(after),
         backups: this.#backups,
-        notReady: () => this.#divergence() ?? this.#unfollowedShard(),
+        notReady: () => this.#unusableData() ?? this.#unfollowedShard(),
         leader: (name) =>
           this.#routes.to(
             name,
@@ -306,10 +306,16 @@ export class ClusterServer {
     };
   }
 
-  #divergence(): string | undefined {
-    const { node, nodes } = this.#cluster();
-    const hasDiverged = nodes.some(({ name, role }) => name === node && role === "diverged");
-    return hasDiverged ? "This node has records that the NATS servers have lost" : undefined;
+  /**
+   * Returns why the node is not ready if it has no usable copy of the data. It could forward clients,
+   * but a rollout stops the next node once this one is ready, and that node may have the only copy.
+   */
+  #unusableData(): string | undefined {
+    const role = this.#opened?.view.nodes.find(({ name }) => {
+      return name === this.#options.config.engine.nodeId;
+    })?.role;
+    if (role === "diverged") return "This node has records that the NATS servers have lost";
+    return role === "joining" ? "This node is joining, and does not have the data yet" : undefined;
   }
 
   get #assignment(): ReplicaAssignment | undefined {

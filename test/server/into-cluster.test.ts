@@ -127,6 +127,28 @@ function expected(name: string): readonly string[] {
   ];
 }
 
+test("a node is not ready until it has the data", async (t) => {
+  const place = await makePlace(t);
+  if (place === undefined) return;
+  const { at, flags } = place;
+  const alone = await serve(at("d1"), ["--memtable-size", "64kB"]);
+  await trimLog(alone);
+  await alone.stop();
+  const first = await leading(await serve(at("d1"), flags("n1")));
+  // The frozen leader keeps its long lease, and cannot be copied.
+  first.signal("SIGSTOP");
+  const second = await serve(at("d2"), flags("n2"));
+  const readiness = async (): Promise<string> => {
+    const response = await fetch(second.url("/health/ready"));
+    return `${response.status} ${await response.text()}`;
+  };
+  await until(async () => !(await readiness()).includes("no leader"));
+  assert.match(await readiness(), /^503 .*joining/);
+  first.signal("SIGCONT");
+  await until(async () => (await readiness()).startsWith("200"));
+  await second.logged("Node is following", "ever");
+});
+
 test("a standalone database joins a cluster with all its data, and can be detached again", async (t) => {
   const place = await makePlace(t);
   if (place === undefined) return;

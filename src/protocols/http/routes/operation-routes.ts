@@ -79,7 +79,10 @@ const getReadiness = defineRoute({
   summary: "Whether the server is ready for traffic",
   responses: {
     200: jsonResponseSpec("It is ready", Ready),
-    503: jsonResponseSpec("It is not: it is stopping, or cannot write", Ready),
+    503: jsonResponseSpec(
+      "It is not: it is stopping, cannot write, or is joining a cluster",
+      Ready,
+    ),
   },
   async handle(_request, backend) {
     const reason = backend.notReady();
