@@ -25,6 +25,10 @@ export interface LabelListing {
   readonly limit: number;
 }
 
+interface LabeledSeries extends FoundSeries {
+  readonly labels: Labels;
+}
+
 interface Collector {
   /** Whether any series of a metric could add something. */
   wantsMetric(labeler: MetricLabeler): boolean;
@@ -108,25 +112,33 @@ async function collect(
   const { pacer } = context;
   const bounds = { ...scanBoundsOf(range), takesFew: true };
   const samples = new SampleBuffer(context.memory);
-  const addIfSampled = async (page: readonly FoundSeries[]): Promise<void> => {
+  const addIfSampled = async (page: readonly LabeledSeries[]): Promise<void> => {
     const reader = createPointReader(page, bounds, context);
-    for (const { metric, tags } of page) {
+    for (const { labels } of page) {
+      // An earlier series of the page may have added the same texts.
+      if (!collector.wants(labels)) {
+        reader.skipNext();
+        continue;
+      }
       samples.reset();
       await reader.readNext((points) => {
         samples.append(points);
         return samples.length === 0;
       });
-      if (samples.length > 0) collector.add(metric.labeler.labelsOf(tags));
+      if (samples.length > 0) collector.add(labels);
       if (pacer.isDue()) await pacer.pause();
     }
   };
   const visit = async (finder: MetricFinder, metric: FoundMetric): Promise<void> => {
     // Pages start small, because the first series often completes the metric's part of the list.
     let pageSize = 1;
-    const page: FoundSeries[] = [];
+    const page: LabeledSeries[] = [];
     for (const id of await pacer.run(finder.candidates(metric))) {
       const series = finder.matching(metric, id);
-      if (series && collector.wants(metric.labeler.labelsOf(series.tags))) page.push(series);
+      if (series !== undefined) {
+        const labels = metric.labeler.labelsOf(series.tags);
+        if (collector.wants(labels)) page.push({ metric, id, tags: series.tags, labels });
+      }
       if (pacer.isDue()) await pacer.pause();
       if (page.length < pageSize) continue;
       await addIfSampled(page.splice(0));

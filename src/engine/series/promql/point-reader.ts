@@ -33,6 +33,7 @@ type PointConsumer = (points: SerializedPoints) => boolean;
 export interface PointReader {
   /** Reads the next series of the list. */
   readNext(consume: PointConsumer): Promise<void>;
+  skipNext(): void;
 }
 
 export function createPointReader(
@@ -47,6 +48,7 @@ export function createPointReader(
   const scanning = { view: data, countPoints: () => {} };
   let position = 0;
   return {
+    skipNext: () => void position++,
     async readNext(consume) {
       const { metric, id } = must(series[position++]);
       const factory = getOrCreate(
@@ -106,6 +108,14 @@ class PagedPointReader implements PointReader {
       points += page.points;
     }
     this.#pagePoints = Math.max(this.#pagePoints, 2 * points);
+  }
+
+  skipNext(): void {
+    const series = must(this.#series[this.#position++]);
+    const page = this.#firstPages.get(series);
+    if (page === undefined) return;
+    this.#firstPages.delete(series);
+    this.#context.memory.release(page.points * POINT_BYTES);
   }
 
   async #requestRound(): Promise<void> {
