@@ -72,8 +72,10 @@ export class LocalPointStore implements PointStore {
     return this.#storage.seal();
   }
 
-  async delete({ where, ...what }: PointDeleteRequest): Promise<void> {
-    await this.#storage.deletePoints({ ...what, where: where && deleteCondition(where) });
+  async delete(...deletes: readonly PointDeleteRequest[]): Promise<void> {
+    await this.#storage.deletePoints(
+      ...deletes.map(({ where, ...what }) => ({ ...what, where: where && deleteCondition(where) })),
+    );
   }
 
   async windows(policyId?: number): Promise<readonly TimeWindowId[]> {

@@ -49,7 +49,7 @@ export interface PointStore {
   write(tx: Transaction, batch: WriteBatch): void;
   drop(tx: Transaction, what: PointDropScope): void;
   seal(): Promise<void>;
-  delete(what: PointDeleteRequest): Promise<void>;
+  delete(...deletes: readonly PointDeleteRequest[]): Promise<void>;
   windows(policyId?: number): Promise<readonly TimeWindowId[]>;
   /** Returns the ids of the series that have blocks in the window, in ascending order. */
   seriesIn(at: TimeWindowId): Promise<Uint32Array>;

@@ -72,6 +72,8 @@ export class ShardedPointStore implements PointStore {
   #map: SlotMap;
   /** The writes in flight that bypass the outbox. */
   readonly #directWrites = new Set<Promise<unknown>>();
+  /** A shard answers a search for empty series in one step, so it gets one at a time. */
+  readonly #emptySearches = new SerialQueue();
   readonly #watchers = new Set<ConcurrentWrites>();
   /** The shards that refuse new points, with their reasons. */
   readonly #refusals = new Map<number, string>();
@@ -186,10 +188,10 @@ export class ShardedPointStore implements PointStore {
     await this.#callAllShards((service, shard) => service.call(shard, "seal"));
   }
 
-  delete(what: PointDeleteRequest): Promise<void> {
+  delete(...deletes: readonly PointDeleteRequest[]): Promise<void> {
     return this.deleteAndCopyQueue.run(async () => {
       let isFirst = true;
-      for (const part of limitDeleteSize(what)) {
+      for (const part of deletes.flatMap((what) => Array.from(limitDeleteSize(what)))) {
         await this.#deletePart(part).catch((error: unknown) => {
           throw isFirst ? error : partlyAppliedError(error);
         });
@@ -253,10 +255,12 @@ export class ShardedPointStore implements PointStore {
     operation: (tx: Transaction, ids: Uint32Array) => T,
   ): Promise<T> {
     return this.#trackConcurrentWrites(async ({ series }) => {
-      const service = await this.#drainedAndReached();
-      const owners = { shardOf: (id: number) => shardToReadSeries(this.#map, id) };
-      const found = await callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
-        return service.call(shard, "empty", { ...what, seriesIds });
+      const found = await this.#emptySearches.run(async () => {
+        const service = await this.#drainedAndReached();
+        const owners = { shardOf: (id: number) => shardToReadSeries(this.#map, id) };
+        return callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
+          return service.call(shard, "empty", { ...what, seriesIds });
+        });
       });
       const empty = finishSteps(unionIdsInSteps(found));
       return this.#shard.execute((tx) =>

@@ -38,7 +38,9 @@ const failures = [
 for (const [when, source, steps, message, left] of failures) {
   test(`a DELETE that fails ${when} says whether it has removed points`, async (t) => {
     const many = Array.from({ length: 1_000 }, (_, n) => `m,h=h${n} v=1 1`);
-    const { ask } = await openQueryFixture(["l v=1 1", ...many].join("\n"));
+    // The first measurement fills exactly one operation.
+    const first = Array.from({ length: 256 }, (_, n) => `l,h=h${n} v=1 1`);
+    const { ask } = await openQueryFixture([...first, ...many].join("\n"));
     const count = async () =>
       Number(/\[0,(\d+)\]/.exec(await ask("SELECT count(v) FROM m"))?.[1] ?? 0);
     const step = t.mock.method(PointDeleter.prototype, "step");

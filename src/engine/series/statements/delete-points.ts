@@ -7,20 +7,28 @@ import type { Expression, StatementOf } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import { someSubexpression } from "../../../influxql/walk.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
+import { unionIdsInSteps } from "../../../models/series/index/series-id-union.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import {
   POINT_TIME_NS_MAX,
   POINT_TIME_NS_MIN,
 } from "../../../models/series/catalog/series-time.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { findMatchingSeriesIdsPausable, mentionsTime } from "../state/match-series.ts";
 import { fieldsInTimeRange, shardGroupsInRange } from "../state/measurement-fields.ts";
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
-import type { FieldCondition } from "../points/point-store.ts";
+import type { FieldCondition, PointDeleteRequest } from "../points/point-store.ts";
 import { readTipInSlices } from "../state/read-tip-in-slices.ts";
 import { matchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 import { removeEmptySeries } from "./empty-series.ts";
+import type { PossiblyEmptySeries } from "./empty-series.ts";
+
+/** Measurements are deleted together, to share commits, until a batch has reached one of these. */
+const BATCH_MEASUREMENTS_MAX = 256;
+const BATCH_SERIES_MAX = 65_536;
 
 /** Returns true if a DELETE selects individual points rather than whole series. */
 export function isPartialSeriesDelete(
@@ -51,21 +59,65 @@ export async function deletePoints(
   const database = state.models.catalog.requireDatabase(state.database);
   const { range, rest } = extractTimeRange(condition, { now: state.now, zone: undefined });
   const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = range;
+  const { models } = state;
+  const measurements = matchingMeasurements(state, database, sources);
   let hasApplied = false;
   try {
-    for (const measurement of matchingMeasurements(state, database, sources)) {
-      const seriesIds = await candidateSeries(measurement, rest, { ...state, shard });
+    for await (const batch of candidateBatches(measurements, rest, { ...state, shard })) {
       for (const { id: policyId } of database.policies) {
-        const span = { policyIds: [policyId], from, to };
-        const where = rest && whereOf(measurement, rest, { ...state, span });
-        await state.models.points.delete({ policyId, seriesIds, from, to, where });
-        hasApplied ||= seriesIds.length > 0;
+        const deletes = await deletesOf(batch, rest, { ...state, policyId, from, to });
+        await models.points.delete(...deletes);
+        hasApplied = true;
       }
-      await removeEmptySeries({ measurement, seriesIds }, state.models);
+      await removeEmptySeries(batch, models);
     }
   } catch (error) {
     throw hasApplied ? afterCommittedSteps(error) : error;
   }
+}
+
+/** Yields the series that may have points to delete, for several measurements at a time. */
+async function* candidateBatches(
+  measurements: readonly Measurement[],
+  condition: Expression | undefined,
+  state: SeriesStatementContext & { readonly shard: Shard },
+): AsyncIterable<readonly PossiblyEmptySeries[]> {
+  const nextSlice = schedulerOf(state.models.clock).join();
+  let batch: PossiblyEmptySeries[] = [];
+  let seriesCount = 0;
+  for (const [at, measurement] of measurements.entries()) {
+    if (at > 0) await nextSlice();
+    const seriesIds = await candidateSeries(measurement, condition, state);
+    if (seriesIds.length > 0) batch.push({ measurement, seriesIds });
+    seriesCount += seriesIds.length;
+    if (batch.length < BATCH_MEASUREMENTS_MAX && seriesCount < BATCH_SERIES_MAX) continue;
+    yield batch;
+    batch = [];
+    seriesCount = 0;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** Returns a delete for each measurement whose fields the condition reads, and one for all others. */
+async function deletesOf(
+  batch: readonly PossiblyEmptySeries[],
+  condition: Expression | undefined,
+  state: SeriesStatementContext & Pick<PointDeleteRequest, "policyId" | "from" | "to">,
+): Promise<PointDeleteRequest[]> {
+  const { policyId, from, to, models } = state;
+  const nextSlice = schedulerOf(models.clock).join();
+  const span = { policyIds: [policyId], from, to };
+  const deletes: PointDeleteRequest[] = [];
+  const others: SeriesIds[] = [];
+  for (const { measurement, seriesIds } of batch) {
+    if (deletes.length > 0) await nextSlice();
+    const where = condition && whereOf(measurement, condition, { ...state, span });
+    if (where === undefined) others.push(seriesIds);
+    else deletes.push({ policyId, seriesIds, from, to, where });
+  }
+  if (others.length === 0) return deletes;
+  const seriesIds = await runInSlices(unionIdsInSteps(others), models.clock);
+  return [...deletes, { policyId, seriesIds, from, to }];
 }
 
 /** Returns the series that may have points to delete. */

@@ -19,6 +19,7 @@ import { readTipInSlices } from "../state/read-tip-in-slices.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { windowsAsInfluxShards } from "../show/show-server.ts";
 import { removeEmptySeries } from "./empty-series.ts";
+import type { PossiblyEmptySeries } from "./empty-series.ts";
 
 export interface DropWindowDependencies {
   readonly shard: Shard;
@@ -41,13 +42,15 @@ export async function dropStorageWindow(
   const { at } = window;
   const ids = await models.points.seriesIn(at);
   const doomed = { at, isStill: () => shouldStillDrop(window, deps) };
-  const removedIds: number[][] = [];
-  for (const measurement of models.catalog.measurements(window.database)) {
-    const seriesIds = await readTipInSlices(shard, models.clock, (view) => {
-      return seriesAmong(models.index.seriesOf(view, measurement.id), ids);
-    });
-    removedIds.push(await removeEmptySeries({ measurement, seriesIds, doomed }, models));
+  async function* candidates(): AsyncIterable<PossiblyEmptySeries> {
+    for (const measurement of models.catalog.measurements(window.database)) {
+      const seriesIds = await readTipInSlices(shard, models.clock, (view) => {
+        return seriesAmong(models.index.seriesOf(view, measurement.id), ids);
+      });
+      yield { measurement, seriesIds, doomed };
+    }
   }
+  const removedIds = await removeEmptySeries(candidates(), models);
   await models.points.withWindows(at.policyId, (tx, windows) => {
     tx.useReserve();
     const policy = retentionPolicyOfWindow(window, deps);
@@ -60,7 +63,7 @@ export async function dropStorageWindow(
     }
     // The window is to be kept after all, so drop only the points of series that were already
     // removed from the index.
-    else models.points.drop(tx, { policyIds, seriesIds: toSortedSeriesIds(removedIds.flat()) });
+    else models.points.drop(tx, { policyIds, seriesIds: toSortedSeriesIds(removedIds) });
   });
 }
 

@@ -6,6 +6,7 @@ import type { Measurement } from "../../../models/series/catalog/measurement.ts"
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { SeriesModels } from "../state/series-models.ts";
+import { overlapCommits } from "./overlap-commits.ts";
 
 /** An empty series is looked up in every window, so an operation checks fewer if there are many. */
 const LOOKUPS_PER_OPERATION = 2048;
@@ -20,31 +21,42 @@ export interface PossiblyEmptySeries {
 
 /** Removes the given series that are empty. Resolves with their ids when that is durable. */
 export async function removeEmptySeries(
-  { measurement, seriesIds, doomed }: PossiblyEmptySeries,
+  candidates: Iterable<PossiblyEmptySeries> | AsyncIterable<PossiblyEmptySeries>,
   models: SeriesModels,
 ): Promise<number[]> {
-  const { catalog, index } = models;
-  const isWanted = (): boolean => {
-    return catalog.measurementById(measurement.id) === measurement && doomed?.isStill() !== false;
-  };
-  const policiesNow = (): number[] => {
-    return catalog.databaseById(measurement.databaseId)?.policies.map(({ id }) => id) ?? [];
-  };
   const removed: number[] = [];
-  const partSize = partSizeOf(seriesIds.length, policiesNow(), models);
-  for (let at = 0; ;) {
-    // An operation that removes nothing does not wait for the disk, so it never yields by itself.
-    await nextUpkeepSlice(models.clock, "removing empty series");
-    if (at >= seriesIds.length || !isWanted()) return removed;
+  await overlapCommits(async (add) => {
+    for await (const each of candidates) {
+      const { measurement, seriesIds } = each;
+      const partSize = partSizeOf(seriesIds.length, policiesOf(measurement, models), models);
+      for (let at = 0; ; at += partSize) {
+        // An operation that removes nothing does not wait for the disk, so it never yields by itself.
+        await nextUpkeepSlice(models.clock, "removing empty series");
+        if (at >= seriesIds.length || !isWanted(each, models)) break;
+        const part = { ...each, seriesIds: seriesIds.subarray(at, at + partSize) };
+        await add(removePart(part, models).then((ids) => removed.push(...ids)));
+      }
+    }
+  });
+  return removed;
+}
+
+async function removePart(
+  part: PossiblyEmptySeries,
+  models: SeriesModels,
+): Promise<Iterable<number>> {
+  const { measurement, seriesIds, doomed } = part;
+  const { catalog, index } = models;
+  for (;;) {
     const { points } = models;
-    const policyIds = policiesNow();
-    const part = seriesIds.subarray(at, at + partSize);
-    const request = { seriesIds: part, policyIds, but: doomed?.at };
+    const policyIds = policiesOf(measurement, models);
+    const request = { seriesIds, policyIds, but: doomed?.at };
     const removedIds = await points.withEmptySeries(request, (tx, empty) => {
       // Check again if the point store or the policies have changed, because the result may have
       // missed points.
-      if (models.points !== points || String(policiesNow()) !== String(policyIds)) return undefined;
-      if (empty.length === 0 || !isWanted()) return [];
+      if (models.points !== points) return undefined;
+      if (String(policiesOf(measurement, models)) !== String(policyIds)) return undefined;
+      if (empty.length === 0 || !isWanted(part, models)) return [];
       tx.useReserve();
       index.removeSeries(tx, measurement.id, empty);
       if (index.seriesCount(measurement.id) > 0) return empty;
@@ -52,10 +64,19 @@ export async function removeEmptySeries(
       catalog.removeMeasurement(tx, measurement);
       return empty;
     });
-    if (removedIds === undefined) continue;
-    removed.push(...removedIds);
-    at += partSize;
+    if (removedIds !== undefined) return removedIds;
   }
+}
+
+function isWanted(
+  { measurement, doomed }: PossiblyEmptySeries,
+  { catalog }: SeriesModels,
+): boolean {
+  return catalog.measurementById(measurement.id) === measurement && doomed?.isStill() !== false;
+}
+
+function policiesOf({ databaseId }: Measurement, { catalog }: SeriesModels): number[] {
+  return catalog.databaseById(databaseId)?.policies.map(({ id }) => id) ?? [];
 }
 
 function partSizeOf(

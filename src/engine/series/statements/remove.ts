@@ -26,6 +26,7 @@ import { matchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 import type { PausableSteps } from "../state/steps.ts";
 import { mentionsField } from "./delete-points.ts";
+import { overlapCommits } from "./overlap-commits.ts";
 
 /** The number of series that one operation removes from the index. */
 const SERIES_PER_OPERATION = 4096;
@@ -77,14 +78,17 @@ export async function executeSeriesRemoval(
   const progress = { hasRemoved: false };
   const sliced = { ...context, models, nextSlice, progress };
   try {
-    for (const measurement of measurements) {
-      const found = await readSnapshot(context, (view) => {
-        return seriesToRemove(condition, { index: models.index, view, measurement });
-      });
-      await removeSeries(found, { measurement, database }, sliced);
-      // Without a match, nothing has waited for the disk.
-      if (found.seriesIds.length === 0) await nextSlice();
-    }
+    await overlapCommits(async (add) => {
+      for (const [at, measurement] of measurements.entries()) {
+        if (at > 0) await nextSlice();
+        const found = await readSnapshot(context, (view) => {
+          return seriesToRemove(condition, { index: models.index, view, measurement });
+        });
+        const removal = removeSeries(found, { measurement, database }, sliced);
+        // A large removal costs more than its fsyncs, and its draft takes memory.
+        await (found.seriesIds.length < DRAFTED_SERIES_MIN ? add(removal) : removal);
+      }
+    });
   } catch (error) {
     throw progress.hasRemoved ? afterCommittedSteps(error) : error;
   }

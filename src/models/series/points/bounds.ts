@@ -1,7 +1,7 @@
-/** Binary search in sorted offsets. */
+/** Binary search in sorted offsets or ids. */
 
 /** Returns the index of the first element that is not less than `offset`. */
-export function lowerBound(offsets: Float64Array, offset: number): number {
+export function lowerBound(offsets: ArrayLike<number>, offset: number): number {
   let low = 0;
   let high = offsets.length;
   while (low < high) {
@@ -13,7 +13,7 @@ export function lowerBound(offsets: Float64Array, offset: number): number {
 }
 
 /** Returns the index of the first element that is greater than `offset`. */
-export function upperBound(offsets: Float64Array, offset: number): number {
+export function upperBound(offsets: ArrayLike<number>, offset: number): number {
   let low = 0;
   let high = offsets.length;
   while (low < high) {

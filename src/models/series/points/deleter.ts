@@ -21,13 +21,11 @@ import { allBlockDurationsMask } from "../catalog/rows.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { scanPointSources, groupOverlappingSources } from "./scan.ts";
 import type { PointBatch } from "../columns/series-scan.ts";
-import { scanSmallSeries } from "./window-series.ts";
+import { scanSmallSeries, skipAbsentSeries } from "./window-series.ts";
+import type { OperationBudget, WindowTask } from "./window-task.ts";
 
-/** The maximum numbers of points and of series that one operation processes. */
-const POINTS_PER_OPERATION = 8192;
-const SERIES_PER_OPERATION = 64;
-/** The limit for small series, which one scan finds. */
-const SCANNED_SERIES_PER_OPERATION = 256;
+/** One scan reads this many small series in the time of a lookup. */
+const SCANNED_SERIES_PER_LOOKUP = 4;
 
 /** A condition on field values that selects the points to delete. */
 export interface DeleteCondition {
@@ -52,14 +50,15 @@ export interface WindowDeleteRequest {
    * If set, only these fields are removed, at all times. Points left without fields are deleted.
    */
   readonly fieldIds?: readonly number[] | undefined;
+  /** Called with the number of removed points when a step is applied. */
+  readonly onRemoved: (points: number) => void;
 }
 
 /** Runs a delete in one window, step by step. */
-export class PointDeleter {
+export class PointDeleter implements WindowTask {
   readonly #delete: WindowDeleteRequest;
   #series = 0;
   #from: number;
-  #removed = 0;
 
   constructor(what: WindowDeleteRequest) {
     this.#delete = what;
@@ -70,22 +69,20 @@ export class PointDeleter {
     return this.#series >= this.#delete.seriesIds.length;
   }
 
-  /** The number of points removed so far. */
-  get removed(): number {
-    return this.#removed;
-  }
-
-  /** Performs as much of the delete as fits in one operation. */
-  step(tx: Transaction): void {
-    const { seriesIds, window } = this.#delete;
+  step(tx: Transaction, budget: OperationBudget): boolean {
+    const { seriesIds, window, onRemoved } = this.#delete;
+    const { lookups } = budget;
+    const left = seriesIds.subarray(this.#series);
+    const skipped = skipAbsentSeries(tx, window, { seriesIds: left, budget });
     const edit = new WindowBlockEditor(tx, window);
-    let series = this.#series;
-    let from = this.#from;
+    let series = this.#series + skipped;
+    let from = skipped === 0 ? this.#from : this.#delete.from;
     let removed = 0;
-    const budget = { points: POINTS_PER_OPERATION };
-    const ids = seriesIds.subarray(series, series + SCANNED_SERIES_PER_OPERATION);
+    const ids = left.subarray(skipped, skipped + lookups * SCANNED_SERIES_PER_LOOKUP);
     const scanned = scanSmallSeries(tx, window, ids);
-    const count = Math.min(ids.length, Math.max(SERIES_PER_OPERATION, scanned.length));
+    const count = Math.min(ids.length, Math.max(1, budget.lookups, scanned.length));
+    budget.lookups -=
+      count - scanned.length + Math.ceil(scanned.length / SCANNED_SERIES_PER_LOOKUP);
     for (let i = 0; i < count; i++) {
       const seriesId = ids[i] as number;
       const part = this.#removeFrom({ tx, edit, budget, rows: scanned[i] }, seriesId, from);
@@ -93,14 +90,16 @@ export class PointDeleter {
       from = part.next ?? this.#delete.from;
       if (part.next !== undefined) break;
       series++;
-      if (budget.points <= 0 || edit.isFull) break;
+      if (isUsedUp(budget, edit)) break;
     }
     edit.finish();
+    budget.bytes -= edit.written;
     tx.onApplied(() => {
       this.#series = series;
       this.#from = from;
-      this.#removed += removed;
+      onRemoved(removed);
     });
+    return series >= seriesIds.length;
   }
 
   /** Deletes points of one series. If it is unfinished, `next` is the offset at which to resume. */
@@ -108,7 +107,7 @@ export class PointDeleter {
     at: {
       readonly tx: Transaction;
       readonly edit: WindowBlockEditor;
-      readonly budget: { points: number };
+      readonly budget: OperationBudget;
       /** All block rows of the series, if they have been read. */
       readonly rows: readonly Row[] | undefined;
     },
@@ -126,7 +125,7 @@ export class PointDeleter {
     for (const cluster of groupOverlappingSources([...bySource.keys()])) {
       const first = (cluster[0] as PointSource).firstOffset;
       if (first > to || cluster.every(({ lastOffset }) => lastOffset < from)) continue;
-      if (at.budget.points <= 0 || at.edit.isFull) return { removed, next: Math.max(first, from) };
+      if (isUsedUp(at.budget, at.edit)) return { removed, next: Math.max(first, from) };
       const rest = this.#survivorsOf(cluster, seriesId);
       if (rest === undefined) continue;
       for (const source of cluster) {
@@ -174,6 +173,10 @@ export class PointDeleter {
     }
     return flags;
   }
+}
+
+function isUsedUp(budget: OperationBudget, edit: WindowBlockEditor): boolean {
+  return budget.points <= 0 || edit.written >= budget.bytes;
 }
 
 /** Removes fields from a source. Returns undefined if the source has none of them. */

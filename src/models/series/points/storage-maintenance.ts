@@ -13,24 +13,18 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
 import type { DropMarker, DropMarkerRegistry } from "./drop-markers.ts";
 import type { HeadBuffer } from "./head-buffer.ts";
 import type { HeadBufferManager } from "./head-buffer-manager.ts";
 import { BlockMerger } from "./merger.ts";
-import {
-  allBlockDurationsMask,
-  prefixKeyRange,
-  windowStatsPrefix,
-  policyWindowsKeyRange,
-} from "../catalog/rows.ts";
+import { prefixKeyRange, windowStatsPrefix, policyWindowsKeyRange } from "../catalog/rows.ts";
 import { HeadBufferSealer, readSealedHeadWatermark } from "./sealer.ts";
 import { readWindowsWithStats } from "./window-stats.ts";
-import type { TimeWindowWithStats } from "./window-stats.ts";
+import { SeriesRemover } from "./series-remover.ts";
+import { LOOKUPS_PER_OPERATION, stepWindowTasks } from "./window-task.ts";
+import type { WindowTask } from "./window-task.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 
-/** The number of series whose blocks one operation removes. */
-const SERIES_PER_OPERATION = 64;
 /**
  * A window's blocks are merged after this many in-memory heads were written into it, or after
  * `MERGE_SEALS_IDLE` when writes are idle.
@@ -46,8 +40,6 @@ const IDLE_TICKS = 12;
  */
 const LARGE_IDLE_TICKS = 1;
 const LARGE_BYTES = 4 * 1024 * 1024;
-
-const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
 
 export interface StorageMaintenanceOptions {
   readonly shard: Shard;
@@ -197,6 +189,30 @@ export class StorageMaintenance {
     });
   }
 
+  /**
+   * Completes the tasks in order, within a job. `afterStep` is called at the end of each operation.
+   */
+  async runTasks(
+    tasks: Iterable<WindowTask>,
+    afterStep?: (tx: Transaction) => void,
+  ): Promise<void> {
+    let open: WindowTask[] = [];
+    const step = async (): Promise<void> => {
+      await this.freeingStep((tx) => {
+        stepWindowTasks(tx, open);
+        afterStep?.(tx);
+      });
+      open = open.filter(({ isDone }) => !isDone);
+      await this.sealFrozen();
+    };
+    for (const task of tasks) {
+      if (!task.isDone) open.push(task);
+      // An operation cannot reach more tasks than it has lookups.
+      while (open.length >= LOOKUPS_PER_OPERATION) await step();
+    }
+    while (open.length > 0) await step();
+  }
+
   async #allDurable(): Promise<void> {
     await Promise.all(this.#pendingCommits.splice(0));
   }
@@ -269,16 +285,11 @@ export class StorageMaintenance {
 
   async #removeSeries(drop: DropMarker, seriesIds: Uint32Array): Promise<void> {
     for (const policyId of drop.policyIds) {
-      for (const window of readWindowsWithStats(
+      const windows = readWindowsWithStats(
         this.#options.shard.tip,
         policyWindowsKeyRange(policyId),
-      )) {
-        for (let start = 0; start < seriesIds.length; start += SERIES_PER_OPERATION) {
-          const part = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
-          await this.freeingStep((tx) => removeBlocks(tx, window, part));
-          await this.sealFrozen();
-        }
-      }
+      );
+      await this.runTasks(windows.map((window) => new SeriesRemover(window, seriesIds)));
     }
   }
 
@@ -323,13 +334,4 @@ export class StorageMaintenance {
       this.#options.heads.endWaiting();
     });
   }
-}
-
-function removeBlocks(tx: Transaction, window: TimeWindowWithStats, seriesIds: Uint32Array): void {
-  const edit = new WindowBlockEditor(tx, window);
-  for (const seriesId of seriesIds) {
-    for (const block of readBlocks(tx, { ...window, seriesId }, wholeWindow)) edit.remove(block);
-    edit.forgetNewest(seriesId);
-  }
-  edit.finish();
 }

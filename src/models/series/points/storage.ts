@@ -11,7 +11,6 @@
  * yield to the event loop between operations.
  */
 import { afterCommittedSteps } from "../../../base/outcome.ts";
-import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
@@ -20,7 +19,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { StorageMaintenance } from "./storage-maintenance.ts";
 import { PointDeleter } from "./deleter.ts";
-import type { DeleteCondition } from "./deleter.ts";
+import type { DeleteCondition, WindowDeleteRequest } from "./deleter.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
 import { HeadBufferManager } from "./head-buffer-manager.ts";
 import { pointsToCacheNewest } from "./newest-point.ts";
@@ -35,7 +34,7 @@ import {
 import type { KeyRange, TimeWindowId } from "../catalog/rows.ts";
 import { toSortedSeriesIds } from "../index/series-ids.ts";
 import type { SeriesIds } from "../index/series-ids.ts";
-import { HOUR_NS_BIGINT, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
+import { offsetsIn, windowsInRange } from "./window-range.ts";
 import { SeriesStorageReadView } from "./view.ts";
 import { findSeriesWithoutPoints, listSeriesIdsWithBlocks } from "./window-series.ts";
 import type { TimeWindowWithStats } from "./window-stats.ts";
@@ -51,7 +50,6 @@ export const BATCH_ROWS_MAX = 100_000;
  * frozen heads may be in memory at the same time.
  */
 const HEAD_BYTES_MAX = 64 * 1024 * 1024;
-const OFFSET_END_BIG = BigInt(WINDOW_OFFSET_END_NS);
 
 /** Selects the points to delete from one retention policy. */
 export interface PointsToDelete {
@@ -249,41 +247,29 @@ export class SeriesStorage implements DerivedState {
   /**
    * Deletes the matching points that are durable now, in operations of bounded size, and resolves
    * with their number. Points written after the call survive. A crash or an error can leave the
-   * delete partly done, and repeating it completes it.
+   * delete partly done, and repeating it completes it. Several deletes share their commits.
    */
-  async deletePoints(what: PointsToDelete): Promise<number> {
+  async deletePoints(...deletes: readonly PointsToDelete[]): Promise<number> {
     this.#heads.freeze();
     const head = this.#heads.active.sequence - 1;
-    const seriesIds = toSortedSeriesIds(what.seriesIds);
-    let hasRemoved = false;
+    const sorted = deletes.map((what) => ({
+      ...what,
+      seriesIds: toSortedSeriesIds(what.seriesIds),
+    }));
+    let removed = 0;
+    const onRemoved = (points: number): void => void (removed += points);
     const deleting = this.#background.runDelete(head, async () => {
       await this.#background.sealFrozen();
-      let removed = 0;
-      for (const window of readWindowsWithStats(
-        this.#shard.tip,
-        policyWindowsKeyRange(what.policyId),
-      )) {
-        const start = BigInt(window.startHour) * HOUR_NS_BIGINT;
-        const from = Number(maxBigInt(what.from - start, 0n));
-        const to = Number(minBigInt(what.to - start, OFFSET_END_BIG));
-        if (from > to) continue;
-        const { where, fieldIds } = what;
-        const deleter = new PointDeleter({ window, seriesIds, from, to, head, where, fieldIds });
-        while (!deleter.isDone) {
-          await this.#background.freeingStep((tx) => {
-            deleter.step(tx);
-            what.afterStep?.(tx);
-          });
-          hasRemoved ||= deleter.removed > 0;
-          await this.#background.sealFrozen();
-        }
-        removed += deleter.removed;
-      }
-      if (removed > 0 || what.fieldIds !== undefined) this.#background.scheduleFlush();
+      const deleters = createDeleters(this.#shard, sorted, { head, onRemoved });
+      await this.#background.runTasks(deleters, (tx) => {
+        for (const { afterStep } of deletes) afterStep?.(tx);
+      });
+      if (removed > 0 || deletes.some(({ fieldIds }) => fieldIds !== undefined))
+        this.#background.scheduleFlush();
       return removed;
     });
     return await deleting.catch((error: unknown) => {
-      throw hasRemoved ? afterCommittedSteps(error) : error;
+      throw removed > 0 ? afterCommittedSteps(error) : error;
     });
   }
 
@@ -311,6 +297,23 @@ export class SeriesStorage implements DerivedState {
       at.onDurable(() => this.#background.requestSeal());
     });
     this.#background.watch();
+  }
+}
+
+/** Yields a deleter for each delete and each window that its time range overlaps. */
+function* createDeleters(
+  shard: Shard,
+  deletes: readonly (PointsToDelete & { readonly seriesIds: SeriesIds })[],
+  shared: Pick<WindowDeleteRequest, "head" | "onRemoved">,
+): Iterable<PointDeleter> {
+  // The list of windows may age, because newer windows have only points that survive.
+  const windows = new PolicyTimeWindowCache();
+  for (const what of deletes) {
+    const { seriesIds, where, fieldIds } = what;
+    for (const window of windowsInRange(windows.of(shard.tip, what.policyId), what)) {
+      const offsets = offsetsIn(window.startHour, what);
+      yield new PointDeleter({ ...shared, ...offsets, window, seriesIds, where, fieldIds });
+    }
   }
 }
 

@@ -3,6 +3,7 @@
  * were durable at that moment. The view keeps reading its heads even if they are sealed meanwhile.
  */
 import { assert } from "../../../base/assert.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import { BlockReadAhead } from "./block-read-ahead.ts";
 import {
   readBlockByteSizes,
@@ -24,11 +25,11 @@ import type {
   SeriesLocation,
   SeriesReadView,
 } from "../columns/series-scan.ts";
-import { HOUR_NS_BIGINT, WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
+import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
+import { offsetsIn } from "./window-range.ts";
+import { WindowSeriesFilter } from "./window-series-filter.ts";
 import type { PolicyTimeWindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
-
-const OFFSET_END_BIG = BigInt(WINDOW_OFFSET_END_NS);
 
 /** A head, with the row count and the windows that are visible to a view. */
 interface HeadPart {
@@ -89,6 +90,7 @@ export class SeriesStorageReadView implements SeriesReadView {
   readonly #heads: readonly HeadPart[];
   /** The windows of each policy that has been read so far, in time order. */
   readonly #windows = new Map<number, readonly WindowParts[]>();
+  readonly #filters = new Map<number, WindowSeriesFilter<WindowParts>>();
   readonly #stored: PolicyTimeWindowCache;
   #isReleased = false;
 
@@ -109,12 +111,15 @@ export class SeriesStorageReadView implements SeriesReadView {
     range: ScanRange,
   ): Generator<PointBatch, void, undefined> {
     const descending = range.descending === true;
-    const windows = this.#windowsOf(series.policyId);
-    for (const window of descending ? windows.toReversed() : windows) {
-      assert(!this.#isReleased, "View must not be read after its release");
+    const { policyId } = series;
+    const filter = getOrCreate(this.#filters, policyId, () => {
+      return new WindowSeriesFilter(this.#snapshot, policyId, this.#windowsOf(policyId));
+    });
+    this.#assertOpen();
+    for (const window of filter.windowsOf(series.seriesId, range)) {
+      this.#assertOpen();
       const { startHour } = window;
       const { from, to } = offsetsIn(startHour, range);
-      if (from > to) continue;
       const part = { startHour, from, to, descending, fieldIds };
       // Skip the read-ahead if a newest-point row may exist, since it is cheaper than the blocks.
       const isNewest = descending && range.takesFew === true && window.hasNewest;
@@ -174,6 +179,10 @@ export class SeriesStorageReadView implements SeriesReadView {
     if (this.#isReleased) return;
     this.#isReleased = true;
     this.#snapshot.release();
+  }
+
+  #assertOpen(): void {
+    assert(!this.#isReleased, "View must not be read after its release");
   }
 
   #sourcesOf(
@@ -285,17 +294,6 @@ function headSources(
 
 function noBlocks(startHour: number): WindowParts {
   return { startHour, spans: 0, hasNewest: false, ahead: undefined, heads: [] };
-}
-
-/** Clips a time range to offsets in a window. If they do not overlap, `from` exceeds `to`. */
-function offsetsIn(
-  startHour: number,
-  span: { readonly from: bigint; readonly to: bigint },
-): { from: number; to: number } {
-  const start = BigInt(startHour) * HOUR_NS_BIGINT;
-  const from = span.from > start ? span.from - start : 0n;
-  const to = span.to - start < OFFSET_END_BIG ? span.to - start : OFFSET_END_BIG;
-  return { from: Number(from), to: Number(to) };
 }
 
 /** Returns the number of points that have a value. */

@@ -8,7 +8,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { must } from "../../../base/assert.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
 import { SeriesStorage } from "./storage.ts";
-import { scanSmallSeries } from "./window-series.ts";
+import { IDS_PER_SEEK, scanSmallSeries } from "./window-series.ts";
 
 const all = { from: -(2n ** 62n), to: 2n ** 62n };
 const idsOf = (count: number, gap = 1) =>
@@ -80,4 +80,25 @@ test("a delete in scanned series keeps other times, and the series between them"
     );
   }
   view.release();
+});
+
+test("reads, deletes and drops find series that are more than one seek apart", async (t) => {
+  const stored = [IDS_PER_SEEK - 1, IDS_PER_SEEK, 3 * IDS_PER_SEEK + 4, 100 * IDS_PER_SEEK];
+  const absent = Array.from({ length: 200 }, (_, n) => 5 + (n * IDS_PER_SEEK) / 2);
+  const seriesIds = Uint32Array.from([...stored, ...absent]).sort();
+  const { shard, storage, findEmpty } = await start(t, pointsAt(stored, 1), pointsAt(stored, 5));
+  assert.deepEqual([...findEmpty(seriesIds)], absent);
+  assert.equal(await storage.deletePoints({ policyId: 1, seriesIds, from: 0n, to: 2n }), 4);
+  const view = storage.view();
+  // The first rounds teach the view which ids the window has.
+  for (let round = 0; round < 5; round++) {
+    const found = seriesIds.filter((seriesId) => {
+      return [...view.scan({ policyId: 1, measurementId: 1, seriesId }, [1], all)].length > 0;
+    });
+    assert.deepEqual([...found], stored);
+  }
+  view.release();
+  await shard.execute((tx) => storage.drop(tx, { policyIds: [1], seriesIds }));
+  await storage.seal();
+  assert.deepEqual(storage.windows(1), []);
 });

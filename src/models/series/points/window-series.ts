@@ -1,5 +1,6 @@
 /** Finds the series that have points in a window, and checks whether they have points elsewhere. */
 import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { lowerBound, upperBound } from "./bounds.ts";
 import type { DropMarkerRegistry } from "./drop-markers.ts";
 import type { HeadBuffer } from "./head-buffer.ts";
 import {
@@ -7,17 +8,19 @@ import {
   blockKeyRangesForTimeRange,
   windowBlocksKeyRange,
   readBlockKey,
+  readWindowStatsKey,
   policyWindowsKeyRange,
 } from "../catalog/rows.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { NO_ROW } from "../index/newest-row-by-series.ts";
-import { readWindowsWithStats } from "./window-stats.ts";
 
 /** A seek costs about as much as scanning this many rows. */
 const SCANNED_ROWS_PER_SERIES_MAX = 16;
 const SCANNED_GAP_MAX = 8;
 const SCANNED_BYTES_MAX = 192 * 1024;
 const ROW_OVERHEAD_BYTES = 128;
+/** A seek spans at most this many ids, because it reads through the deleted rows between them. */
+export const IDS_PER_SEEK = 8192;
 
 const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
 
@@ -38,6 +41,39 @@ export function listSeriesIdsWithBlocks(
     next = seriesId + 1;
   }
   return ids;
+}
+
+/** Returns the lowest id of the inclusive span that has blocks, or with `reverse` the highest. */
+export function findSeriesWithBlocks(
+  view: ReadView,
+  at: TimeWindowId,
+  span: { readonly first: number; readonly last: number; readonly reverse?: boolean },
+): number | undefined {
+  const { start } = windowBlocksKeyRange(at, span.first);
+  const end = blockKeyRangesForTimeRange({ ...at, seriesId: span.last }, wholeWindow)[0]?.end;
+  const [row] = view.range(start, end, { limit: 1, reverse: span.reverse === true });
+  return row && readBlockKey(row[0]).seriesId;
+}
+
+/**
+ * Returns how many of the first ascending ids have no blocks in the window. It stops early when the
+ * lookups are used up.
+ */
+export function skipAbsentSeries(
+  view: ReadView,
+  at: TimeWindowId,
+  { seriesIds, budget }: { readonly seriesIds: Uint32Array; readonly budget: { lookups: number } },
+): number {
+  let skipped = 0;
+  while (skipped < seriesIds.length && budget.lookups > 0) {
+    budget.lookups--;
+    const first = seriesIds[skipped] as number;
+    const end = upperBound(seriesIds, first + IDS_PER_SEEK);
+    const found = findSeriesWithBlocks(view, at, { first, last: seriesIds[end - 1] as number });
+    skipped = found === undefined ? end : lowerBound(seriesIds, found);
+    if (seriesIds[skipped] === found) break;
+  }
+  return skipped;
 }
 
 /**
@@ -91,20 +127,27 @@ export function findSeriesWithoutPoints(
     }
   }
   for (const policyId of policyIds) {
-    for (const window of readWindowsWithStats(view, policyWindowsKeyRange(policyId))) {
-      if (!isElsewhere(window)) continue;
-      const scanned = scanSmallSeries(view, window, empty);
-      empty = empty.filter((seriesId, index) => {
-        const rows = scanned[index];
-        return rows === undefined ? !hasBlocks(view, { ...window, seriesId }) : rows.length === 0;
-      });
+    const { start, end } = policyWindowsKeyRange(policyId);
+    // Most series that remain have points in the newest windows.
+    for (const [key] of view.range(start, end, { reverse: true })) {
+      if (empty.length === 0) return empty;
+      const window = readWindowStatsKey(key);
+      if (isElsewhere(window)) empty = seriesWithoutBlocks(view, window, empty);
     }
   }
   return empty;
 }
 
-function hasBlocks(view: ReadView, at: TimeWindowId & { readonly seriesId: number }): boolean {
-  for (const { start, end } of blockKeyRangesForTimeRange(at, wholeWindow))
-    for (const _row of view.range(start, end, { limit: 1 })) return true;
-  return false;
+function seriesWithoutBlocks(view: ReadView, at: TimeWindowId, ids: Uint32Array): Uint32Array {
+  const scanned = scanSmallSeries(view, at, ids);
+  const budget = { lookups: Number.POSITIVE_INFINITY };
+  /** The position of the next series that is known to have blocks. */
+  let present = -1;
+  return ids.filter((_, index) => {
+    const rows = scanned[index];
+    if (rows !== undefined) return rows.length === 0;
+    if (present < index)
+      present = index + skipAbsentSeries(view, at, { seriesIds: ids.subarray(index), budget });
+    return index !== present;
+  });
 }
