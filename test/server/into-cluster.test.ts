@@ -139,11 +139,13 @@ test("a node is not ready until it has the data", async (t) => {
   first.signal("SIGSTOP");
   const second = await serve(at("d2"), flags("n2"));
   const readiness = async (): Promise<string> => {
-    const response = await fetch(second.url("/health/ready"));
-    return `${response.status} ${await response.text()}`;
+    // A change of the role closes connections.
+    const response = await fetch(second.url("/health/ready")).catch(() => undefined);
+    return response === undefined ? "closed" : `${response.status} ${await response.text()}`;
   };
-  await until(async () => !(await readiness()).includes("no leader"));
-  assert.match(await readiness(), /^503 .*joining/);
+  let answer = "";
+  await until(async () => !/closed|no leader|starting/.test((answer = await readiness())));
+  assert.match(answer, /^503 .*joining/);
   first.signal("SIGCONT");
   await until(async () => (await readiness()).startsWith("200"));
   await second.logged("Node is following", "ever");
