@@ -16,3 +16,13 @@ for (const work of heavyWork) {
       assert.ok(jobs >= 10 && p99Ms >= 0 && p99Ms <= clockP99Ms, JSON.stringify(rows));
   });
 }
+
+test("the lateness benchmark measures jobs that make payments", async () => {
+  const work = heavyWork.find(({ name }) => name === "KEYS");
+  assert.ok(work !== undefined);
+  const [{ jobs = 0, p99Ms = -1 } = {}] = await latenessOnCronosDb(work, {
+    ...options,
+    pays: true,
+  });
+  assert.ok(jobs >= 10 && p99Ms > 0, `${jobs} jobs, ${p99Ms} ms`);
+});

@@ -10,6 +10,8 @@
  * `median` and `p99` count the time for which the server's main thread ran while a job was due. The
  * `clock` columns count all time. `work` is the server's processor time for one call of the work.
  *
+ * With `--payments`, each job commits a transaction on a shared counter, and is late until its end.
+ *
  * `--beside PATH [--runs 3]` compares only `work` with another checkout, alternately and without
  * jobs, since a server that delays jobs also spends less time on them. The first call is not counted.
  * Release 0.2.0 accepts the large MSET only with CRONOS_COMMAND_MAX_ITEMS=0 in the environment.
@@ -36,6 +38,7 @@ export interface LatenessOptions {
   readonly durationMs: number;
   readonly checkout: string;
   readonly withoutJobs?: boolean;
+  readonly pays?: boolean;
 }
 
 interface Target extends Omit<LatenessWorkerOptions, "queue"> {
@@ -53,7 +56,11 @@ export function latenessOnCronosDb(work: HeavyWork, options: LatenessOptions) {
       const others = { db, mongo: mongo.db("bench"), http: must(ready.http) };
       const respPort = Number(must(ready.resp).split(":").at(-1));
       try {
-        return await measureAll(work, { pid, server, respPort, others }, options);
+        return await measureAll(
+          work,
+          { pid, server, respPort, others, pays: options.pays },
+          options,
+        );
       } finally {
         await Promise.all([db.close(), mongo.close()]);
       }
@@ -100,12 +107,12 @@ interface Load {
 
 async function measure(
   work: HeavyWork,
-  { pid, server }: Target,
+  { pid, server, pays }: Target,
   load: Load,
 ): Promise<Measurements> {
   let workMs = 0;
   const lateness = await latenessDuring(
-    { pid, server, queue: `due-${load.clients.length}` },
+    { pid, server, pays, queue: `due-${load.clients.length}` },
     async () => {
       workMs = await repeatWork(work, pid, load);
     },
@@ -169,6 +176,7 @@ async function main(): Promise<void> {
       clients: { type: "string", multiple: true, default: ["1", "10"] },
       checkout: { type: "string", default: thisCheckout },
       beside: { type: "string" },
+      payments: { type: "boolean", default: false },
       runs: { type: "string", default: "1" },
     },
   });
@@ -177,6 +185,7 @@ async function main(): Promise<void> {
     clientCounts: values.clients.map(Number),
     durationMs: 3000,
     checkout: checkoutAt(values.checkout),
+    pays: values.payments,
   };
   const chosen = heavyWork.filter(({ name }) => values.only?.includes(name) ?? true);
   if (values.beside !== undefined) {
@@ -199,7 +208,8 @@ async function main(): Promise<void> {
   printRow("beside (times in ms)", Object.values(columns));
   for (const work of chosen) {
     print(work.name, await latenessOnCronosDb(work, options));
-    if (work.isRedis) print("  BullMQ on Redis", await latenessOnRedis(work, options));
+    if (work.isRedis && !options.pays)
+      print("  BullMQ on Redis", await latenessOnRedis(work, options));
   }
 }
 

@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
 import { connect } from "../../src/index.ts";
+import type { Database } from "../../src/index.ts";
 import type { Measurements } from "./figures.ts";
 import { reportToParentProcess } from "./figures-process.ts";
 
@@ -22,15 +23,31 @@ export interface LatenessWorkerOptions {
   readonly queue: string;
   /** The gRPC address of CronosDB, or the port of Redis. */
   readonly server: string | number;
+  /** Whether each job makes a payment first. Its lateness then includes the commit. */
+  readonly pays?: boolean | undefined;
 }
 
 type Handle = (due: number) => void;
 type Stop = () => Promise<unknown>;
 
-async function onCronosDb(address: string, topic: string, [dues, handle]: [number[], Handle]) {
+/** All payments change one counter, so those that overlap conflict. */
+function pay(db: Database, id: string): Promise<void> {
+  return db.transact(async (tx) => {
+    const number = await tx.keys().increment("invoices");
+    await tx.bucket("payments").insert({ _id: id, number });
+  });
+}
+
+async function onCronosDb(
+  address: string,
+  { queue: topic, pays }: LatenessWorkerOptions,
+  [dues, handle]: [number[], Handle],
+) {
   const db = await connect(address);
   await db.events.publishBatch(dues.map((at) => ({ topic, id: String(at), at, payload: "x" })));
-  const worker = db.events.work({ topic, concurrency: 50 }, ({ at }) => handle(at));
+  const worker = db.events.work({ topic, concurrency: 50 }, ({ id, at }) => {
+    return pays === true ? pay(db, `${topic} ${id}`).then(() => handle(at)) : handle(at);
+  });
   return () => worker.close().then(() => db.events.deleteTopic(topic));
 }
 
@@ -53,7 +70,8 @@ function percentile(values: number[], share: number): number {
   return values.toSorted((a, b) => a - b)[Math.ceil(values.length * share) - 1] ?? Number.NaN;
 }
 
-async function measure({ pid, queue, server }: LatenessWorkerOptions): Promise<Measurements> {
+async function measure(options: LatenessWorkerOptions): Promise<Measurements> {
+  const { pid, queue, server } = options;
   const start = Date.now() + LEAD_MS;
   const dues = Array.from({ length: JOBS_MAX }, (_, n) => start + n * JOB_INTERVAL_MS);
   const samples: (readonly [at: number, threadMs: number])[] = [];
@@ -65,7 +83,7 @@ async function measure({ pid, queue, server }: LatenessWorkerOptions): Promise<M
   };
   const sampler = setInterval(() => samples.push([Date.now(), threadMs(pid)]), SAMPLE_MS);
   const stop: Stop = await (typeof server === "string"
-    ? onCronosDb(server, queue, [dues, handle])
+    ? onCronosDb(server, options, [dues, handle])
     : onBullMq(server, queue, [dues, handle]));
   while (late.size === 0) await sleep(JOB_INTERVAL_MS);
   const from = Date.now();
