@@ -233,7 +233,8 @@ for (const [what, bytes, keys] of [
         await tx.keys().set(`${n}`, Buffer.alloc(operationBytesMax / 3));
     };
     // The estimate would refuse these calls early, unlike those that rewrite stored events.
-    t.mock.method(TransactionSizeTracker.prototype, "addWrite", () => {});
+    for (const name of ["addWrite", "addDeferredWrite"] as const)
+      t.mock.method(TransactionSizeTracker.prototype, name, () => {});
     assert.deepEqual(await publishGroup(t, started, { count, bytes, first }), {
       code: "TOO_LARGE",
       unsliced: 1,
