@@ -163,8 +163,7 @@ export class RpcClient {
     pending.release();
     if (options.mayBlock === true)
       return runInClientSpan(rpc, () => this.#call(rpc, request, options));
-    // Only this rpc can hold a gate on the server.
-    const lane = name === "Call" ? currentLane() : undefined;
+    const lane = options.lane === undefined ? currentLane() : undefined;
     lane?.beginRemoteCall(rpc, !isReadOnlyCall(name, request));
     pending.begin();
     try {

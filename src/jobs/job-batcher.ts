@@ -1,6 +1,7 @@
 /** Groups concurrently delivered jobs into batches for the handler of workMany(). */
 import { isError } from "../base/any-realm.ts";
 import { PermanentError } from "../base/permanent-error.ts";
+import { currentLane, HandlerLane } from "../engine/common/handler-lane.ts";
 import type { DatabaseClock } from "../engine/library/database-api.ts";
 
 export interface JobBatcherOptions<Item> {
@@ -13,6 +14,7 @@ export interface JobBatcherOptions<Item> {
 
 interface Waiting<Item> {
   readonly item: Item;
+  readonly lane: HandlerLane | undefined;
   readonly timer: { cancel(): void };
   isDue: boolean;
   resolve(result: unknown): void;
@@ -38,7 +40,8 @@ export class JobBatcher<Item extends { readonly run: { readonly signal: AbortSig
         waiting.isDue = true;
         this.#startCalls();
       });
-      const waiting: Waiting<Item> = { item, timer, isDue: false, resolve, reject };
+      const lane = currentLane();
+      const waiting: Waiting<Item> = { item, lane, timer, isDue: false, resolve, reject };
       this.#waiting.push(waiting);
       this.#startCalls();
     });
@@ -73,7 +76,8 @@ export class JobBatcher<Item extends { readonly run: { readonly signal: AbortSig
     }
     if (jobs.length === 0) return;
     try {
-      const results = await this.#options.handler(jobs.map(({ item }) => item));
+      const own = new HandlerLane(jobs.flatMap(({ lane }) => lane ?? []));
+      const results = await own.run(() => this.#options.handler(jobs.map(({ item }) => item)));
       const list: readonly unknown[] = Array.isArray(results) ? results : [];
       if (Array.isArray(results) && list.length !== jobs.length) {
         throw new PermanentError(`Handler must return ${jobs.length} results: got ${list.length}`);

@@ -7,6 +7,7 @@ import { defineJob, defineWorkflow } from "../../src/index.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 import { latch } from "../support/library-database.ts";
+import { until } from "../support/until.ts";
 
 /** More than one slice handles. */
 const SIZE = 10_100;
@@ -119,6 +120,53 @@ for (const mode of ["open()", "connect()"]) {
     });
   }
 
+  test(`a retry sees the large write of the attempt that has failed, with ${mode}`, async (t) => {
+    const { db, paused, resume } = await start(t, mode);
+    const { write, count } = largeWrites["insertMany()"] as LargeWrite;
+    const failures: unknown[] = [];
+    const worker = db.jobs.work(nightly, { onFailure: (it) => void failures.push(it) }, () => {
+      return Promise.all([write(db), Promise.reject(new Error("No"))]);
+    });
+    await db.jobs.add(nightly, null, due);
+    await paused;
+    await makePayment(db, 1);
+    assert.equal(failures.length, 0);
+    resume();
+    await until(() => failures.length === 1);
+    assert.equal(await count(db), SIZE);
+    await worker.close();
+  });
+
+  test(`all jobs of a batch end after its large write, with ${mode}`, async (t) => {
+    const { db, paused, resume } = await start(t, mode);
+    const { write, count } = largeWrites["insertMany()"] as LargeWrite;
+    const worker = db.jobs.workMany(nightly, { size: 3 }, () => void write(db));
+    const jobs = await Promise.all([1, 2, 3].map(() => db.jobs.add(nightly, null, due)));
+    const counts = jobs.map((job) => job.result().then(() => count(db)));
+    await paused;
+    await makePayment(db, 1);
+    resume();
+    assert.deepEqual(await Promise.all(counts), [SIZE, SIZE, SIZE]);
+    await worker.close();
+  });
+
+  test(`a handler's publish follows those behind its large write, with ${mode}`, async (t) => {
+    const { db, resume } = await start(t, mode);
+    resume();
+    const { write } = largeWrites["insertMany()"] as LargeWrite;
+    await db.events.configureTopic("t", { partitions: 1 });
+    const publish = (id: string) => db.events.publish({ topic: "t", id, payload: "x" });
+    const worker = db.jobs.work(nightly, {}, async () => {
+      const written = write(db);
+      // They are more than the gate releases in one slice.
+      const earlier = numbers.slice(0, 3_000).map((n) => publish(String(n)));
+      await written;
+      return (await Promise.all([publish("last"), ...earlier]))[0].offset;
+    });
+    assert.equal(await (await db.jobs.add(nightly, null, due)).result(), 3_000);
+    await worker.close();
+  });
+
   test(`a handler's jobs and transactions follow its large write, with ${mode}`, async (t) => {
     const { db, paused, resume } = await start(t, mode);
     const { write, count } = largeWrites["insertMany()"] as LargeWrite;
@@ -163,5 +211,23 @@ test("close() in a handler lets the waiting calls of the main program run", asyn
   await closing.opened;
   resume();
   assert.equal((await calls)[2], SIZE);
+  await closed;
+});
+
+test("close() lets the waiting calls run that a handler has left behind", async (t) => {
+  const { db, paused, resume } = await start(t, "open()");
+  const { write, count } = largeWrites["insertMany()"] as LargeWrite;
+  const later = latch();
+  let calls: Promise<unknown[]> | undefined;
+  const worker = db.jobs.work(nightly, {}, () => {
+    calls = later.opened.then(() => Promise.all([count(db), write(db), count(db)]));
+  });
+  await (await db.jobs.add(nightly, null)).result();
+  await worker.close();
+  later.open();
+  await paused;
+  const closed = db.close();
+  resume();
+  assert.equal((await calls)?.[2], SIZE);
   await closed;
 });

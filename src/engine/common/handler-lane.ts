@@ -6,6 +6,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 
 const current = new AsyncLocalStorage<HandlerLane>();
+const noLanes: readonly HandlerLane[] = [];
 let lastId = 0;
 
 /** Returns the lane of the handler that has started the running code, if any. */
@@ -17,7 +18,14 @@ export class HandlerLane {
   readonly id = ++lastId;
   #remoteCalls = 0;
   #writes: Set<object> | undefined;
-  #onIdle: (() => void) | undefined;
+  readonly #jobs: readonly HandlerLane[];
+  /** The writes that the end of the job still waits for. */
+  #awaited: { readonly writes: Set<object>; readonly end: () => void } | undefined;
+
+  /** A handler of several jobs passes their lanes, because its writes delay the end of each. */
+  constructor(jobs = noLanes) {
+    this.#jobs = jobs;
+  }
 
   run<T>(handler: () => T): T {
     return current.run(this, handler);
@@ -42,19 +50,24 @@ export class HandlerLane {
   /** Notes that a large write is in progress, until endWrite() is called with the same object. */
   beginWrite(write: object): void {
     (this.#writes ??= new Set()).add(write);
+    for (const job of this.#jobs) job.beginWrite(write);
   }
 
   endWrite(write: object): void {
     this.#writes?.delete(write);
-    if (this.#writes?.size === 0) this.#onIdle?.();
+    const awaited = this.#awaited;
+    if (awaited?.writes.delete(write) === true && awaited.writes.size === 0) awaited.end();
+    for (const job of this.#jobs) job.endWrite(write);
   }
 
   /**
-   * Returns a promise if the handler has not awaited a large write. Whoever waits for the job uses
-   * another lane, and would overtake that write.
+   * Returns a promise if a large write is in progress. Whoever waits for the job uses another lane, as
+   * does its retry, and would overtake that write. It ignores later writes, because a handler that
+   * has timed out may never stop.
    */
   writesEnded(): Promise<void> | undefined {
     if (this.#writes === undefined || this.#writes.size === 0) return undefined;
-    return new Promise((resolve) => (this.#onIdle = resolve));
+    const writes = new Set(this.#writes);
+    return new Promise((end) => (this.#awaited = { writes, end }));
   }
 }

@@ -176,8 +176,8 @@ export class Worker implements EventWorker {
       event = undefined;
       const release = current.hold();
       this.#running.add(current);
+      const lane = new HandlerLane();
       try {
-        const lane = new HandlerLane();
         const result = await (isTracing()
           ? this.#callInSpan(current, lane)
           : this.#callHandler(current, lane));
@@ -192,6 +192,8 @@ export class Worker implements EventWorker {
         if (!this.#isClosing) event = source.takeAfter(current);
         this.#settle(current, () => current.ack());
       } catch (error) {
+        const written = lane.writesEnded();
+        if (written !== undefined) await written;
         this.#fail(current, error);
       } finally {
         this.#running.delete(current);

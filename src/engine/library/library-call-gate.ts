@@ -84,11 +84,12 @@ export class LibraryCallGate extends CallGate {
     (usesPriorityLane() ? gate.priorityLane : gate).hold(work);
   }
 
-  /** Works like pass(), but in a handler it also waits for the calls of the main program. */
+  /** Works like pass(), but also waits for the earlier calls of all other lanes. */
   passLast<T>(call: () => Promise<T>): Promise<T> {
     return this.pass(() => {
-      const main = currentLane() && !usesPriorityLane() ? this.#busy.get(undefined) : undefined;
-      return main?.pass(call) ?? call();
+      const others = [...this.#busy.values()].filter((gate) => !gate.isOpen);
+      if (others.length === 0 || usesPriorityLane()) return call();
+      return this.after(Promise.all(others.map((gate) => gate.pass(async () => {}))), call);
     });
   }
 
