@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { PointDeleter } from "../../../models/series/points/deleter.ts";
+import { Scheduler } from "../../../ports/scheduler.ts";
 
 const lines = [
   "m,h=a v=1,w=1i 1000000000",
@@ -53,5 +54,22 @@ for (const [when, source, steps, message, left] of failures) {
     assert.equal(found > 0 && found < 1_000 ? "some" : found, left);
     assert.doesNotMatch(await ask(statement), /error/);
     assert.equal(await count(), 0);
+  });
+}
+
+for (const change of ["DROP FIELD debug", "RENAME FIELD debug TO other"]) {
+  test(`a DELETE keeps its condition on a field if it is followed by ${change}`, async (t) => {
+    const { ask } = await openQueryFixture("m keep=1,debug=1 1\nn keep=1,debug=1 1");
+    // The change runs in the pause after the series of the first measurement have been selected.
+    const { mock } = t.mock.method(Scheduler.prototype, "join");
+    let altered: Promise<string> | undefined;
+    mock.mockImplementation(() => async () => {
+      if (altered !== undefined) return;
+      altered = Promise.resolve("");
+      await (altered = ask(`ALTER MEASUREMENT m ${change}`));
+    });
+    assert.doesNotMatch(await ask("DELETE FROM /m|n/ WHERE debug = 999"), /error/);
+    assert.doesNotMatch((await altered) ?? "error", /error/);
+    assert.match(await ask("SELECT count(keep) FROM m"), /\[0,1\]/);
   });
 }

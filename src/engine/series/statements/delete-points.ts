@@ -30,6 +30,14 @@ import type { PossiblyEmptySeries } from "./empty-series.ts";
 const BATCH_MEASUREMENTS_MAX = 256;
 const BATCH_SERIES_MAX = 65_536;
 
+interface Candidates extends PossiblyEmptySeries {
+  /**
+   * The condition, if it reads fields and so has not selected the series. That is decided once,
+   * because a field may be dropped or renamed during a pause.
+   */
+  readonly pointCondition: Expression | undefined;
+}
+
 /** Returns true if a DELETE selects individual points rather than whole series. */
 export function isPartialSeriesDelete(
   { condition, sources }: StatementOf<"delete">,
@@ -65,7 +73,7 @@ export async function deletePoints(
   try {
     for await (const batch of candidateBatches(measurements, rest, { ...state, shard })) {
       for (const { id: policyId } of database.policies) {
-        const deletes = await deletesOf(batch, rest, { ...state, policyId, from, to });
+        const deletes = await deletesOf(batch, { ...state, policyId, from, to });
         await models.points.delete(...deletes);
         hasApplied = true;
       }
@@ -81,14 +89,16 @@ async function* candidateBatches(
   measurements: readonly Measurement[],
   condition: Expression | undefined,
   state: SeriesStatementContext & { readonly shard: Shard },
-): AsyncIterable<readonly PossiblyEmptySeries[]> {
+): AsyncIterable<readonly Candidates[]> {
   const nextSlice = schedulerOf(state.models.clock).join();
-  let batch: PossiblyEmptySeries[] = [];
+  let batch: Candidates[] = [];
   let seriesCount = 0;
   for (const [at, measurement] of measurements.entries()) {
     if (at > 0) await nextSlice();
-    const seriesIds = await candidateSeries(measurement, condition, state);
-    if (seriesIds.length > 0) batch.push({ measurement, seriesIds });
+    const hasFields = condition !== undefined && mentionsField(condition, measurement);
+    const seriesIds = await matchingSeries(measurement, hasFields ? undefined : condition, state);
+    const pointCondition = hasFields ? condition : undefined;
+    if (seriesIds.length > 0) batch.push({ measurement, seriesIds, pointCondition });
     seriesCount += seriesIds.length;
     if (batch.length < BATCH_MEASUREMENTS_MAX && seriesCount < BATCH_SERIES_MAX) continue;
     yield batch;
@@ -100,8 +110,7 @@ async function* candidateBatches(
 
 /** Returns a delete for each measurement whose fields the condition reads, and one for all others. */
 async function deletesOf(
-  batch: readonly PossiblyEmptySeries[],
-  condition: Expression | undefined,
+  batch: readonly Candidates[],
   state: SeriesStatementContext & Pick<PointDeleteRequest, "policyId" | "from" | "to">,
 ): Promise<PointDeleteRequest[]> {
   const { policyId, from, to, models } = state;
@@ -109,9 +118,9 @@ async function deletesOf(
   const span = { policyIds: [policyId], from, to };
   const deletes: PointDeleteRequest[] = [];
   const others: SeriesIds[] = [];
-  for (const { measurement, seriesIds } of batch) {
+  for (const { measurement, seriesIds, pointCondition } of batch) {
     if (deletes.length > 0) await nextSlice();
-    const where = condition && whereOf(measurement, condition, { ...state, span });
+    const where = pointCondition && whereOf(measurement, pointCondition, { ...state, span });
     if (where === undefined) others.push(seriesIds);
     else deletes.push({ policyId, seriesIds, from, to, where });
   }
@@ -120,26 +129,23 @@ async function deletesOf(
   return [...deletes, { policyId, seriesIds, from, to }];
 }
 
-/** Returns the series that may have points to delete. */
-async function candidateSeries(
+async function matchingSeries(
   measurement: Measurement,
   condition: Expression | undefined,
   { models, shard }: SeriesStatementContext & { readonly shard: Shard },
 ): Promise<SeriesIds> {
-  const hasFields = condition !== undefined && mentionsField(condition, measurement);
   return await readTipInSlices(shard, models.clock, (view) => {
     const context = { index: models.index, view, measurement };
-    return findMatchingSeriesIdsPausable(hasFields ? undefined : condition, context);
+    return findMatchingSeriesIdsPausable(condition, context);
   });
 }
 
-/** Returns the condition to evaluate on each point, or undefined if it refers to no field. */
+/** Returns the condition to evaluate on each point. */
 function whereOf(
   measurement: Measurement,
   condition: Expression,
   { models, view, span }: SeriesStatementContext & { readonly span: PolicyTimeRange },
-): FieldCondition | undefined {
-  if (!mentionsField(condition, measurement)) return undefined;
+): FieldCondition {
   const tags = { get: (seriesId: number) => models.index.tagsOf(view, measurement.id, seriesId) };
   const fields = fieldsInTimeRange(measurement, shardGroupsInRange(view, span));
   return { measurementId: measurement.id, condition, fields, tags };
