@@ -3,10 +3,12 @@ import { must } from "../../../base/assert.ts";
 import { globPrefix } from "../../../base/glob.ts";
 import { compareKeys } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../../engine/common/all-settled-or-throw.ts";
+import type { Session } from "../../../engine/sessions/session.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
 import {
@@ -118,11 +120,23 @@ export async function runOnAllShards(
     return plan.atomically(() => run(plan.shards));
   };
   const isKeys = command.spec.name === "keys";
-  const unlocked = isKeys ? await tryReadOnSnapshot(coordinator, run) : undefined;
-  const replies = unlocked ?? (await runLocked());
+  const readKeys = async () => (await tryReadOnSnapshot(coordinator, run)) ?? runLocked();
+  const replies = await (isKeys ? inOneNamespace(client.session, readKeys) : runLocked());
   if (isKeys)
     return reply.raw(await runInSlices(mergeKeyLists(replies), client.session.sliceClock));
   return (merges[command.spec.name] ?? first)(reply, { replies, args: command.args, client });
+}
+
+/** Each shard has a copy of the namespaces, and would resolve a name differently during a move. */
+async function inOneNamespace<T>(session: Session, read: () => Promise<T>): Promise<T> {
+  const { assumed, namespaceName: name } = session;
+  const id = tryOrUndefined(() => session.namespace.id);
+  if (id !== undefined) session.assumed ??= { name, id };
+  try {
+    return await read();
+  } finally {
+    session.assumed = assumed;
+  }
 }
 
 /** Merges the replies to KEYS into one sorted reply. */

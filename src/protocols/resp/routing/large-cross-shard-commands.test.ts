@@ -416,3 +416,22 @@ test("after a conflict, all shards of a client's transaction expect its calls fo
   await all.time.advance(1_000);
   assert.deepEqual(await transact(), ["OK", 0]);
 });
+
+test("KEYS resolves the name of its namespace once for all shards", async (t) => {
+  const { all, a, b, c, client } = await start(t);
+  for (const name of ["other", "own"]) {
+    const pairs = [a, b, c].flatMap((tag) => [`{${tag}}${name}`, "1"]);
+    const setUp = [`NAMESPACE CREATE ${name}`, `NAMESPACE USE ${name}`, ["MSET", ...pairs]];
+    await all.until(client.pipeline(...setUp));
+  }
+  const { begin } = CrossShardCoordinator.prototype;
+  const moves = ["NAMESPACE MOVE own former", "NAMESPACE MOVE other own"];
+  async function beginAfterMoves(this: CrossShardCoordinator, ...args: Parameters<typeof begin>) {
+    await all.connect(0).pipeline(...moves);
+    return begin.apply(this, args);
+  }
+  t.mock.method(CrossShardCoordinator.prototype, "begin", beginAfterMoves, { times: 1 });
+  const expected = (name: string) => [a, b, c].map((tag) => `{${tag}}${name}`).toSorted();
+  assert.deepEqual(await all.until(client.call("KEYS *")), expected("own"));
+  assert.deepEqual(await all.until(client.call("KEYS *")), expected("other"));
+});
