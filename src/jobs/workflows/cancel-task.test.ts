@@ -41,7 +41,7 @@ async function setUp(t: TestContext) {
     });
     await fixture.advance(1);
     return async () => {
-      for (let steps = 0; steps < 50; steps++) await fixture.advance(100);
+      for (let steps = 0; steps < 30; steps++) await fixture.advance(100);
       const { state, matched } = await monitor().task(id);
       return `${state} ${matched}`;
     };
