@@ -186,7 +186,7 @@ export async function tryReadOnSnapshot<T>(
   coordinator: CrossShardCoordinator,
   read: (shards: readonly number[]) => Promise<T>,
 ): Promise<T | undefined> {
-  // The snapshots could miss a key that is on its way to another shard.
+  // The snapshots could miss a key that is being moved to another shard.
   if (coordinator.isOpen || coordinator.map.isMoving) return undefined;
   try {
     await coordinator.begin(false, "all");
