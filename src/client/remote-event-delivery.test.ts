@@ -99,17 +99,16 @@ test("hold() extends the event for as long as it is held", async () => {
   assert.equal(sent.length, 4);
 });
 
-test("holdsLease() asks the server only if the event was buffered for long", async () => {
-  const quick = newEvent([unknown]);
-  assert.equal(await quick.event.holdsLease(), true);
-  assert.equal(quick.sent.length, 0);
+test("an event that was buffered for long is not fresh, and holdsLease() asks the server", async () => {
   for (const [answer, expected] of [
     [undefined, true],
     [unknown, false],
     [away, false],
   ] as const) {
     const { event, clock } = newEvent([answer]);
+    assert.equal(event.isFresh, true);
     await clock.advance(8000);
+    assert.equal(event.isFresh, false);
     assert.equal(await event.holdsLease(), expected);
   }
 });

@@ -123,13 +123,16 @@ export class RemoteEventDelivery implements InProgressDelivery {
   }
 
   /**
-   * Returns whether this consumer still holds the lease. The server is asked only if the event was
-   * buffered for long, since it may then have gone to another consumer while the revocation is
-   * still unread.
+   * False if the event was buffered for long. It may then have gone to another consumer while the
+   * revocation is still unread.
    */
-  async holdsLease(): Promise<boolean> {
+  get isFresh(): boolean {
     const waitedMs = this.#deps.clock.monotonic() - this.#receivedAt;
-    if (waitedMs < Math.min(FRESH_MS, this.ackTimeoutMs / 4)) return true;
+    return waitedMs < Math.min(FRESH_MS, this.ackTimeoutMs / 4);
+  }
+
+  /** Asks the server whether this consumer still holds the lease. */
+  async holdsLease(): Promise<boolean> {
     try {
       await this.extend();
       return !this.isRevoked;
@@ -140,9 +143,15 @@ export class RemoteEventDelivery implements InProgressDelivery {
     }
   }
 
-  async ack(options?: AckOptions): Promise<void> {
-    const { result } = ackOutcome(options);
-    await this.#answer(result === undefined ? { isAck: true } : { isAck: true, result });
+  ack(options?: AckOptions): Promise<void> {
+    // Workers call this for every event, so it avoids the promises of an async function.
+    let result: string | undefined;
+    try {
+      ({ result } = ackOutcome(options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    return this.#answer(result === undefined ? { isAck: true } : { isAck: true, result });
   }
 
   async nack(error = "", options: NackOptions = {}): Promise<void> {
@@ -225,29 +234,25 @@ export class RemoteEventDelivery implements InProgressDelivery {
   async #answer(message: AckMessage): Promise<void> {
     this.#isAnswered = true;
     this.#deps.onAnswered();
-    try {
-      await this.#sendAnswer(message);
-    } finally {
-      this.#deps.onSettled();
-    }
-  }
-
-  async #sendAnswer(message: AckMessage): Promise<void> {
     const { acks, clock, isReturning } = this.#deps;
     const start = clock.monotonic();
-    for (let retries = 0; !this.#hasGroupEnded; retries++) {
-      try {
-        await acks.send(this.deliveryId, message);
-        return;
-      } catch (error) {
-        if (this.#hasGroupEnded) return;
-        // On a retry, "already acknowledged" counts as success: only the earlier response was lost.
-        if (retries > 0 && isCronosError(error) && error.details["isSettled"] === true) return;
-        const isLate = clock.monotonic() - start > RESEND_FOR_MS;
-        const isTransient = isCronosError(error) && isNotLeaderError(error);
-        if (isLate || !isReturning || !isTransient) throw error;
+    try {
+      for (let retries = 0; !this.#hasGroupEnded; retries++) {
+        try {
+          await acks.send(this.deliveryId, message);
+          return;
+        } catch (error) {
+          if (this.#hasGroupEnded) return;
+          // On a retry, "already acknowledged" counts as success: only the earlier response was lost.
+          if (retries > 0 && isCronosError(error) && error.details["isSettled"] === true) return;
+          const isLate = clock.monotonic() - start > RESEND_FOR_MS;
+          const isTransient = isCronosError(error) && isNotLeaderError(error);
+          if (isLate || !isReturning || !isTransient) throw error;
+        }
+        await sleep(clock, backoffMs(RESEND_BACKOFF, retries));
       }
-      await sleep(clock, backoffMs(RESEND_BACKOFF, retries));
+    } finally {
+      this.#deps.onSettled();
     }
   }
 }

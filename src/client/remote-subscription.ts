@@ -165,15 +165,18 @@ export class RemoteSubscription implements PullSubscription {
 
   async take(): Promise<InProgressDelivery | undefined> {
     for (;;) {
-      await this.#yieldIfBlocked();
+      // An await costs as much as the rest of this method while promise hooks are enabled.
+      if (this.#isBlocked()) await this.#yieldToEventLoop();
       const isOvertaking = this.#fetched.isNextOvertaking;
       const event = this.#fetched.shift();
       if (event !== undefined) {
         if (event.isRevoked) continue;
-        this.#checking++;
-        const isOurs = await event.holdsLease();
-        this.#checking--;
-        if (!isOurs) continue;
+        if (!event.isFresh) {
+          this.#checking++;
+          const isOurs = await event.holdsLease();
+          this.#checking--;
+          if (!isOurs) continue;
+        }
         // Skip the event if the subscription was closed meanwhile: closing returned it to the
         // server.
         if (this.#end !== undefined) continue;
@@ -214,16 +217,19 @@ export class RemoteSubscription implements PullSubscription {
     });
   }
 
-  /**
-   * Yields to the event loop if handlers have blocked it. Unread messages may revoke buffered
-   * events or bring events of higher priority. Yielding also sends pending acknowledgements before
-   * the next handlers block again.
-   */
-  async #yieldIfBlocked(): Promise<void> {
-    const { clock } = this.#deps;
+  /** Whether handlers have blocked the event loop. */
+  #isBlocked(): boolean {
     const since = this.#firstDequeueAt;
-    if (since === undefined || clock.monotonic() - since < BLOCKED_MS) return;
-    this.#blockedSince ??= since;
+    return since !== undefined && this.#deps.clock.monotonic() - since >= BLOCKED_MS;
+  }
+
+  /**
+   * Unread messages may revoke buffered events or bring events of higher priority. Yielding also
+   * sends pending acknowledgements before the next handlers block again.
+   */
+  async #yieldToEventLoop(): Promise<void> {
+    const { clock } = this.#deps;
+    this.#blockedSince ??= this.#firstDequeueAt;
     // Wait two ticks, because sockets are polled between them.
     for (let ticks = 0; ticks < 2; ticks++) await new Promise<void>((done) => clock.soon(done));
     this.#blockedSince = undefined;
@@ -334,17 +340,21 @@ export class RemoteSubscription implements PullSubscription {
       return;
     }
     const { acks, clock } = this.#deps;
-    const onAnswered = (): void => {
-      this.#inProgress.delete(deliveryId);
-      this.#acksInFlight.add(deliveryId);
-      if (this.#revokedInProgress.delete(deliveryId)) this.#sendRequest({});
-    };
-    const onLost = (): void => this.#revoked(deliveryId, lostReason(event));
-    const onSettled = (): boolean => this.#acksInFlight.delete(deliveryId);
-    const listener = { onAnswered, onSettled, onLost, resubscribed: () => this.#resubscribed };
-    const receivedAt = this.#blockedSince ?? clock.monotonic();
-    const parts = { acks, clock, ...listener, isReturning: this.#canResume, receivedAt };
-    const event = new RemoteEventDelivery(delivery, { ...parts, group: this.#group });
+    const event: RemoteEventDelivery = new RemoteEventDelivery(delivery, {
+      acks,
+      clock,
+      onAnswered: () => {
+        this.#inProgress.delete(deliveryId);
+        this.#acksInFlight.add(deliveryId);
+        if (this.#revokedInProgress.delete(deliveryId)) this.#sendRequest({});
+      },
+      onSettled: () => this.#acksInFlight.delete(deliveryId),
+      onLost: () => this.#revoked(deliveryId, lostReason(event)),
+      resubscribed: () => this.#resubscribed,
+      isReturning: this.#canResume,
+      group: this.#group,
+      receivedAt: this.#blockedSince ?? clock.monotonic(),
+    });
     this.#fetched.push(event, this.#isByPriority ? event.priority : 0);
     this.#wakeSoon();
   }

@@ -355,18 +355,25 @@ class LocalEventDelivery implements InProgressDelivery {
    * Stores the event's outcome. If `outcomeOf` throws, the promise rejects and the event stays in
    * progress.
    */
-  async #settle(outcomeOf: () => DeliveryOutcome): Promise<void> {
-    const outcome = outcomeOf();
-    const { responses } = this.#model;
-    // Do not count the event as answered inside a transaction callback, where settle() fails the
-    // transaction and stores no outcome.
-    if (!responses.isInTransaction) {
-      this.#isAnswered = true;
-      this.#onAnswered(this.#delivery, outcome);
+  #settle(outcomeOf: () => DeliveryOutcome): Promise<void> {
+    // This runs for every event, so it avoids the promises of an async function.
+    try {
+      const outcome = outcomeOf();
+      const { responses } = this.#model;
+      // Do not count the event as answered inside a transaction callback, where settle() fails the
+      // transaction and stores no outcome.
+      if (!responses.isInTransaction) {
+        this.#isAnswered = true;
+        this.#onAnswered(this.#delivery, outcome);
+      }
+      return responses.settle(this.#delivery, outcome).then(ignoreOffset);
+    } catch (error) {
+      return Promise.reject(error);
     }
-    await responses.settle(this.#delivery, outcome);
   }
 }
+
+function ignoreOffset(): void {}
 
 function revokedError(reason: string): CronosError {
   return new CronosError("CLOSED", `Delivery was revoked: ${reason}`);

@@ -59,7 +59,9 @@ export class Worker implements EventWorker {
   readonly #deps: WorkerDependencies;
   readonly #concurrency: number;
   readonly #running = new Set<InProgressDelivery>();
-  readonly #settlements = new Set<Promise<void>>();
+  /** The number of acknowledgements and rejections that are not stored yet. */
+  #unsettled = 0;
+  #onAllSettled: (() => void) | undefined;
   #source: PullSubscription;
   #renewal: Promise<void> | undefined;
   #isClosing = false;
@@ -114,7 +116,7 @@ export class Worker implements EventWorker {
     try {
       const runs = Promise.all(Array.from({ length: this.#concurrency }, () => this.#run()));
       await Promise.race([runs, givenUp]);
-      await Promise.all(this.#settlements);
+      if (this.#unsettled > 0) await new Promise<void>((resolve) => (this.#onAllSettled = resolve));
     } finally {
       await this.#source.close();
       alive.cancel();
@@ -276,19 +278,18 @@ export class Worker implements EventWorker {
    */
   #settle(event: InProgressDelivery, answer: () => Promise<void>): void {
     if (event.isAnswered) return;
-    const answered = answer().then(
-      () => {
-        this.#settlements.delete(answered);
-      },
-      (error: unknown) => {
-        this.#settlements.delete(answered);
-        // These errors are harmless: the event will be redelivered or belongs to another consumer.
-        if (isCronosError(error, "NOT_FOUND") || isCronosError(error, "CLOSED")) return;
-        this.#warn(`Event ${event.topic}/${event.id}: ${toCronosError(error).message}`);
-      },
-    );
-    this.#settlements.add(answered);
+    answer().then(this.#settled, (error: unknown) => {
+      this.#settled();
+      // These errors are harmless: the event will be redelivered or belongs to another consumer.
+      if (isCronosError(error, "NOT_FOUND") || isCronosError(error, "CLOSED")) return;
+      this.#warn(`Event ${event.topic}/${event.id}: ${toCronosError(error).message}`);
+    });
+    this.#unsettled++;
   }
+
+  readonly #settled = (): void => {
+    if (--this.#unsettled === 0) this.#onAllSettled?.();
+  };
 
   #report(failure: WorkFailure): void {
     const { onFailure } = this.#options;
