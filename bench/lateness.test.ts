@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { latenessOnCronosDb, latenessOnRedis } from "./lateness.ts";
 import { thisCheckout } from "./support/checkout.ts";
 import { heavyWork } from "./support/heavy-work.ts";
+import type { HeavyClient } from "./support/heavy-work.ts";
 import { requireServer } from "../test/support/real-server.ts";
 
 const options = { scale: 0.005, clientCounts: [2], durationMs: 200, checkout: thisCheckout };
@@ -25,4 +26,12 @@ test("the lateness benchmark measures jobs that make payments", async () => {
     pays: true,
   });
   assert.ok(jobs >= 10 && p99Ms > 0, `${jobs} jobs, ${p99Ms} ms`);
+});
+
+test("the lateness benchmark measures the cost of a fixed number of calls", async () => {
+  let made = 0;
+  const work = { name: "PING", run: ({ redis }: HeavyClient) => redis.ping().then(() => made++) };
+  const [{ workMs = -1 } = {}] = await latenessOnCronosDb(work, { ...options, calls: 5 });
+  assert.equal(made, 6);
+  assert.ok(workMs >= 0);
 });

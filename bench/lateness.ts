@@ -12,8 +12,10 @@
  *
  * With `--payments`, each job commits a transaction on a shared counter, and is late until its end.
  *
- * `--beside PATH [--runs 3]` compares only `work` with another checkout, alternately and without
- * jobs, since a server that delays jobs also spends less time on them. The first call is not counted.
+ * `--beside PATH [--runs 3] [--calls 12]` compares only `work` with another checkout, alternately and
+ * without jobs, since a server that delays jobs also spends less time on them. Both make the same number
+ * of calls, so that they warm up alike and store the same data. The first call is not counted, and
+ * the background work after the last one is.
  * Release 0.2.0 accepts the large MSET only with CRONOS_COMMAND_MAX_ITEMS=0 in the environment.
  */
 import { parseArgs } from "node:util";
@@ -29,15 +31,21 @@ import { heavyWork } from "./support/heavy-work.ts";
 import type { HeavyClient, HeavyWork } from "./support/heavy-work.ts";
 import { latenessDuring } from "./support/lateness-probe.ts";
 import type { LatenessWorkerOptions } from "./support/lateness-worker.ts";
-import { cpuMs } from "./support/process-usage.ts";
+import { cpuMs, cpuPercent } from "./support/process-usage.ts";
 import { withRedisProcess } from "./support/redis.ts";
+
+/** A server is quiet if it uses less than this share of a core for this long. */
+const QUIET_PERCENT = 10;
+const QUIET_MS = 300;
+const QUIET_CHECKS_MAX = 200;
 
 export interface LatenessOptions {
   readonly scale: number;
   readonly clientCounts: readonly number[];
   readonly durationMs: number;
   readonly checkout: string;
-  readonly withoutJobs?: boolean;
+  /** Makes this many calls without jobs, and measures only their cost. */
+  readonly calls?: number;
   readonly pays?: boolean;
 }
 
@@ -77,22 +85,24 @@ export function latenessOnRedis(work: HeavyWork, options: LatenessOptions) {
   });
 }
 
-async function measureAll(work: HeavyWork, target: Target, options: LatenessOptions) {
+async function measureAll(
+  work: HeavyWork,
+  target: Target,
+  options: LatenessOptions,
+): Promise<Measurements[]> {
   const sized = (size: number): number => Math.ceil(size * options.scale);
   const clients = Array.from({ length: Math.max(...options.clientCounts) }, () => {
     return { ...target.others, sized, redis: new Redis(target.respPort, "127.0.0.1") };
   });
   try {
     await work.prepare?.(must(clients[0]));
-    // Otherwise the flush of the prepared rows counts as work, if it happens to come later.
-    if (options.withoutJobs) await work.run(must(clients[0]), "first");
+    const { calls } = options;
+    if (calls !== undefined)
+      return [{ workMs: await costOfCalls(work, target.pid, { client: must(clients[0]), calls }) }];
     const all: Measurements[] = [];
     for (const count of options.clientCounts) {
       const load = { clients: clients.slice(0, count), durationMs: options.durationMs };
-      const figures = options.withoutJobs
-        ? { workMs: await repeatWork(work, target.pid, load) }
-        : await measure(work, target, load);
-      all.push({ clients: count, ...figures });
+      all.push({ clients: count, ...(await measure(work, target, load)) });
     }
     return all;
   } finally {
@@ -138,13 +148,32 @@ async function repeatWork(
   return (cpuMs(pid) - cpuBefore) / calls;
 }
 
+/** Returns the server's processor time for one call, including the flushes that follow it. */
+async function costOfCalls(
+  work: HeavyWork,
+  pid: number,
+  { client, calls }: { readonly client: HeavyClient; readonly calls: number },
+): Promise<number> {
+  // Otherwise the flush of the prepared rows counts as work, if it happens to come later.
+  await work.run(client, "first");
+  const cpuBefore = await cpuMsWhenQuiet(pid);
+  for (let call = 0; call < calls; call++) await work.run(client, String(call));
+  return ((await cpuMsWhenQuiet(pid)) - cpuBefore) / calls;
+}
+
+async function cpuMsWhenQuiet(pid: number): Promise<number> {
+  for (let checks = 0; checks < QUIET_CHECKS_MAX; checks++)
+    if ((await cpuPercent(pid, QUIET_MS)) < QUIET_PERCENT) return cpuMs(pid);
+  throw new Error(`The server is still busy after ${QUIET_CHECKS_MAX * QUIET_MS} ms`);
+}
+
 /** Returns the median cost of the work in this checkout and in `other`. */
 async function compareWork(
   work: HeavyWork,
   { other, runs, ...options }: LatenessOptions & { other: string; runs: number },
 ): Promise<Measurements> {
   const costIn = async (checkout: string): Promise<number> => {
-    const alone = { ...options, checkout, clientCounts: [1], withoutJobs: true };
+    const alone = { ...options, checkout, clientCounts: [1] };
     return must((await latenessOnCronosDb(work, alone))[0]?.["workMs"]);
   };
   const all: Measurements[] = [];
@@ -178,6 +207,7 @@ async function main(): Promise<void> {
       beside: { type: "string" },
       payments: { type: "boolean", default: false },
       runs: { type: "string", default: "1" },
+      calls: { type: "string", default: "12" },
     },
   });
   const options = {
@@ -189,7 +219,8 @@ async function main(): Promise<void> {
   };
   const chosen = heavyWork.filter(({ name }) => values.only?.includes(name) ?? true);
   if (values.beside !== undefined) {
-    const both = { ...options, other: checkoutAt(values.beside), runs: Number(values.runs) };
+    const counts = { runs: Number(values.runs), calls: Number(values.calls) };
+    const both = { ...options, ...counts, other: checkoutAt(values.beside) };
     printRow("work (times in ms)", ["this", "other", "ratio"]);
     for (const work of chosen.filter(({ name }) => name !== "nothing")) {
       const cells = await compareWork(work, both).then(
