@@ -124,6 +124,11 @@ export class CompiledRegex {
     this.#required = Buffer.from(requiredLiteral(parsed.root)).subarray(0, REQUIRED_BYTES_MAX);
   }
 
+  /** Builds the matcher, which the first search would otherwise do. */
+  prepareSearch(): void {
+    this.#tester ??= this.#makeTester();
+  }
+
   test(text: string): boolean {
     return this.occursIn(new RegexSubject(Buffer.from(text, "utf8")));
   }

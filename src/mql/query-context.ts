@@ -75,6 +75,11 @@ export interface QueryContext {
    * lists are then compiled when a document reaches them.
    */
   readonly isKnownValid?: boolean | undefined;
+  /**
+   * Receives a function for each part of the filter that is compiled on use. The function compiles
+   * the part at once (see compileDeferredParts()).
+   */
+  readonly deferredParts?: (() => void)[] | undefined;
   /** The total time that $where may sleep. If omitted, $where is not allowed. */
   readonly scriptMs?: number | undefined;
   /**

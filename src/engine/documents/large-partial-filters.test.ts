@@ -260,3 +260,34 @@ test("writers that compete for the first match all get one while a partial filte
   );
   assert.equal((await Promise.all(claims)).filter(({ matched }) => matched === 1).length, 30);
 });
+
+for (const name of ["insert", "upsert", "$merge", "transaction"] as const) {
+  test(`an eviction from a capped bucket finds its partial filter compiled: ${name}`, async (t) => {
+    const database = await fixture(t);
+    const { documents, context, session, change, insert, find } = database;
+    const others = documentOf({ capped: true, size: 100_000, max: 2 });
+    documents.createBucket(context, "warm", { others });
+    await documents.createIndexes(context, "warm", [uniqueIndex()]);
+    const rows = ["s499", "other"].map((s, n) => encodeObject({ _id: n, a: n, s }));
+    await documents.insert(context, { bucket: "warm", documents: rows });
+    const target = { namespace: context.namespaceName, bucket: "b", dropsTarget: false };
+    documents.renameBucket(context, "warm", target);
+    await session.settled();
+    // The new document reaches only the first pattern, and the evicted one the last.
+    const added = { _id: 9, a: 9, s: "s0" };
+    const upsert = { ...change({ _id: 9 }, { $set: added }), isUpsert: true };
+    const writes = {
+      insert: () => insert(added),
+      upsert: async () => documents.update(context, upsert),
+      $merge: () => database.aggregate({ $limit: 1 }, { $set: added }, { $merge: "b" }),
+      transaction: async () => {
+        session.begin();
+        await insert(added);
+        await session.commit(session.transaction ?? assert.fail());
+      },
+    };
+    await database.inSteps<unknown>(writes[name]);
+    assert.equal(await database.countEntries(), 1);
+    assert.deepEqual([(await find()).length, await find({ _id: 0 })], [2, []]);
+  });
+}

@@ -7,9 +7,11 @@ import type { BsonDocument } from "../../bson/types.ts";
 import type { Collation } from "../../mql/collation.ts";
 import { compileFilterNode } from "../../mql/filter/compile-filter.ts";
 import { countConditions } from "../../mql/filter/filter-node.ts";
+import { compileDeferredParts } from "../../mql/filter/long-alternative.ts";
 import { parseFilter } from "../../mql/filter/parse-filter.ts";
 import {
   computeInSlices,
+  createInterruptibleLazy,
   tryWithoutYielding,
   withYieldingEnabled,
   workBudgetExceeded,
@@ -26,6 +28,7 @@ export class PartialFilter {
   readonly isSlow: boolean;
   readonly #collation: Collation | undefined;
   readonly #test: (document: Buffer) => boolean;
+  readonly #deferredParts: (() => void)[] = [];
   #prepared: WeakMap<Buffer, boolean> | undefined;
 
   static of(spec: BsonDocument, collation: Collation | undefined): PartialFilter {
@@ -41,7 +44,17 @@ export class PartialFilter {
     this.isSlow = countConditions(node) >= SLOW_CONDITIONS_MIN;
     this.#collation = collation;
     // The first request on the bucket gets here, and cannot pause. It may not even be a write.
-    this.#test = compileFilterNode(node, { now: 0, collation, isKnownValid: this.isSlow }).matches;
+    const deferredParts = this.isSlow ? this.#deferredParts : undefined;
+    const context = { now: 0, collation, isKnownValid: this.isSlow, deferredParts };
+    this.#test = compileFilterNode(node, context).matches;
+  }
+
+  /** Compiles all parts, for documents that are not known in advance. It can be interrupted. */
+  readonly compileAll = createInterruptibleLazy(() => this.#compileInSteps());
+
+  *#compileInSteps(): Pausable<PartialFilter> {
+    yield* compileDeferredParts(this.#deferredParts);
+    return this;
   }
 
   matches(document: Buffer): boolean {

@@ -6,6 +6,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { compiledRulesOfBucket } from "./bucket-rules.ts";
 import type { Bucket } from "./bucket.ts";
+import { parseCappedLimits } from "./capped.ts";
 import type { PartialFilter } from "./partial-filter.ts";
 import type { DocumentValidator } from "./validator.ts";
 
@@ -65,6 +66,8 @@ export class StoredFilters {
   prepare(after: Buffer | undefined, before?: Buffer): void {
     if (after !== undefined) this.#validator?.prepare(after, before);
     for (const filter of this.#partial) {
+      // Which documents an insert evicts is known only in its operation.
+      if (before === undefined && parseCappedLimits(this.bucket.settings)) filter.compileAll();
       if (after !== undefined) filter.prepare(after);
       if (before !== undefined) filter.prepare(before);
     }

@@ -6,9 +6,9 @@ import { unreachable } from "../../base/assert.ts";
 import { countCpuWork } from "../../base/work-meter.ts";
 import { readDocument } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
-import type { BsonDocument } from "../../bson/types.ts";
+import type { BsonDocument, BsonRegex } from "../../bson/types.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
-import { preparePattern } from "../pattern.ts";
+import { parseLiteralPattern, preparePattern } from "../pattern.ts";
 import type { QueryContext } from "../query-context.ts";
 import { compileComparisonTest } from "./compare-test.ts";
 import { combineConditions } from "./condition-list.ts";
@@ -182,7 +182,7 @@ class FilterCompiler {
       case "regex":
         // A stored filter is compiled more than once, as for error messages, and keeps its patterns.
         return this.#context.isKnownValid === true
-          ? compileOnUse(() => compileRegexTest(node.regex, preparePattern(node.regex)))
+          ? compileOnUse(() => this.#storedPattern(node.regex), this.#context)
           : compileRegexTest(node.regex);
       case "exists":
         return (_bytes, type) => type !== MISSING_TYPE;
@@ -207,6 +207,13 @@ class FilterCompiler {
           ? compileNearTest(node.shape)
           : compileGeoTest(node.shape);
     }
+  }
+
+  #storedPattern(regex: BsonRegex): ValueTest {
+    const compiled = preparePattern(regex);
+    if (this.#context.deferredParts !== undefined && parseLiteralPattern(regex) === undefined)
+      compiled.prepareSearch();
+    return compileRegexTest(regex, compiled);
   }
 
   /**

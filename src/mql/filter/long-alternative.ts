@@ -5,8 +5,9 @@
  */
 import { countCpuWork } from "../../base/work-meter.ts";
 import { isPatternPrepared } from "../pattern.ts";
-import { runOutsideResumableCall } from "../pauses.ts";
+import { runOutsideResumableCall, shouldYieldToEventLoop } from "../pauses.ts";
 import type { QueryContext } from "../query-context.ts";
+import type { Pausable } from "../steps.ts";
 import { combineConditions } from "./condition-list.ts";
 import type { Condition } from "./condition-list.ts";
 import type { FilterNode } from "./filter-node.ts";
@@ -30,22 +31,42 @@ export function compileLongAlternative<T extends Condition>(
     // An invalid filter must fail even if no document reaches the invalid part.
     const mayWait =
       context.isKnownValid === true || chunk.every((each) => isKnownToCompile(each, context));
-    tests.push(mayWait ? compileOnUse(() => compile(chunk), CHUNK_LENGTH) : compile(chunk));
+    tests.push(
+      mayWait ? compileOnUse(() => compile(chunk), context, CHUNK_LENGTH) : compile(chunk),
+    );
   }
   return combineConditions(tests, true) as T;
 }
 
 /** Returns a test that compiles its `branchCount` conditions when it is first called. */
-export function compileOnUse(compile: () => Condition, branchCount = 1): Condition {
+export function compileOnUse(
+  compile: () => Condition,
+  context?: QueryContext,
+  branchCount = 1,
+): Condition {
   let test: Condition | undefined;
+  context?.deferredParts?.push(() => void (test ??= compileNow(compile, branchCount)));
   return (bytes, second, third) => {
-    test ??= compilePart(() => {
-      countCpuWork(branchCount * BRANCH_WORK);
-      return runOutsideResumableCall(compile) as Condition;
-    });
+    test ??= compileNow(compile, branchCount);
     countPartWork();
     return test(bytes, second, third);
   };
+}
+
+function compileNow(compile: () => Condition, branchCount: number): Condition {
+  return compilePart(() => {
+    countCpuWork(branchCount * BRANCH_WORK);
+    return runOutsideResumableCall(compile) as Condition;
+  });
+}
+
+/** Empties `QueryContext.deferredParts`, for a filter that will run where it cannot pause. */
+export function* compileDeferredParts(parts: (() => void)[]): Pausable<void> {
+  // Compiling a part can add further parts.
+  for (let compile = parts.pop(); compile !== undefined; compile = parts.pop()) {
+    compile();
+    if (shouldYieldToEventLoop()) yield;
+  }
 }
 
 function isKnownToCompile(node: FilterNode, context: QueryContext): boolean {

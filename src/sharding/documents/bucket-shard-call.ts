@@ -81,7 +81,7 @@ function runInMode(
   const { calls, parts } = host;
   const { mode, request } = call;
   if (mode === undefined) return invokeDocumentCall(calls, context, call);
-  const scope = { buckets: parts.buckets, context, bucket: request.bucket };
+  const scope = { buckets: parts.buckets, clock: parts.clock, context, bucket: request.bucket };
   if (mode === "leave") {
     const update = (keyChange: ShardKeyChange) => {
       return invokeDocumentCall(calls, context, { ...call, request: { ...request, keyChange } });

@@ -11,9 +11,12 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { andThen } from "../../engine/documents/maybe-promise.ts";
+import { runSyncOrInTimeSlices } from "../../engine/documents/slow-values.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
+import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
+import type { Pausable } from "../../mql/steps.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
 export interface ShardKeyChangeResult<Result> {
@@ -22,7 +25,7 @@ export interface ShardKeyChangeResult<Result> {
   readonly document?: Buffer | undefined;
 }
 
-interface KeyChangeScope extends Pick<DocumentShardDependencies["parts"], "buckets"> {
+interface KeyChangeScope extends Pick<DocumentShardDependencies["parts"], "buckets" | "clock"> {
   readonly context: SessionCallContext;
   readonly bucket: string;
 }
@@ -56,7 +59,20 @@ export function insertOnNewShard(
       newIds?.check(document, false);
     }
   };
-  return scope.buckets.locks.retrying(() => write(scope, insert));
+  const { buckets, context } = scope;
+  const steps = evaluatePartialFilters(scope, documents);
+  const evaluated = runSyncOrInTimeSlices(steps, scope, { context, deadline: undefined });
+  return andThen(evaluated, () => buckets.locks.retrying(() => write(scope, insert)));
+}
+
+/** The old shard has evaluated the filters for its update, but this one may not have compiled them. */
+function* evaluatePartialFilters(
+  { buckets, context, bucket }: KeyChangeScope,
+  documents: readonly Buffer[],
+): Pausable<void> {
+  const { slowFilters } = compiledRulesOfBucket(buckets.get(context.view(), context, bucket));
+  for (const filter of slowFilters)
+    for (const document of documents) yield* filter.prepareInSteps(document);
 }
 
 function write(

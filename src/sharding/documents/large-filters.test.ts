@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import { BucketShards } from "../../../test/support/sharded-buckets.ts";
+import { BucketShards, shardKeyValueFor } from "../../../test/support/sharded-buckets.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { BsonRegex } from "../../bson/types.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
@@ -36,6 +36,16 @@ const calls: Record<string, (db: BucketShards) => Promise<unknown>> = {
     await db.run({ insert: "c", documents: [0, 1, 2, 3, 4].map((_id) => ({ _id, s: "s998" })) });
     await db.move("c", 1);
     return (await db.find("c")).length;
+  },
+  "change of the shard key": async (db) => {
+    await db.divide("c", "k");
+    const index = { key: { s: 1 }, name: "s", partialFilterExpression: filter };
+    await db.run({ createIndexes: "c", indexes: [index] });
+    const k = shardKeyValueFor(0);
+    await db.run({ insert: "c", documents: [0, 1, 2, 3, 4].map((_id) => ({ _id, k, s: "s998" })) });
+    const update = { q: { _id: 0 }, u: { $set: { k: shardKeyValueFor(1) } } };
+    await db.run({ update: "c", updates: [update] });
+    return (await db.find("c", { hint: "s" })).length;
   },
   view: async (db) => {
     await db.run({ create: "v", viewOn: "b", pipeline: [{ $match: filter }] });
