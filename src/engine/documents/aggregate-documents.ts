@@ -211,10 +211,14 @@ class PipelineRun {
     }
     const { hint } = request;
     const selection = new DocumentQueryExecutor(this.#bucket, { ...start, hint }, environment);
-    if (start.groupEnds !== undefined) return selection.withGroupEnds(view, start.groupEnds);
+    const { groupEnds } = start;
+    if (groupEnds !== undefined)
+      return selection.afterPlanning(() => selection.withGroupEnds(view, groupEnds));
     if (start.sampleSize !== undefined && hint === undefined)
       return this.#sampleInput(view, selection, start.sampleSize);
-    return isCountOnlyPipeline(pipeline) ? selection.matches(view) : selection.documents(view);
+    const isCount = isCountOnlyPipeline(pipeline);
+    const read = () => (isCount ? selection.matches(view) : selection.documents(view));
+    return selection.afterPlanning(read, isCount);
   }
 
   /** Yields `size` random documents if they can be drawn directly, and otherwise all documents. */
@@ -282,8 +286,10 @@ class PipelineRun {
     const environment = { ...this.#options.environment, searchIndexes: indexesOf(bucket) };
     const { start, run } = compilePipeline(pipeline, environment);
     let input: PausableIterable<Buffer | BsonDocument> = [];
-    if (start.kind === "documents")
-      input = new DocumentQueryExecutor(bucket, start, environment).documents(view);
+    if (start.kind === "documents") {
+      const selection = new DocumentQueryExecutor(bucket, start, environment);
+      input = selection.afterPlanning(() => selection.documents(view));
+    }
     if (start.kind === "vectors")
       input = runVectorSearchStage(view, start.query, { bucket, environment });
     const documents = run(input, sources);

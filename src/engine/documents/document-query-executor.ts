@@ -25,7 +25,7 @@ import type { CompiledIndexRules } from "../../models/documents/bucket-rules.ts"
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { tryCappedScan } from "../../models/documents/plan/capped-scan.ts";
-import { choosePlan } from "../../models/documents/plan/choose-plan.ts";
+import { choosePlan, prepareChoice } from "../../models/documents/plan/choose-plan.ts";
 import type { ChosenQueryPlan, PlanRequest } from "../../models/documents/plan/choose-plan.ts";
 import {
   scanForDistinctValues,
@@ -33,6 +33,8 @@ import {
 } from "../../models/documents/plan/distinct-scan.ts";
 import type { DistinctPlan } from "../../models/documents/plan/distinct-scan.ts";
 import { planGroupEndsScan, scanGroupEnds } from "../../models/documents/plan/group-ends-scan.ts";
+import { hasManyBranches } from "../../models/documents/plan/prepared-sources.ts";
+import type { PreparedSources } from "../../models/documents/plan/prepared-sources.ts";
 import type { GroupEnds } from "../../mql/pipeline/group-ends.ts";
 import {
   narrowReadSetToMatches,
@@ -141,6 +143,7 @@ export class DocumentQueryExecutor {
   /** The sort fields, if an index could provide their order. */
   readonly #sortFields: readonly SortField[] | undefined;
   readonly #isByDistance: boolean;
+  #prepared: PreparedSources | undefined;
 
   /** If `bucket` is undefined, the selection is empty. */
   constructor(
@@ -186,7 +189,22 @@ export class DocumentQueryExecutor {
       hint: this.#hint.index,
       isReversed: this.#hint.isReversed,
       isCount,
+      prepared: this.#prepared,
     };
+  }
+
+  /**
+   * Calls `read` after a long $or has been planned in steps. The preparation of a request cannot do
+   * that for a filter that a pipeline builds, or whose plan depends on variables.
+   */
+  afterPlanning<T>(read: () => PausableIterable<T>, isCount = false): PausableIterable<T> {
+    if (this.#bucket === undefined || !hasManyBranches(this.filter.node)) return read();
+    return this.#planAndRead(this.#planRequest(this.#bucket, isCount), read);
+  }
+
+  *#planAndRead<T>(request: PlanRequest, read: () => PausableIterable<T>): PausableIterable<T> {
+    this.#prepared = yield* prepareChoice(request);
+    yield* read();
   }
 
   #scan(view: ReadView, { id }: Bucket, sort?: ScanContext["sort"]): ScanContext {

@@ -139,7 +139,7 @@ function findWithFilter(
   let running = selection;
   const open = (view: ReadView): PausableIterable<Buffer> => {
     running = selectionIn(view);
-    const documents = running.documents(view);
+    const documents = running.afterPlanning(() => running.documents(view));
     return projection === undefined ? documents : projected(documents, projection);
   };
   const { use } = deps;
@@ -239,7 +239,10 @@ export function countDocuments(
   return reduce<number, number>(
     { ...deps, context, maxTimeMs: request.maxTimeMs },
     {
-      open: (view) => selectionIn(view).count(view),
+      open: (view) => {
+        const selection = selectionIn(view);
+        return selection.afterPlanning(() => selection.count(view), true);
+      },
       add: (each) => (count = each),
       clear: () => (count = 0),
       result: () => count,
@@ -255,8 +258,10 @@ export function distinctValues(
   const compiled = compileFindQuery(deps, context, request);
   const selectionIn = selections(deps, request, compiled);
   const { path, maxTimeMs } = request;
-  const open = (view: ReadView): PausableIterable<Buffer> =>
-    selectionIn(view).withDistinct(view, path);
+  const open = (view: ReadView): PausableIterable<Buffer> => {
+    const selection = selectionIn(view);
+    return selection.afterPlanning(() => selection.withDistinct(view, path));
+  };
   const { collation } = compiled.environment;
   return collectDistinctValues({ ...deps, context, maxTimeMs }, open, { path, collation });
 }

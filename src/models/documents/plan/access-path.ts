@@ -17,6 +17,7 @@ import type { IndexField } from "../bucket.ts";
 import { INDEX_KEY_KEPT_PREFIX_BYTES, ID_KEY_KEPT_PREFIX_BYTES } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
 import { commonConditionsOf } from "./common-conditions.ts";
+import { collectFilterConditions } from "./conditions.ts";
 import type { FieldPathCondition, FilterConditions } from "./conditions.ts";
 import { scanDirectionForSort, locateSortFields } from "./entry-order.ts";
 import type { ScanDirection, SortFieldPosition } from "./entry-order.ts";
@@ -24,6 +25,7 @@ import { indexBoundsOf, compileIndexKeyPredicate, prepareIndexBounds } from "./f
 import type { FieldBounds, IndexBounds, CollationRules } from "./field-bounds.ts";
 import { impliesPartialFilter } from "./implies.ts";
 import {
+  hasLongList,
   prefixEnd,
   toDescendingRanges,
   rangesIncludeMissingValue,
@@ -124,6 +126,12 @@ export function* prepareAccessPaths(
   for (const rules of indexes) {
     const text = textRulesOf(rules.collation, collation);
     yield* prepareIndexBounds(rules.index.fields, all, text);
+  }
+  for (const { branches, element } of conditions.choices) {
+    for (const branch of branches.filter(hasLongList)) {
+      const own = collectFilterConditions(branch, { element });
+      yield* prepareAccessPaths(indexes, { conditions: own, collation });
+    }
   }
 }
 

@@ -4,6 +4,7 @@
  * the best source while the query runs.
  */
 import { must } from "../../../base/assert.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { encodeOrderedKey } from "../../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -20,7 +21,8 @@ import type { AccessPath, QueryRequirements } from "./access-path.ts";
 import { collectFilterConditions } from "./conditions.ts";
 import { compareAccessPaths, CandidateSourceFinder, sourceOfAccessPath } from "./find-sources.ts";
 import { planNearQuery } from "./near-plan.ts";
-import { preparedSourcesOf } from "./prepared-sources.ts";
+import { findSources, preparedSourcesOf } from "./prepared-sources.ts";
+import type { PreparedSources } from "./prepared-sources.ts";
 import type { ReadPlan } from "./scan.ts";
 import { textAndGeoAccessPaths } from "./search-paths.ts";
 import { hasSortKeys, allCandidatesMatchFilter, isInSortOrder } from "./source.ts";
@@ -51,6 +53,8 @@ export interface PlanRequest {
   readonly isReversed?: boolean | undefined;
   /** Whether only the number of matching documents is needed. */
   readonly isCount?: boolean | undefined;
+  /** The result of prepareChoice(). */
+  readonly prepared?: PreparedSources | undefined;
 }
 
 export interface ChosenQueryPlan {
@@ -67,7 +71,7 @@ export function choosePlan(request: PlanRequest): ChosenQueryPlan {
     return { read: { kind: "document", idKey }, isSorted: true };
   }
   const conditions = collectFilterConditions(filter, { context });
-  const sort = request.isCount === true || request.sort?.length === 0 ? undefined : request.sort;
+  const sort = plannedSortOf(request);
   const { hasLongIds } = bucket;
   const wanted: QueryRequirements = {
     conditions,
@@ -84,7 +88,7 @@ export function choosePlan(request: PlanRequest): ChosenQueryPlan {
     request.isByDistance &&
     planNearQuery(compiledRulesOfBucket(bucket).searches, wanted, sourcesOf);
   if (near) return { read: near, isSorted: true };
-  const prepared = preparedSourcesOf(filter, { bucket, sort, collation });
+  const prepared = preparedSourcesOf(filter, { bucket, sort, collation }, request.prepared);
   const sources = prepared?.slice(0, SOURCES_MAX) ?? sourcesOf(wanted);
   const best = sources.find((source) => isBest(source, wanted, request));
   if (best !== undefined) return planOf(best);
@@ -100,6 +104,19 @@ export function choosePlan(request: PlanRequest): ChosenQueryPlan {
   if (sources.length === 1 && inOrder.length === 0 && !sortsEntries) return planOf(must(first));
   const isSorted = inOrder.length > 0 || sortsEntries || sources.some(isInSortOrder);
   return { read: { kind: "race", sources, inOrder, isSorted, hasLimit }, isSorted };
+}
+
+/** Does the slow part of choosePlan() in steps. Returns undefined if there is none left. */
+export function* prepareChoice(request: PlanRequest): Steps<PreparedSources | undefined> {
+  const { bucket, filter, collation, hint, context, prepared } = request;
+  if (hint !== undefined || idIn(filter, collation !== undefined) !== undefined) return undefined;
+  const inputs = { bucket, sort: plannedSortOf(request), collation };
+  if (preparedSourcesOf(filter, inputs, prepared) !== undefined) return prepared;
+  return yield* findSources(filter, inputs, context);
+}
+
+function plannedSortOf({ isCount, sort }: PlanRequest): PlanRequest["sort"] {
+  return isCount === true || sort?.length === 0 ? undefined : sort;
 }
 
 /** Returns the _id that the filter requires by equality, if any. */

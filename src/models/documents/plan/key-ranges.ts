@@ -116,11 +116,14 @@ export function* prepareKeyRanges(
   field: IndexFieldTraits,
   isDescending: boolean,
 ): Pausable<void> {
+  if (!hasLongList(node)) return;
   if (node.kind === "not") yield* prepareKeyRanges(node.filter, field, false);
-  if (node.kind === "and")
-    for (const each of node.filters) yield* prepareKeyRanges(each, field, isDescending);
-  if (node.kind !== "in" && node.kind !== "or") return;
-  const keys = yield* rememberedListRanges(node, field);
+  if ("filters" in node && node.filters.length <= POINTS_MAX)
+    for (const each of node.filters)
+      yield* prepareKeyRanges(each, field, isDescending && node.kind === "and");
+  if (node.kind !== "in" && node.kind !== "or" && node.kind !== "not") return;
+  const keys =
+    node.kind === "not" ? keyRangesOf(node, field) : yield* rememberedListRanges(node, field);
   if (keys === undefined || !isDescending || descendingRanges.has(keys)) return;
   const parts: (readonly RowRange[])[] = [];
   for (let at = 0; at < keys.ranges.length; at += LONG_LIST_LENGTH) {
@@ -132,27 +135,36 @@ export function* prepareKeyRanges(
   descendingRanges.set(keys, parts.toReversed().flat());
 }
 
+/** Returns whether the lists in a node have so many values together that their ranges are cached. */
+export function hasLongList(node: FilterNode): boolean {
+  return valueCountOf(node) >= LONG_LIST_LENGTH;
+}
+
+function valueCountOf(node: FilterNode): number {
+  if ("filters" in node) return node.filters.reduce((sum, each) => sum + valueCountOf(each), 0);
+  if ("filter" in node) return valueCountOf(node.filter);
+  return node.kind === "in" ? Math.max(1, node.values.length + node.regexes.length) : 1;
+}
+
 /** A $in, or an $or on one path. */
 type ListNode = Extract<FilterNode, { kind: "in" } | { filters: unknown }>;
 
 /** A request plans its filter several times. The key is the list of values or branches. */
 const knownLists = new WeakMap<object, [IndexFieldTraits, KeyRanges | undefined][]>();
 const descendingRanges = new WeakMap<KeyRanges, readonly RowRange[]>();
+/** The key is a value of `knownLists`, and so stands for the traits of the field too. */
+const knownComplements = new WeakMap<KeyRanges, KeyRanges>();
 
 function rememberedListRanges(
   node: ListNode,
   field: IndexFieldTraits,
 ): Pausable<KeyRanges | undefined> {
-  const length =
-    node.kind === "in" ? node.values.length + node.regexes.length : node.filters.length;
-  return length < LONG_LIST_LENGTH ? listRanges(node, field) : longListRanges(node, field, length);
+  return hasLongList(node) ? longListRanges(node, field) : listRanges(node, field);
 }
 
-function* longListRanges(
-  node: ListNode,
-  field: IndexFieldTraits,
-  length: number,
-): Pausable<KeyRanges | undefined> {
+function* longListRanges(node: ListNode, field: IndexFieldTraits): Pausable<KeyRanges | undefined> {
+  const length =
+    node.kind === "in" ? node.values.length + node.regexes.length : node.filters.length;
   if (length > POINTS_MAX) return undefined;
   const known = getOrCreate(knownLists, node.kind === "in" ? node.values : node.filters, () => []);
   const same = known.find(([other]) => traitNames.every((name) => other[name] === field[name]));
@@ -267,6 +279,11 @@ function negatedRanges(node: FilterNode, field: IndexFieldTraits): KeyRanges | u
   }
   const inner = keyRangesOf(node, field);
   if (inner?.isExact !== true) return undefined;
+  if (inner.ranges.length < LONG_LIST_LENGTH) return complementOf(inner, field);
+  return getOrCreate(knownComplements, inner, () => complementOf(inner, field));
+}
+
+function complementOf(inner: KeyRanges, field: IndexFieldTraits): KeyRanges {
   const ranges: RowRange[] = [];
   let { start } = allKeys;
   for (const range of inner.ranges) {
