@@ -10,6 +10,7 @@ import { MeteredClock } from "../../../test/support/metered-clock.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { BsonRegex } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
+import { CompiledRegex } from "../../mql/pattern.ts";
 import { CallGate } from "../common/call-gate.ts";
 import { withCallOrder } from "../library/ordered-database.ts";
 import { expectSync } from "./maybe-promise.ts";
@@ -39,6 +40,7 @@ const filters = {
   branches: { $or: list(7_000, (n) => ({ a: 2 * n, b: 2 * n })) },
   values: { $or: list(5_000, (n) => ({ s: `s${2 * n}` })) },
   in: { s: { $in: list(35_000, (n) => `s${2 * n}`) } },
+  "in a branch": { $or: [{ a: -1 }, { s: { $in: list(35_000, (n) => `s${2 * n}`) } }] },
   patterns: { s: { $in: list(500, (n) => new BsonRegex(`^S${2 * n}$`, "i")) } },
   $regex: { $nor: list(500, (n) => ({ s: { $regex: `^s${2 * n}\\b` } })) },
   $expr: { $or: list(2_000, (n) => ({ $expr: { $eq: ["$a", 2 * n] } })) },
@@ -64,7 +66,9 @@ for (const [name, fields] of Object.entries(filters)) {
       clock.reset();
       assert.equal(await call(), 5);
       // The meter charges much for the 64 patterns of a chunk, and for the ranges of a plan.
-      const allowed = ["in", "patterns", "$regex"].includes(name) ? 1_200_000 : 150_000;
+      const allowed = ["in", "in a branch", "patterns", "$regex"].includes(name)
+        ? 1_200_000
+        : 150_000;
       assert.ok(clock.longestStep < allowed, `${clock.longestStep} units`);
     }
   });
@@ -315,6 +319,42 @@ test("the branches of an $or are planned in steps, and each one uses the index",
   }
 });
 
+test("an $or is planned in steps if its prepared plan does not apply", async (t) => {
+  const { engine, documents, session, clock, aggregate, find } = await fixture();
+  t.after(() => engine.close());
+  const { context } = session;
+  const $or = list(1_500, (n) => ({ a: 2 * n, b: 2 * n }));
+  const joined = [{ $match: { $or } }, { $match: { b: { $gte: 0 } } }];
+  const timed = { $or, $expr: { $lt: ["$b", "$$NOW"] } };
+  const request = () => ({ bucket: "b", filter: documentOf(timed) });
+  documents.createBucket(context, "v", { others: documentOf({ viewOn: "b", pipeline: joined }) });
+  await session.settled();
+  for (const [at, count] of [
+    async () => (await aggregate(...joined)).length,
+    async () => (await aggregate({ $set: { c: 1 } }, { $match: { c: 1, $or } })).length,
+    async () => (await aggregate({ $match: { a: -1 } }, { $unionWith: "v" })).length,
+    async () => (await find(timed)).length,
+    async () => documents.count(context, request()),
+    async () => (await documents.distinct(context, { ...request(), path: "s" })).length,
+  ].entries()) {
+    clock.reset();
+    assert.equal(await count(), 5);
+    clock.monotonic();
+    assert.ok(clock.longestStep < 100_000, `${at}: ${clock.longestStep} units`);
+  }
+});
+
+test("a plan that depends on a variable serves only its own query", async (t) => {
+  const { engine, documents, session } = await fixture();
+  t.after(() => engine.close());
+  const others = list(500, (n) => ({ a: 100 + n, b: n }));
+  const filter = documentOf({ $or: [...others, { $expr: { $eq: ["$a", "$$x"] } }] });
+  const counts = [1, 2, 50].map(async (x) =>
+    documents.count(session.context, { bucket: "b", filter, let: documentOf({ x }) }),
+  );
+  assert.deepEqual(await Promise.all(counts), [1, 1, 0]);
+});
+
 test("the conditions of a prepared $match still move separately", async (t) => {
   const { engine, aggregate } = await fixture();
   t.after(() => engine.close());
@@ -341,6 +381,23 @@ test("branches that use a variable of let are compiled in steps", async (t) => {
     assert.equal(await count(), 5);
     assert.ok(clock.longestStep < 150_000, `${clock.longestStep} units`);
   }
+});
+
+test("an update of several documents compiles branches with a variable in steps", async (t) => {
+  const { engine, documents, session, clock } = await fixture();
+  t.after(() => engine.close());
+  const $or = list(3_000, (n) => ({ $expr: { $eq: ["$b", { $add: ["$$x", n] }] } }));
+  clock.reset();
+  const { modified } = await documents.update(session.context, {
+    bucket: "b",
+    filter: documentOf({ $or }),
+    let: documentOf({ x: 5 }),
+    update: documentOf({ $inc: { n: 1 } }),
+    isMulti: true,
+    pausesIfLarge: true,
+  });
+  assert.equal(modified, 5);
+  assert.ok(clock.longestStep < 300_000, `${clock.longestStep} units`);
 });
 
 test("a branch whose validity depends on a variable fails although no document reaches it", async (t) => {
@@ -424,3 +481,13 @@ for (const [name, $jsonSchema] of Object.entries(largeSchemas)) {
     assert.ok(clock.longestStep < 1_200_000, `${clock.longestStep} units`);
   });
 }
+
+test("a delete of several documents builds the matchers for field names before its search", async (t) => {
+  const { engine, documents, session } = await fixture();
+  t.after(() => engine.close());
+  const built = t.mock.method(CompiledRegex.prototype, "prepareSearch").mock;
+  const filter = documentOf({ _id: -1, $jsonSchema: largeSchemas.names });
+  const request = { bucket: "b", filter, isMulti: true, pausesIfLarge: true };
+  await documents.delete(session.context, request);
+  assert.equal(built.callCount(), 500);
+});

@@ -215,11 +215,10 @@ function* prepareRequest(
       bucket: plans && collection !== undefined ? find(collection) : undefined,
       variables: [...(request.let?.keys() ?? []), ...variables],
     }));
-    // Such a write is atomic only if its search is quick, which it is not if it compiles these parts.
-    const mayBeDivided = request.isMulti === true && context.isAutocommit;
+    // Such a write is atomic only if its search is quick, which it is not if it compiles schemas.
+    const compilesSchemas = request.isMulti === true && context.isAutocommit;
     for (const { filter, bucket, variables } of planned) {
-      const options = mayBeDivided ? { compilesSchemas: true } : { variables };
-      const node = yield* prepareFilter(filter, checksShapes, options);
+      const node = yield* prepareFilter(filter, checksShapes, { variables, compilesSchemas });
       if (bucket === undefined) continue;
       yield* prepareSources(node, { bucket, collation, sort: sortFieldsOf(request) });
     }

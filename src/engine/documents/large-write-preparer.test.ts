@@ -5,6 +5,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { documentsDatabase, hasMongoCode } from "../../../test/support/documents-database.ts";
 import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { MeteredClock } from "../../../test/support/metered-clock.ts";
 import { TickingClock } from "../../../test/support/ticking-clock.ts";
 import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { PatchedDocument } from "../../mql/update/patched-document.ts";
@@ -290,4 +291,17 @@ test("an upsert that creates its bucket compiles many values once", async (t) =>
   await session.settled();
   assert.equal(added.calls.filter((it) => it.arguments[0] === "p").length, 1);
   assert.equal((await find({ p: { $size: 5_000 } }, "new")).length, 1);
+});
+
+test("an update encodes a large value in steps", async (t) => {
+  const clock = new MeteredClock();
+  const { engine, documents, session, insert, aggregate } = await documentsDatabase(clock);
+  t.after(() => engine.close());
+  await insert({ _id: 1 });
+  const update = documentOf({ $set: { a: Array.from({ length: 400_000 }, () => true) } });
+  const request = { bucket: "b", filter: documentOf({}), update, isMulti: false };
+  clock.reset();
+  await documents.update(session.context, { ...request, pausesIfLarge: true });
+  assert.ok(clock.longestStep < 400_000, `${clock.longestStep} units`);
+  assert.deepEqual(await aggregate({ $set: { a: { $size: "$a" } } }), [{ _id: 1, a: 400_000 }]);
 });

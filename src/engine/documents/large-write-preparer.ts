@@ -182,6 +182,12 @@ export class LargeWritePreparer {
     if (this.mayPause && this.#pauses === 0) this.#finishOrAbort(prepareAllKeys(writes));
   }
 
+  /** Runs steps that must precede the operation. It can throw PreparationNeeded. */
+  runAhead(steps: Pausable<void>): void {
+    if (this.mayPause) this.#finishOrAbort(steps);
+    else finishSteps(steps);
+  }
+
   /** Returns what prepareBatch() has computed for this version of the bucket's definition. */
   batchOf(bucket: Bucket): PreparedBatch | undefined {
     return this.#batch?.bucket === bucket ? this.#batch : undefined;

@@ -1,6 +1,7 @@
 /** Implements update, delete and findAndModify, including upserts and retried writes. */
 import { must } from "../../base/assert.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { cpuWorkMeter } from "../../base/work-meter.ts";
 import { tryWithoutYielding } from "../../mql/pauses.ts";
 import { isCronosError } from "../../base/errors.ts";
@@ -9,10 +10,13 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileProjection } from "../../mql/compile-projection.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
+import { compileDeferredParts } from "../../mql/filter/long-alternative.ts";
 import { withoutRandomConditions } from "../../mql/filter/random-conditions.ts";
 import type { QueryContext } from "../../mql/query-context.ts";
+import { isLargeValue } from "../../mql/large-values.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { compileUpdate, isReplacement } from "../../mql/update/compile-update.ts";
+import { encodeOperandsInSteps } from "../../mql/update/encoded-operands.ts";
 import { compileOperatorUpdateInSteps, hasManyOperands } from "../../mql/update/operator-update.ts";
 import type { Pausable } from "../../mql/steps.ts";
 import type { CompiledUpdate } from "../../mql/update/update.ts";
@@ -228,6 +232,9 @@ class UpdateOrDeleteExecution {
   readonly #listed: PreselectedIds | undefined;
   /** The request's ids, if they are looked up one by one instead of joining the filter. */
   readonly #manyIds: readonly BsonValue[] | undefined;
+  /** The parts of the filter that must be compiled before the search, if any may be. */
+  readonly #deferredParts: (() => void)[] | undefined;
+  #areOperandsEncoded = false;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
   constructor(
@@ -243,6 +250,9 @@ class UpdateOrDeleteExecution {
     const hasManyIds = mayPause && isMulti && !isListed && ids.length > FILTERED_IDS_MAX;
     this.#request = hasManyIds ? { ...request, ids: undefined } : request;
     this.#manyIds = hasManyIds ? ids : undefined;
+    // Such a write is atomic only if its search is quick, and expressions are slow to compile.
+    const mayBeDivided = isMulti && context.isAutocommit && !context.isAtomic;
+    this.#deferredParts = mayBeDivided && request.let !== undefined ? [] : undefined;
     this.#listed = isListed ? { ids, missingIds: [] } : undefined;
   }
 
@@ -266,6 +276,8 @@ class UpdateOrDeleteExecution {
     const { selection: selected } = this.#compile(known);
     if (isUpsert) checkUpsertFilter(selected.filter.node);
     if (namespace === undefined) return 0;
+    const parts = this.#deferredParts;
+    if (parts !== undefined) this.#preparer.runAhead(compileDeferredParts(parts));
     const found = modifyDocuments(this.#deps, context, {
       namespace,
       bucket,
@@ -283,6 +295,8 @@ class UpdateOrDeleteExecution {
       skipsValidator: this.#request.bypassValidation,
       prepare: (current): PreparedUpdateOrDelete => {
         const { selection, recheck, update, hasLargeValues } = this.#compile(current);
+        // The filter has new parts if the definition has changed.
+        if (parts !== undefined) finishSteps(compileDeferredParts(parts));
         const filters = StoredFilters.of(current, this.#deps.clock, this.#request.bypassValidation);
         return { selection, recheck, change, update, hasLargeValues, filters };
       },
@@ -401,9 +415,19 @@ class UpdateOrDeleteExecution {
 
   #pauseIfSlowToCompile(bucket: Bucket | undefined): void {
     const { update } = this.#request;
-    if (!isDocument(update) || !hasManyOperands(update) || !this.#preparer.mayPause) return;
-    const query = compile(this.#deps, bucket, { ...this.#request, update: undefined });
+    if (!isDocument(update)) return;
+    if (!this.#areOperandsEncoded && isLargeValue(update) && this.#preparer.mayPause)
+      this.#preparer.runAhead(this.#encodeOperands(update));
+    if (!hasManyOperands(update) || !this.#preparer.mayPause) return;
+    const query = this.#compileRequest(bucket, { ...this.#request, update: undefined });
     throw new PreparationNeeded(this.#compileInSteps(bucket, query, update));
+  }
+
+  *#encodeOperands(update: BsonDocument): Pausable<void> {
+    this.#areOperandsEncoded = true;
+    yield* encodeOperandsInSteps(update);
+    // Other writers cannot invalidate this work, so its pause does not count as an attempt.
+    this.#preparer.reset();
   }
 
   *#compileInSteps(
@@ -425,14 +449,19 @@ class UpdateOrDeleteExecution {
       const kept = this.#largeUpdateFor(bucket);
       const compiled = kept
         ? {
-            ...compile(this.#deps, bucket, { ...request, update: undefined }),
+            ...this.#compileRequest(bucket, { ...request, update: undefined }),
             update: kept,
             hasLargeValues: true,
           }
-        : compile(this.#deps, bucket, request);
+        : this.#compileRequest(bucket, request);
       this.#prepared = { bucket, compiled };
     }
     return this.#prepared.compiled;
+  }
+
+  #compileRequest(bucket: Bucket | undefined, request: UpdateOrDeleteRequest): Compiled {
+    const environment = createQueryContext(this.#deps, bucket, request);
+    return compile(bucket, request, { environment, deferredParts: this.#deferredParts });
   }
 
   /** Returns the compiled update if it is large, and means the same under the new definition. */
@@ -467,15 +496,18 @@ interface Compiled {
 }
 
 function compile(
-  deps: UpdateDependencies,
   bucket: Bucket | undefined,
   request: UpdateOrDeleteRequest,
+  {
+    environment,
+    deferredParts,
+  }: Pick<Compiled, "environment"> & Pick<QueryContext, "deferredParts">,
 ): Compiled {
-  const environment = createQueryContext(deps, bucket, request);
+  const filterContext = deferredParts ? { ...environment, deferredParts } : environment;
   const { isMulti, ids, isListed, update } = request;
   const limit = isMulti ? undefined : 1;
   const select = (filter: BsonDocument): DocumentQueryExecutor =>
-    new DocumentQueryExecutor(bucket, { ...request, filter, limit }, environment);
+    new DocumentQueryExecutor(bucket, { ...request, filter, limit }, filterContext);
   const fixed = withoutRandomConditions(request.filter);
   const isWhole = ids === undefined || isListed;
   const selection = select(isWhole ? request.filter : restrictFilterToIds(fixed, ids));

@@ -18,16 +18,20 @@ const storingOperators = ["$set", "$setOnInsert", "$push"];
 export function* encodeOperandsInSteps(update: BsonDocument): Pausable<void> {
   if (!isLargeValue(update)) return;
   const [first = ""] = update.keys();
-  if (!first.startsWith("$")) encoded.set(update, yield* encodeValueInSteps(update));
+  if (!first.startsWith("$")) yield* encodeOnce(update);
   for (const operator of storingOperators) {
     const fields = update.get(operator);
     for (const value of isDocument(fields) ? fields.values() : []) {
       const isStored = isArray(value) || (isDocument(value) && !value.has("$each"));
-      if (isStored) encoded.set(value, yield* encodeValueInSteps(value));
+      if (isStored) yield* encodeOnce(value);
       if (shouldYieldToEventLoop()) yield;
     }
   }
   yield;
+}
+
+function* encodeOnce(value: BsonDocument | BsonArray): Pausable<void> {
+  if (!encoded.has(value)) encoded.set(value, yield* encodeValueInSteps(value));
 }
 
 export function findEncodedOperand(value: BsonValue): RawValue | undefined {

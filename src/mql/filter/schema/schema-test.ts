@@ -78,6 +78,7 @@ export function* compileSchemaInSteps(schema: BsonDocument): Pausable<void> {
   const nameTests = new Map<string, NameTest>();
   for (const pattern of patterns) {
     const compiled = compileNamePattern(pattern);
+    compiled.prepareSearch();
     nameTests.set(pattern, (name) => {
       countPartWork();
       return compiled.test(name);
