@@ -71,8 +71,10 @@ export class BsonWriter {
     this.#reserve(digits + 2);
     const bytes = this.#bytes;
     bytes[this.#at] = type;
-    for (let at = digits, left = index; at > 0; at--, left = Math.floor(left / 10)) {
-      bytes[this.#at + at] = DIGIT_ZERO + (left % 10);
+    for (let at = this.#at + digits, left = index; at > this.#at; at--) {
+      const rest = (left / 10) | 0;
+      bytes[at] = DIGIT_ZERO + left - 10 * rest;
+      left = rest;
     }
     bytes[this.#at + digits + 1] = 0;
     this.#at += digits + 2;

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentOf } from "../../../test/support/documents-fixture.ts";
-import { documentOperations } from "./document-operations.ts";
+import { documentOf, encodeObject } from "../../../test/support/documents-fixture.ts";
+import { cpuWorkMeter } from "../../base/work-meter.ts";
+import { documentOperations, isDocumentWriteCall } from "./document-operations.ts";
 
 test("aggregate needs all buckets that a pipeline reads and writes", () => {
   const pipeline = [
@@ -17,4 +18,15 @@ test("aggregate needs all buckets that a pipeline reads and writes", () => {
   });
   const expected = ["n.own r", "n.a r", "n.b r", "n.c r", "n.d r", "other.e rw", "other.f rw"];
   assert.deepEqual(shown, expected);
+});
+
+test("isDocumentWriteCall() decodes only a pipeline that mentions a writing stage", () => {
+  const writes = (stage: object): boolean =>
+    isDocumentWriteCall({ operation: "aggregate", args: encodeObject({ pipeline: [stage] }) });
+  const stages = [{ $out: "b" }, { $merge: "b" }, { $match: { a: "$out" } }];
+  assert.deepEqual(stages.map(writes), [true, true, false]);
+  const args = encodeObject({ pipeline: [{ $match: { a: 1 } }] });
+  const { done } = cpuWorkMeter;
+  assert.equal(isDocumentWriteCall({ operation: "aggregate", args }), false);
+  assert.equal(cpuWorkMeter.done, done);
 });

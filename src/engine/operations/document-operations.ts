@@ -407,5 +407,8 @@ export function decodePermissionArguments({ operation, args }: EncodedCall): Ope
 }
 
 export function isDocumentWriteCall(call: EncodedCall): boolean {
+  // Searching the bytes is much faster than decoding a pipeline with a large filter.
+  const { operation, args } = call;
+  if (operation === "aggregate" && !args.includes("$out") && !args.includes("$merge")) return false;
   return documentOperations[call.operation].writes(decodePermissionArguments(call));
 }

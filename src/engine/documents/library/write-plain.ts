@@ -155,7 +155,9 @@ class ArgumentsWriter {
     this.#writer.beginArray(name);
     for (let at = 0; at < array.length; at++) {
       const value = array[at];
-      if (value !== undefined) this.#value(String(at), value);
+      // Converting the index to a string would take longer than writing a number.
+      if (typeof value === "number" || typeof value === "string") this.#writer.item(at, value);
+      else if (value !== undefined) this.#value(String(at), value);
       else if (this.#isCondition) throw this.#refusal(String(at), value, "a value");
       else this.#writer.field(String(at), null);
     }
