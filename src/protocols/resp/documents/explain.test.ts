@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { bucketScenario } from "../../../../test/support/bucket-client.ts";
+import { ReplyWriter } from "../reply-writer.ts";
 
 /** Lists the type and index of each plan node, in execution order. */
 function nodesOf(plan: unknown): readonly string[] {
@@ -67,3 +69,21 @@ bucketScenario("BUCKET.EXPLAIN COUNT tells that a count reads only the index", a
     assert.deepEqual([...nodesOf(plan), ...read], expected);
   }
 });
+
+bucketScenario(
+  "BUCKET.EXPLAIN writes a large plan in steps, and the same plan in MULTI",
+  async (client) => {
+    await client.ask("BUCKET.INSERT", "b", "DOCS", { a: 1 });
+    const query = { $or: Array.from({ length: 500 }, (_, n) => ({ a: n, b: n })) };
+    const written = mock.method(ReplyWriter.prototype, "value").mock;
+    try {
+      const said = await client.ask("BUCKET.EXPLAIN", "b", query);
+      assert.ok(written.calls.every(({ arguments: [value] }) => !Array.isArray(value)));
+      client.connection.ask(["MULTI"], ["BUCKET.EXPLAIN", "b", JSON.stringify(query)]);
+      await client.connection.match(/QUEUED\r\n$/);
+      assert.deepEqual(await client.ask("EXEC"), [said]);
+    } finally {
+      written.restore();
+    }
+  },
+);

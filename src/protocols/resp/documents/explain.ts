@@ -8,9 +8,11 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { ExplainResult, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
+import { areLargeFilters } from "../../../mql/filter/prepare-filter.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import type { ReplyFields, ReplyValue, ReplyWriter } from "../reply-writer.ts";
+import { valueReply, writeReply } from "../sliced-commands.ts";
 import { runTranslatingBucketErrors } from "./bucket-errors.ts";
 import { parseBucketQueryOptions } from "./bucket-query-options.ts";
 import { buildFindRequest, parseQueryArgument, truncatedJson } from "./find.ts";
@@ -51,7 +53,11 @@ function explainQuery(
     (explanation) => {
       const plan = new PlanFormatter().of(explanation.winningPlan, node);
       // Plans are made for each query: there is no cache.
-      reply.value({ is_cached: false, plan, ...analysisOf(explanation) });
+      const answer = valueReply({ is_cached: false, plan, ...analysisOf(explanation) });
+      const { session, isInForwardedExec } = client;
+      const mayPause = !session.isAtomic && isInForwardedExec !== true;
+      const isSliced = mayPause && areLargeFilters([asked.filter]);
+      return writeReply(session, reply, isSliced ? Promise.resolve(answer) : answer);
     },
   );
 }
