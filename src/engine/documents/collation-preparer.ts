@@ -1,6 +1,6 @@
 /**
  * Builds the tables of the collations of buckets and indexes in the background. Otherwise, the first write
- * of a string such as "é" after each start would hold the thread for half a second.
+ * of a string such as "é" after each start would hold the thread for 100 ms or more.
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Steps } from "../../base/steps.ts";
