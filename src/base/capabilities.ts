@@ -58,6 +58,8 @@ export const announcedCapabilities = [
   /** A long commit extends its timeout on the other shards. */
   "longCommits",
   "memoryReports",
+  /** One call deletes the points of many measurements, or searches many series for empty ones. */
+  "pointBatches",
   /** Each process reports its gauges and its RESP and MongoDB clients for /metrics. */
   "processFigures",
   /** RESP has the SCHEDULE commands and EVENT.POLICY. */

@@ -71,10 +71,6 @@ export function servePointShardCalls(
   const { own } = models;
   const views = new OpenViews(deps);
   const bytes = new PointStorageMeter(deps);
-  const durably = async <T>(answer: T | Promise<T>): Promise<T> => {
-    await shard.tipDurable();
-    return answer;
-  };
   // These queues run calls in order of arrival. A call keeps running after its link has closed, so
   // one that is sent after a reconnect could otherwise overtake it.
   const changes = new SerialQueue();
@@ -93,7 +89,11 @@ export function servePointShardCalls(
     seal: () => own.seal(),
     windows: (_from, policyId) => own.windows(policyId),
     seriesIn: (_from, at) => own.seriesIn(at),
-    empty: (_from, what) => durably(own.findEmptySeries(what)),
+    empty: (_from, { but, ...what }) => own.findEmptySeries({ ...what, ignored: but ? [but] : [] }),
+    deleteBatch: async (_from, deletes) => {
+      await Promise.all(await changes.run(() => [own.delete(...deletes)]));
+    },
+    emptyBatch: (_from, what) => own.findEmptySeries(what),
     export: (_from, request) => exported(request, models),
     keepOnly: (_from, map) => cleanings.run(() => keepOnly(new SlotMap(map), deps)),
     bytes: () => bytes.measure(createPacingContext(deps.clock).pause),

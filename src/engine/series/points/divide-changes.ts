@@ -1,4 +1,5 @@
 /** Splits writes and deletes of points among the shards that store their series. */
+import { pushToMapList } from "../../../base/maps.ts";
 import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
@@ -63,6 +64,38 @@ function splitEntryByShard(entry: OutboxEntry, map: SlotMap): (readonly [number,
       .filter(({ seriesIds }) => seriesIds.length > 0);
     return removals.length === 0 ? [] : [[shard, { kind: "removals", removals }]];
   });
+}
+
+/** Groups deletes, so that a shard commits many of them together. */
+export function* batchDeletes(
+  deletes: readonly PointDeleteRequest[],
+): Iterable<PointDeleteRequest[]> {
+  let batch: PointDeleteRequest[] = [];
+  let size = 0;
+  for (const part of deletes.flatMap((what) => Array.from(limitDeleteSize(what)))) {
+    const own = part.seriesIds.length + (part.where?.fields.length ?? 0);
+    if (batch.length > 0 && size + own > TAGGED_SERIES_MAX) {
+      yield batch;
+      batch = [];
+      size = 0;
+    }
+    batch.push(part);
+    size += own;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+export function* splitDeletesByShard(
+  deletes: readonly PointDeleteRequest[],
+  map: SlotMap,
+): Steps<Map<number, PointDeleteRequest[]>> {
+  const byShard = new Map<number, PointDeleteRequest[]>();
+  for (const what of deletes) {
+    for (const [shard, part] of yield* splitDeleteByShard(what, map))
+      pushToMapList(byShard, shard, part);
+    yield;
+  }
+  return byShard;
 }
 
 /** Divides a delete whose condition reads tags, so that no message has the tags of too many series. */

@@ -14,7 +14,11 @@ import {
   evaluateTagComparisons,
 } from "../../../influxql/select/plan/predicate.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
-import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
+import {
+  POINT_TIME_NS_MAX,
+  POINT_TIME_NS_MIN,
+  windowOffsetToEpochNs,
+} from "../../../models/series/catalog/series-time.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { SeriesIdUnion } from "../../../models/series/index/series-id-union.ts";
@@ -27,6 +31,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type {
+  EmptySeries,
   FindEmptySeriesRequest,
   FieldCondition,
   PointDeleteRequest,
@@ -34,8 +39,8 @@ import type {
 } from "./point-store.ts";
 import { handlePointReadRequest, enclosingScanRange } from "./point-views.ts";
 import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
-import { runInSlices } from "../../../ports/run-slice.ts";
-import { nextSlice } from "../../../ports/scheduler.ts";
+import { runInSlices, runSlice } from "../../../ports/run-slice.ts";
+import { nextSlice, nextUpkeepSlice } from "../../../ports/scheduler.ts";
 
 /** The number of series that seriesIn() reads before it yields to the event loop. */
 const SERIES_PER_TICK = 256;
@@ -123,16 +128,39 @@ export class LocalPointStore implements PointStore {
     });
   }
 
-  /** Returns the requested series that have no points in the tip (the newest state). */
-  findEmptySeries(request: FindEmptySeriesRequest): Uint32Array {
-    return this.#storage.findEmptySeries(this.#shard.tip, request);
+  /** Returns the requested series that have no points, counting all writes that ran before the call. */
+  async findEmptySeries(request: FindEmptySeriesRequest): Promise<Uint32Array> {
+    const spans = request.policyIds.map((policyId) => {
+      const ignored = request.ignored.filter((window) => window.policyId === policyId);
+      const ignoredHours = new Set(ignored.map(({ startHour }) => startHour));
+      return { policyId, from: POINT_TIME_NS_MIN, to: POINT_TIME_NS_MAX, ignoredHours };
+    });
+    // A view has only the durable points.
+    await this.#shard.tipDurable();
+    const view = this.#storage.view();
+    try {
+      const steps = view.seriesWithoutPoints(request.seriesIds, spans);
+      for (;;) {
+        const step = runSlice(steps, this.#clock);
+        if (step.done === true) return step.value;
+        await nextUpkeepSlice(this.#clock, "finding empty series");
+      }
+    } finally {
+      view.release();
+    }
   }
 
   withEmptySeries<T>(
     what: FindEmptySeriesRequest,
-    operation: (tx: Transaction, ids: Uint32Array) => T,
+    work: (empty: EmptySeries) => Promise<T>,
   ): Promise<T> {
-    return this.#shard.execute((tx) => operation(tx, this.findEmptySeries(what)));
+    return this.#storage.written.track(what.seriesIds, async (unwritten) => {
+      return work({ ids: await this.findEmptySeries(what), unwritten });
+    });
+  }
+
+  async ignoresSeveralWindows(): Promise<boolean> {
+    return true;
   }
 
   withWindows(...[policyId, operation]: Parameters<PointStore["withWindows"]>): Promise<void> {

@@ -101,9 +101,9 @@ export class PointOutbox {
 
   /**
    * Adds an entry, whose batch must not change before the commit. Throws OVERLOADED if the backlog
-   * is too large.
+   * is too large. `onAdded` is called in the operation that commits the entry.
    */
-  add(tx: Transaction, entry: OutboxEntry): void {
+  add(tx: Transaction, entry: OutboxEntry, onAdded?: () => void): void {
     if (entry.kind === "points" && this.#bytes > BYTES_MAX) {
       throw new CronosError("OVERLOADED", "Too many points are waiting to be sent to a shard");
     }
@@ -118,6 +118,7 @@ export class PointOutbox {
       at.put(key, value);
       at.onApplied(() => this.#trackEntry(key, value.length));
       at.onDurable(() => this.#scheduleRound());
+      onAdded?.();
     });
   }
 

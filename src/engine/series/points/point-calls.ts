@@ -13,6 +13,11 @@ import type { PointReadMethod } from "./point-views.ts";
 /** The key of an outbox entry, and one shard's part of that entry. */
 export type KeyedOutboxEntry = readonly [key: Key, entry: OutboxEntry];
 
+/** The request of release 0.2.0, which answers in one step and ignores at most one window. */
+export interface SmallEmptySeriesRequest extends Omit<FindEmptySeriesRequest, "ignored"> {
+  readonly but?: TimeWindowId | undefined;
+}
+
 export interface PointShardRpcMethods {
   /**
    * Applies the entries that the shard does not have yet, and resolves when they are durable. The
@@ -29,7 +34,10 @@ export interface PointShardRpcMethods {
   seal(): void;
   windows(policyId: number | undefined): readonly TimeWindowId[];
   seriesIn(at: TimeWindowId): Uint32Array;
-  empty(what: FindEmptySeriesRequest): Uint32Array;
+  empty(what: SmallEmptySeriesRequest): Uint32Array;
+  /** These forms of delete() and empty() need the capability `pointBatches`. */
+  deleteBatch(deletes: readonly PointDeleteRequest[]): void;
+  emptyBatch(what: FindEmptySeriesRequest): Uint32Array;
   export(request: ExportRequest): ExportedBatch;
   /** Deletes the points of all series that the shard does not own in this map. */
   keepOnly(map: StoredSlotMap): void;

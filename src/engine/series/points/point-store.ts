@@ -8,6 +8,7 @@ import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
+import type { UnwrittenFilter } from "../../../models/series/points/written-series-tracker.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
 
@@ -32,12 +33,20 @@ export interface FieldCondition {
 
 /**
  * A request to find which of the listed series have no points in the listed retention policies.
- * Points in the storage window given as `but` are ignored.
+ * The ids must be in ascending order.
  */
 export interface FindEmptySeriesRequest {
   readonly seriesIds: Uint32Array;
   readonly policyIds: readonly number[];
-  readonly but?: TimeWindowId | undefined;
+  /** The windows whose points do not count. */
+  readonly ignored: readonly TimeWindowId[];
+}
+
+export interface EmptySeries {
+  /** The series that were empty when the search began. */
+  readonly ids: Uint32Array;
+  /** Selects the series that are still empty. If it returns undefined, the search must be repeated. */
+  readonly unwritten: UnwrittenFilter;
 }
 
 export interface PointStore {
@@ -58,14 +67,13 @@ export interface PointStore {
    * point-removal-log.ts.
    */
   retract(points: PointsBySeriesAndTime): Promise<void>;
-  /**
-   * Finds the empty series, and runs an operation during which they are still empty. Resolves when
-   * the operation is durable.
-   */
+  /** Finds the empty series in slices, and tracks their writes until `work` has ended. */
   withEmptySeries<T>(
     what: FindEmptySeriesRequest,
-    operation: (tx: Transaction, ids: Uint32Array) => T,
+    work: (empty: EmptySeries) => Promise<T>,
   ): Promise<T>;
+  /** Whether a search for empty series can ignore more than one window. */
+  ignoresSeveralWindows(): Promise<boolean>;
   withWindows(
     policyId: number,
     operation: (tx: Transaction, windows: readonly TimeWindowId[]) => void,

@@ -15,6 +15,7 @@ import {
 import type { ShardReadContext } from "../../../influxql/select/run/read-for-query.ts";
 import { windowOffsetToEpochNs } from "../../../models/series/catalog/series-time.ts";
 import type { ScanRange } from "../../../models/series/columns/series-scan.ts";
+import { subtractIds } from "../../../models/series/index/series-ids.ts";
 import type {
   ReadCostEstimateRequest,
   SeriesStorageReadView,
@@ -56,18 +57,9 @@ export const pointReadHandlers = {
     },
     { view, pacer }: PointReadContext,
   ): Promise<number[]> {
-    const { measurementId, seriesIds, spans } = request;
-    const found: number[] = [];
-    for (const seriesId of seriesIds) {
-      const has = spans.some(({ policyId, ...span }) => {
-        const scan = view.scan({ policyId, measurementId, seriesId }, [], span);
-        for (const { count } of scan) if (count > 0) return true;
-        return false;
-      });
-      if (has) found.push(seriesId);
-      if (pacer.isDue()) await pacer.pause();
-    }
-    return found;
+    const { seriesIds, spans } = request;
+    const empty = await pacer.run(view.seriesWithoutPoints(seriesIds, spans));
+    return Array.from(subtractIds(seriesIds, empty));
   },
 
   /**

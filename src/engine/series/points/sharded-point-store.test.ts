@@ -5,6 +5,7 @@ import {
   pointPerHost,
   SeriesShards,
   START_SECONDS,
+  sum,
 } from "../../../../test/support/sharded-series.ts";
 import { until } from "../../../../test/support/until.ts";
 import { finishSteps } from "../../../base/steps.ts";
@@ -139,3 +140,25 @@ test("ShardedPointStore delivers all parts of a prepared drop", async (t) => {
   await series.all.until(dropping);
   assert.deepEqual(await series.stored(), [0, 0, 0]);
 });
+
+for (const isOld of [false, true]) {
+  const shards = isOld ? "shards of release 0.2.0" : "current shards";
+  test(`ShardedPointStore deletes by fields from many measurements on ${shards}`, async (t) => {
+    const series = await SeriesShards.start(t, { count: 2 });
+    const { all } = series;
+    const names = Array.from({ length: 100 }, (_, n) => `m${n}`);
+    await series.write(names.map((name) => pointPerHost("v=1", 10, name)).join("\n"));
+    await series.write(names.map((name) => `${name},host=h00 v=2 20`).join("\n"));
+    const { links } = all.shards(0);
+    if (isOld)
+      t.mock.method(links, "shardSupports", (_: number, it: string) => it !== "pointBatches");
+    const jobs = t.mock.method(all.engine(1).seriesModels.storage, "deletePoints").mock;
+    assert.deepEqual(await series.ask("DELETE WHERE v = 1"), []);
+    // Each job waits for its own fsync.
+    assert.equal(jobs.callCount(), isOld ? 100 : 1);
+    assert.equal(sum(await series.stored()), 100);
+    assert.deepEqual(await series.ask("SHOW SERIES CARDINALITY"), ["100"]);
+    await series.ask("DROP SHARD 1");
+    assert.deepEqual(await series.ask("SHOW SERIES"), []);
+  });
+}

@@ -8,7 +8,6 @@ import { rejectOnAbort } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
-import { finishSteps } from "../../../base/steps.ts";
 import { shardDownError } from "../../../cluster/shard-link-manager.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
@@ -18,8 +17,10 @@ import { encodeJsonBytes } from "../../../models/series/catalog/catalog-rows.ts"
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import { windowStartHourFromSeconds } from "../../../models/series/catalog/series-time.ts";
 import { unionIdsInSteps } from "../../../models/series/index/series-id-union.ts";
+import { splitIds } from "../../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { PointDropScope } from "../../../models/series/points/drop-markers.ts";
+import { WrittenSeriesTracker } from "../../../models/series/points/written-series-tracker.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -28,12 +29,17 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../common/all-settled-or-throw.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { decodeSlotMap, pointsSlotMapKey } from "../../layout/rows.ts";
-import type { FindEmptySeriesRequest, PointDeleteRequest, PointStore } from "./point-store.ts";
+import type {
+  EmptySeries,
+  FindEmptySeriesRequest,
+  PointDeleteRequest,
+  PointStore,
+} from "./point-store.ts";
 import { callOwningShards, findStoredPoints } from "./point-views.ts";
 import type { ShardPointSnapshots, PointsBySeriesAndTime } from "./point-views.ts";
 import {
-  limitDeleteSize,
-  splitDeleteByShard,
+  batchDeletes,
+  splitDeletesByShard,
   splitOutboxByShard,
   batchPointRemovals,
 } from "./divide-changes.ts";
@@ -45,11 +51,11 @@ import { openShardPointSnapshots } from "./shard-views.ts";
 /** The interval at which a shard that refuses points is polled. */
 const REFUSAL_POLL_MS = 1_000;
 
-/** The series and windows that were written while a request to the shards was in flight. */
-interface ConcurrentWrites {
-  readonly series: Set<number>;
-  readonly windows: Map<string, TimeWindowId>;
-}
+/** A shard of release 0.2.0 searches this many series for empty ones in one step. */
+const SMALL_SEARCH_SERIES_MAX = 256;
+
+/** The windows that were written while a request to the shards was in flight, by name. */
+type WrittenWindows = Map<string, TimeWindowId>;
 
 export class ShardedPointStore implements PointStore {
   readonly isSpread = true;
@@ -72,9 +78,8 @@ export class ShardedPointStore implements PointStore {
   #map: SlotMap;
   /** The writes in flight that bypass the outbox. */
   readonly #directWrites = new Set<Promise<unknown>>();
-  /** A shard answers a search for empty series in one step, so it gets one at a time. */
-  readonly #emptySearches = new SerialQueue();
-  readonly #watchers = new Set<ConcurrentWrites>();
+  readonly #writtenSeries = new WrittenSeriesTracker();
+  readonly #writtenWindows = new Set<WrittenWindows>();
   /** The shards that refuse new points, with their reasons. */
   readonly #refusals = new Map<number, string>();
   #polledAt = -Infinity;
@@ -89,7 +94,7 @@ export class ShardedPointStore implements PointStore {
     this.outbox = new PointOutbox(shard, clock);
     this.#linked = new Promise((resolve) => (this.#link = resolve));
     shard.attach({
-      rebuild: (view: ReadView) => (this.#map = decodeSlotMap(view.get(pointsSlotMapKey))),
+      rebuild: (view: ReadView) => this.#useMap(decodeSlotMap(view.get(pointsSlotMapKey))),
     });
   }
 
@@ -125,13 +130,21 @@ export class ShardedPointStore implements PointStore {
   setMap(tx: Transaction, map: SlotMap): void {
     tx.useReserve();
     tx.put(pointsSlotMapKey, encodeJsonBytes(map));
-    tx.onApplied(() => (this.#map = map));
+    tx.onApplied(() => this.#useMap(map));
+  }
+
+  #useMap(map: SlotMap): void {
+    // With one shard, writes bypass this store.
+    if (Math.min(map.shards.length, this.#map.shards.length) === 1)
+      this.#writtenSeries.invalidate();
+    this.#map = map;
   }
 
   /** Whether points may bypass the outbox now. */
   get allowsDirectWrites(): boolean {
     const { shards, isMoving } = this.#map;
-    return shards.length > 1 && !isMoving && this.#watchers.size + this.#refusals.size === 0;
+    const isTracking = !this.#writtenSeries.isIdle || this.#writtenWindows.size > 0;
+    return shards.length > 1 && !isMoving && !isTracking && this.#refusals.size === 0;
   }
 
   /** Tracks a write that bypasses the outbox. */
@@ -176,8 +189,10 @@ export class ShardedPointStore implements PointStore {
       throw new CronosError("DISK_FULL", `Shard ${shard} does not accept points: ${reason}`);
     }
     if (batch.rows === 0) return;
-    for (const written of this.#watchers) recordConcurrentWrite(written, batch);
-    this.outbox.add(tx, { kind: "points", batch });
+    this.outbox.add(tx, { kind: "points", batch }, () => {
+      this.#writtenSeries.record(batch);
+      for (const windows of this.#writtenWindows) recordWindows(windows, batch);
+    });
   }
 
   drop(tx: Transaction, dropped: PointDropScope): void {
@@ -191,8 +206,8 @@ export class ShardedPointStore implements PointStore {
   delete(...deletes: readonly PointDeleteRequest[]): Promise<void> {
     return this.deleteAndCopyQueue.run(async () => {
       let isFirst = true;
-      for (const part of deletes.flatMap((what) => Array.from(limitDeleteSize(what)))) {
-        await this.#deletePart(part).catch((error: unknown) => {
+      for (const batch of batchDeletes(deletes)) {
+        await this.#deleteBatch(batch).catch((error: unknown) => {
           throw isFirst ? error : partlyAppliedError(error);
         });
         isFirst = false;
@@ -200,21 +215,27 @@ export class ShardedPointStore implements PointStore {
     });
   }
 
-  async #deletePart(what: PointDeleteRequest): Promise<void> {
-    const { where, seriesIds } = what;
+  async #deleteBatch(deletes: readonly PointDeleteRequest[]): Promise<void> {
+    const { links } = await this.#linked;
     let calls: Promise<void>[] | undefined;
     while (calls === undefined) {
       const service = await this.whenReachable();
       const map = this.#map;
       // Copy moving series to their new owner first: it needs all fields of a point to evaluate
       // the delete's condition.
-      if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
-      const parts = await runInSlices(splitDeleteByShard(what, map), this.#clock);
-      // Send the delete between two outbox delivery rounds, so that the old and the new owner of
+      for (const { where, seriesIds } of deletes) {
+        if (map.isMoving && where) await this.copyNow(where.measurementId, seriesIds);
+      }
+      const parts = await runInSlices(splitDeletesByShard(deletes, map), this.#clock);
+      // Send the deletes between two outbox delivery rounds, so that the old and the new owner of
       // a moving series delete the same points.
       calls = await this.outbox.betweenRounds(() => {
         if (map !== this.#map) return undefined;
-        return parts.map(([shard, part]) => service.call(shard, "delete", part));
+        return [...parts].flatMap(([shard, own]) => {
+          return links.shardSupports(shard, "pointBatches")
+            ? service.call(shard, "deleteBatch", own)
+            : own.map((part) => service.call(shard, "delete", part));
+        });
       });
     }
     await awaitAllWrites(calls);
@@ -250,36 +271,56 @@ export class ShardedPointStore implements PointStore {
     }
   }
 
+  /** Until `work` has ended, all points go through the outbox. */
   withEmptySeries<T>(
     what: FindEmptySeriesRequest,
-    operation: (tx: Transaction, ids: Uint32Array) => T,
+    work: (empty: EmptySeries) => Promise<T>,
   ): Promise<T> {
-    return this.#trackConcurrentWrites(async ({ series }) => {
-      const found = await this.#emptySearches.run(async () => {
+    return this.#writtenSeries.track(what.seriesIds, async (unwritten) => {
+      await this.directWritesDone();
+      const found: Uint32Array[] = [];
+      const isBatch = await this.#supportsBatches();
+      const { ignored, ...rest } = what;
+      for (const part of splitIds(what.seriesIds, isBatch ? Infinity : SMALL_SEARCH_SERIES_MAX)) {
         const service = await this.#drainedAndReached();
         const owners = { shardOf: (id: number) => shardToReadSeries(this.#map, id) };
-        return callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
-          return service.call(shard, "empty", { ...what, seriesIds });
+        const asking = callOwningShards(owners, part, (shard, seriesIds) => {
+          return isBatch
+            ? service.call(shard, "emptyBatch", { ...what, seriesIds })
+            : service.call(shard, "empty", { ...rest, seriesIds, but: ignored[0] });
         });
-      });
-      const empty = finishSteps(unionIdsInSteps(found));
-      return this.#shard.execute((tx) =>
-        operation(
-          tx,
-          empty.filter((id) => !series.has(id)),
-        ),
-      );
+        found.push(...(await asking));
+      }
+      return work({ ids: await runInSlices(unionIdsInSteps(found), this.#clock), unwritten });
     });
   }
 
-  withWindows(...[policyId, operation]: Parameters<PointStore["withWindows"]>): Promise<void> {
-    return this.#trackConcurrentWrites(async ({ windows }) => {
+  ignoresSeveralWindows(): Promise<boolean> {
+    return this.#supportsBatches();
+  }
+
+  async #supportsBatches(): Promise<boolean> {
+    await this.whenReachable();
+    const { links } = await this.#linked;
+    return this.#map.shards.every((shard) => links.shardSupports(shard, "pointBatches"));
+  }
+
+  /** Until the operation has ended, all points go through the outbox. */
+  async withWindows(
+    ...[policyId, operation]: Parameters<PointStore["withWindows"]>
+  ): Promise<void> {
+    const written: WrittenWindows = new Map();
+    this.#writtenWindows.add(written);
+    try {
+      await this.directWritesDone();
       const found = await this.windows(policyId);
       await this.#shard.execute((tx) => {
-        const newer = [...windows.values()].filter((window) => window.policyId === policyId);
+        const newer = [...written.values()].filter((window) => window.policyId === policyId);
         operation(tx, [...found, ...newer]);
       });
-    });
+    } finally {
+      this.#writtenWindows.delete(written);
+    }
   }
 
   async views({ signal }: PacingContext): Promise<ShardPointSnapshots> {
@@ -302,18 +343,6 @@ export class ShardedPointStore implements PointStore {
   ): Promise<T[]> {
     const service = await this.#drainedAndReached();
     return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));
-  }
-
-  /** Runs `work`. Meanwhile all points go through the outbox and are recorded in `written`. */
-  async #trackConcurrentWrites<T>(work: (written: ConcurrentWrites) => Promise<T>): Promise<T> {
-    const written = { series: new Set<number>(), windows: new Map<string, TimeWindowId>() };
-    this.#watchers.add(written);
-    try {
-      await this.directWritesDone();
-      return await work(written);
-    } finally {
-      this.#watchers.delete(written);
-    }
   }
 
   async #deliver(entries: readonly KeyedOutboxEntry[], end: Key): Promise<void> {
@@ -348,10 +377,9 @@ export class ShardedPointStore implements PointStore {
   }
 }
 
-function recordConcurrentWrite({ series, windows }: ConcurrentWrites, batch: WriteBatch): void {
+function recordWindows(windows: WrittenWindows, batch: WriteBatch): void {
   const { policyId, windowHours } = batch;
   for (let row = 0; row < batch.rows; row++) {
-    series.add(batch.seriesIds[row] as number);
     const window = {
       policyId,
       startHour: windowStartHourFromSeconds(batch.seconds[row] as number, windowHours),

@@ -77,7 +77,7 @@ export async function deletePoints(
         await models.points.delete(...deletes);
         hasApplied = true;
       }
-      await removeEmptySeries(batch, models);
+      await removeEmptySeries(batch, { shard, models });
     }
   } catch (error) {
     throw hasApplied ? afterCommittedSteps(error) : error;

@@ -4,88 +4,120 @@
  */
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
+import { unionIdsInSteps } from "../../../models/series/index/series-id-union.ts";
+import { intersectIds, splitIds } from "../../../models/series/index/series-ids.ts";
+import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
+import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
+import type { EmptySeries } from "../points/point-store.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { overlapCommits } from "./overlap-commits.ts";
 
-/** An empty series is looked up in every window, so an operation checks fewer if there are many. */
-const LOOKUPS_PER_OPERATION = 2048;
-const SERIES_PER_OPERATION = { min: 8, max: 256 };
+/** A search visits every window, so it covers the series of many measurements. */
+const SERIES_PER_SEARCH = 32_768;
+const SERIES_PER_OPERATION = 256;
 
 export interface PossiblyEmptySeries {
   readonly measurement: Measurement;
-  readonly seriesIds: Uint32Array;
-  /** A window that is being dropped. Its points are ignored as long as isStill() returns true. */
-  readonly doomed?: { readonly at: TimeWindowId; isStill(): boolean };
+  readonly seriesIds: SeriesIds;
 }
 
-/** Removes the given series that are empty. Resolves with their ids when that is durable. */
+export interface EmptySeriesContext {
+  readonly shard: Shard;
+  readonly models: SeriesModels;
+  /** Windows that are being dropped. Their points are ignored as long as isStill() returns true. */
+  readonly doomed?: { readonly windows: readonly TimeWindowId[]; isStill(): boolean };
+}
+
+interface RemovalContext extends EmptySeriesContext {
+  /** Collects the ids of the removed series. */
+  readonly removed: number[];
+}
+
+/**
+ * Removes the given series that are empty, which must belong to one database. Resolves with their
+ * ids when that is durable.
+ */
 export async function removeEmptySeries(
   candidates: Iterable<PossiblyEmptySeries> | AsyncIterable<PossiblyEmptySeries>,
-  models: SeriesModels,
+  context: EmptySeriesContext,
 ): Promise<number[]> {
-  const removed: number[] = [];
-  await overlapCommits(async (add) => {
-    for await (const each of candidates) {
-      const { measurement, seriesIds } = each;
-      const partSize = partSizeOf(seriesIds.length, policiesOf(measurement, models), models);
-      for (let at = 0; ; at += partSize) {
-        // An operation that removes nothing does not wait for the disk, so it never yields by itself.
-        await nextUpkeepSlice(models.clock, "removing empty series");
-        if (at >= seriesIds.length || !isWanted(each, models)) break;
-        const part = { ...each, seriesIds: seriesIds.subarray(at, at + partSize) };
-        await add(removePart(part, models).then((ids) => removed.push(...ids)));
-      }
+  const removal: RemovalContext = { ...context, removed: [] };
+  let batch: PossiblyEmptySeries[] = [];
+  let count = 0;
+  const removeBatch = async (): Promise<void> => {
+    while (batch.length > 0) batch = await searchAndRemove(batch, removal);
+    count = 0;
+  };
+  for await (const { measurement, seriesIds: all } of candidates) {
+    for (const seriesIds of splitIds(all, SERIES_PER_SEARCH)) {
+      batch.push({ measurement, seriesIds });
+      count += seriesIds.length;
+      if (count >= SERIES_PER_SEARCH) await removeBatch();
     }
-  });
-  return removed;
-}
-
-async function removePart(
-  part: PossiblyEmptySeries,
-  models: SeriesModels,
-): Promise<Iterable<number>> {
-  const { measurement, seriesIds, doomed } = part;
-  const { catalog, index } = models;
-  for (;;) {
-    const { points } = models;
-    const policyIds = policiesOf(measurement, models);
-    const request = { seriesIds, policyIds, but: doomed?.at };
-    const removedIds = await points.withEmptySeries(request, (tx, empty) => {
-      // Check again if the point store or the policies have changed, because the result may have
-      // missed points.
-      if (models.points !== points) return undefined;
-      if (String(policiesOf(measurement, models)) !== String(policyIds)) return undefined;
-      if (empty.length === 0 || !isWanted(part, models)) return [];
-      tx.useReserve();
-      index.removeSeries(tx, measurement.id, empty);
-      if (index.seriesCount(measurement.id) > 0) return empty;
-      index.removeMeasurement(tx, measurement.id);
-      catalog.removeMeasurement(tx, measurement);
-      return empty;
-    });
-    if (removedIds !== undefined) return removedIds;
+    await nextUpkeepSlice(context.models.clock, "removing empty series");
   }
+  await removeBatch();
+  return removal.removed;
 }
 
-function isWanted(
-  { measurement, doomed }: PossiblyEmptySeries,
-  { catalog }: SeriesModels,
-): boolean {
-  return catalog.measurementById(measurement.id) === measurement && doomed?.isStill() !== false;
+/** Resolves with the series that must be searched again, because the search may have missed points. */
+async function searchAndRemove(
+  candidates: readonly PossiblyEmptySeries[],
+  context: RemovalContext,
+): Promise<PossiblyEmptySeries[]> {
+  const { shard, models, doomed, removed } = context;
+  const batch = candidates.filter(({ measurement }) => isWanted(measurement, context));
+  const [first] = batch;
+  if (first === undefined) return [];
+  const all = await runInSlices(unionIdsInSteps(batch.map((it) => it.seriesIds)), models.clock);
+  const { points } = models;
+  const policyIds = policiesOf(first.measurement, models);
+  const again: PossiblyEmptySeries[] = [];
+  const removePart = (tx: Transaction, part: PossiblyEmptySeries, empty: EmptySeries): void => {
+    const { measurement } = part;
+    if (!isWanted(measurement, context)) return;
+    const hasSamePolicies = String(policiesOf(measurement, models)) === String(policyIds);
+    const seriesIds = empty.unwritten(part.seriesIds);
+    if (seriesIds === undefined || models.points !== points || !hasSamePolicies) again.push(part);
+    else if (seriesIds.length > 0) {
+      removeFromIndex(tx, { measurement, seriesIds }, models);
+      tx.onDurable(() => removed.push(...seriesIds));
+    }
+  };
+  const request = { seriesIds: all, policyIds, ignored: doomed?.windows ?? [] };
+  await points.withEmptySeries(request, (empty) => {
+    return overlapCommits(async (add) => {
+      for (const { measurement, seriesIds: own } of batch) {
+        for (const seriesIds of splitIds(intersectIds(own, empty.ids), SERIES_PER_OPERATION)) {
+          await nextUpkeepSlice(models.clock, "removing empty series");
+          await add(shard.execute((tx) => removePart(tx, { measurement, seriesIds }, empty)));
+        }
+      }
+    });
+  });
+  return again;
+}
+
+function removeFromIndex(
+  tx: Transaction,
+  { measurement, seriesIds }: PossiblyEmptySeries,
+  { catalog, index }: SeriesModels,
+): void {
+  tx.useReserve();
+  index.removeSeries(tx, measurement.id, seriesIds);
+  if (index.seriesCount(measurement.id) > 0) return;
+  index.removeMeasurement(tx, measurement.id);
+  catalog.removeMeasurement(tx, measurement);
+}
+
+function isWanted(measurement: Measurement, { models, doomed }: EmptySeriesContext): boolean {
+  const exists = models.catalog.measurementById(measurement.id) === measurement;
+  return exists && doomed?.isStill() !== false;
 }
 
 function policiesOf({ databaseId }: Measurement, { catalog }: SeriesModels): number[] {
   return catalog.databaseById(databaseId)?.policies.map(({ id }) => id) ?? [];
-}
-
-function partSizeOf(
-  count: number,
-  policyIds: readonly number[],
-  { storage }: SeriesModels,
-): number {
-  const { min, max } = SERIES_PER_OPERATION;
-  if (count <= min) return min;
-  const windows = policyIds.reduce((sum, id) => sum + storage.windows(id).length, 1);
-  return Math.max(min, Math.min(max, Math.floor(LOOKUPS_PER_OPERATION / windows)));
 }

@@ -1,11 +1,15 @@
 /** Tests that statements over many measurements and windows cost what they read or remove. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
+import { countSnapshotReads } from "../../../../test/support/snapshot-reads.ts";
 import { nextTick } from "../../../../test/support/test-shard.ts";
 import { BlockReadAhead } from "../../../models/series/points/block-read-ahead.ts";
+import { PointDeleter } from "../../../models/series/points/deleter.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
+import { RetentionEnforcer } from "./retention-enforcer.ts";
 
 const WEEK_NS = 7n * 86_400n * 1_000_000_000n;
 /** An fsync takes this many turns of the event loop. */
@@ -78,3 +82,59 @@ for (const statement of [
     assert.equal(models.storage.windows().at(-1)?.stats.points, 900);
   });
 }
+
+/** Each window has a few series, whose ids are far apart. */
+const scattered = linesOf(2000, (n) => {
+  return `m,h=${n},odd=${n % 2} v=1 ${BigInt(Math.floor(n / 2) % 200) * WEEK_NS}`;
+});
+
+function countSeeks(t: TestContext, { shard }: QueryFixture): () => number {
+  const inSnapshots = countSnapshotReads(t, shard);
+  const inOperations = t.mock.method(OperationTransaction.prototype, "range").mock;
+  const onTip = t.mock.method(shard.tip, "range").mock;
+  return () => inSnapshots.seeks + inOperations.callCount() + onTip.callCount();
+}
+
+for (const [statement, result, seriesLeft] of [
+  ["DELETE FROM m WHERE odd = '1' AND time >= 0", /^$/, 1000],
+  ["DROP SERIES FROM m WHERE odd = '1'", /^$/, 1000],
+  ["SHOW SERIES WHERE time >= 199w", /^(?:[^=]*h=\d*9[89],odd=\d){10}[^=]*$/, 2000],
+  ["SHOW TAG VALUES WITH KEY = odd WHERE time > 0", /"0".*"1"/, 2000],
+] as const) {
+  test(`${statement} reads each window a few times`, async (t) => {
+    const fixture = await openSealed(scattered);
+    const { ask, models } = fixture;
+    const seeks = countSeeks(t, fixture);
+    assert.match(await ask(statement), result);
+    await models.storage.seal();
+    assert.ok(seeks() <= 2000, `${seeks()} seeks`);
+    assert.match(await ask("SHOW SERIES EXACT CARDINALITY"), new RegExp(`\\[${seriesLeft}\\]`));
+    assert.match(await ask("SELECT count(v) FROM m"), new RegExp(`\\[0,${seriesLeft}\\]`));
+  });
+}
+
+test("retention does not search the other windows for each window that it drops", async (t) => {
+  const fixture = await openSealed(scattered);
+  const { ask, write, clock } = fixture;
+  await write("m,h=7,odd=1 v=2");
+  await ask("ALTER RETENTION POLICY autogen ON db DURATION 4w");
+  await clock.advance(2 * 86_400_000);
+  const enforcer = new RetentionEnforcer({ ...fixture, warn: assert.fail });
+  t.after(() => enforcer.close());
+  const seeks = countSeeks(t, fixture);
+  await enforcer.check();
+  assert.ok(seeks() <= 10_000, `${seeks()} seeks`);
+  assert.match(await ask("SHOW SERIES"), /\[\["m,h=7,odd=1"\]\]/);
+  assert.match(await ask("SELECT count(v), sum(v) FROM m"), /\[0,1,2\]/);
+});
+
+test("a DELETE whose condition matches nothing checks a long series in several operations", async (t) => {
+  const { ask } = await openSealed(
+    linesOf(140_000, (n) => `m v=1 ${n}`),
+    "m v=2 140000",
+  );
+  const steps = t.mock.method(PointDeleter.prototype, "step").mock;
+  assert.equal(await ask("DELETE FROM m WHERE v = 2"), "");
+  assert.equal(steps.callCount(), 2);
+  assert.match(await ask("SELECT count(v), max(v) FROM m"), /\[0,140000,1\]/);
+});

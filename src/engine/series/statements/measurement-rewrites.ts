@@ -148,7 +148,7 @@ class MeasurementRewriter {
         fieldIds,
       });
     }
-    await removeEmptySeries([{ measurement: this.#measurement, seriesIds }], models);
+    await removeEmptySeries([{ measurement: this.#measurement, seriesIds }], { shard, models });
   }
 
   async #renameValue(names: TagValueRename): Promise<void> {

@@ -12,8 +12,8 @@ import { HOUR_NS_BIGINT, MILLISECOND_NS } from "../../../models/series/catalog/s
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
-import { dropStorageWindow, retentionPolicyOfWindow } from "./drop-window.ts";
-import type { WindowToDrop } from "./drop-window.ts";
+import { currentPolicyOf, dropStorageWindows } from "./drop-window.ts";
+import type { WindowsToDrop } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import {
   finishMeasurementRewrite,
@@ -26,6 +26,9 @@ import {
  */
 export const RETENTION_CHECK_INTERVAL_MS = 30 * 60_000;
 export const RETENTION_FIRST_CHECK_DELAY_MS = 1000;
+
+/** A drop reads all series of the database and all windows of the policy, so windows share it. */
+const WINDOWS_PER_DROP = 64;
 
 export interface RetentionEnforcerOptions {
   readonly shard: Shard;
@@ -91,13 +94,13 @@ export class RetentionEnforcer {
 
   async #check(): Promise<void> {
     const expired = await this.#expired();
-    // Flush in-memory points to blocks first, because dropStorageWindow() finds series only in
+    // Flush in-memory points to blocks first, because dropStorageWindows() finds series only in
     // blocks.
     if (expired.length > 0) await this.#options.models.points.seal();
     for (const each of expired) {
       if (this.#isClosed) return;
       await this.#recordCutoff(each);
-      await dropStorageWindow(each, this.#options);
+      await dropStorageWindows(each, this.#options);
     }
   }
 
@@ -119,29 +122,33 @@ export class RetentionEnforcer {
    * Records the retention cutoff before any point is deleted. Without it, extending the policy
    * later would let continuous queries recompute totals from incomplete data.
    */
-  #recordCutoff(window: WindowToDrop): Promise<void> {
+  #recordCutoff(windows: WindowsToDrop): Promise<void> {
     const { shard, models } = this.#options;
     return shard.execute((tx) => {
       tx.useReserve();
-      const policy = retentionPolicyOfWindow(window, this.#options);
-      if (policy === undefined || !window.isDoomed(policy)) return;
-      models.catalog.recordRetentionCutoff(tx, policy.id, endOf(policy, window.at.startHour));
+      const policy = currentPolicyOf(windows, this.#options);
+      if (policy === undefined) return;
+      const last = windows.startHours.findLast((hour) => windows.isDoomed(policy, hour));
+      if (last !== undefined)
+        models.catalog.recordRetentionCutoff(tx, policy.id, endOf(policy, last));
     });
   }
 
-  async #expired(): Promise<WindowToDrop[]> {
+  async #expired(): Promise<WindowsToDrop[]> {
     const { catalog, points } = this.#options.models;
-    const expired: WindowToDrop[] = [];
+    const isDoomed = (policy: RetentionPolicy, startHour: number): boolean => {
+      return !this.#isClosed && this.#isExpired(policy, startHour);
+    };
+    const expired: WindowsToDrop[] = [];
     for (const database of catalog.databases) {
       for (const policy of database.policies) {
         if (policy.duration === 0n) continue;
-        for (const { policyId, startHour } of await points.windows(policy.id)) {
-          if (this.#isExpired(policy, startHour)) {
-            const isDoomed = (now: RetentionPolicy): boolean => {
-              return !this.#isClosed && this.#isExpired(now, startHour);
-            };
-            expired.push({ at: { policyId, startHour }, database, isDoomed });
-          }
+        const all = (await points.windows(policy.id)).map(({ startHour }) => startHour);
+        const hours = all.filter((startHour) => this.#isExpired(policy, startHour));
+        const size = (await points.ignoresSeveralWindows()) ? WINDOWS_PER_DROP : 1;
+        for (let at = 0; at < hours.length; at += size) {
+          const startHours = hours.slice(at, at + size);
+          expired.push({ database, policyId: policy.id, startHours, isDoomed });
         }
       }
     }

@@ -21,11 +21,11 @@ import { allBlockDurationsMask } from "../catalog/rows.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { scanPointSources, groupOverlappingSources } from "./scan.ts";
 import type { PointBatch } from "../columns/series-scan.ts";
-import { scanSmallSeries, skipAbsentSeries } from "./window-series.ts";
+import { scanWindowSeries } from "./window-series.ts";
 import type { OperationBudget, WindowTask } from "./window-task.ts";
 
-/** One scan reads this many small series in the time of a lookup. */
-const SCANNED_SERIES_PER_LOOKUP = 4;
+/** Checking this many points that all survive takes about as long as rewriting one. */
+const KEPT_POINTS_PER_REWRITTEN = 16;
 
 /** A condition on field values that selects the points to delete. */
 export interface DeleteCondition {
@@ -71,26 +71,26 @@ export class PointDeleter implements WindowTask {
 
   step(tx: Transaction, budget: OperationBudget): boolean {
     const { seriesIds, window, onRemoved } = this.#delete;
-    const { lookups } = budget;
-    const left = seriesIds.subarray(this.#series);
-    const skipped = skipAbsentSeries(tx, window, { seriesIds: left, budget });
     const edit = new WindowBlockEditor(tx, window);
-    let series = this.#series + skipped;
-    let from = skipped === 0 ? this.#from : this.#delete.from;
+    let series = this.#series;
+    let from = this.#from;
     let removed = 0;
-    const ids = left.subarray(skipped, skipped + lookups * SCANNED_SERIES_PER_LOOKUP);
-    const scanned = scanSmallSeries(tx, window, ids);
-    const count = Math.min(ids.length, Math.max(1, budget.lookups, scanned.length));
-    budget.lookups -=
-      count - scanned.length + Math.ceil(scanned.length / SCANNED_SERIES_PER_LOOKUP);
-    for (let i = 0; i < count; i++) {
-      const seriesId = ids[i] as number;
-      const part = this.#removeFrom({ tx, edit, budget, rows: scanned[i] }, seriesId, from);
-      removed += part.removed;
-      from = part.next ?? this.#delete.from;
-      if (part.next !== undefined) break;
-      series++;
-      if (isUsedUp(budget, edit)) break;
+    while (series < seriesIds.length && budget.lookups > 0 && !isUsedUp(budget, edit)) {
+      const left = seriesIds.subarray(series);
+      const { covered, found } = scanWindowSeries(tx, window, { seriesIds: left, budget });
+      const firstFrom = from;
+      let done = covered;
+      from = this.#delete.from;
+      for (const { seriesId, rows } of found) {
+        const start = seriesId === left[0] ? firstFrom : this.#delete.from;
+        const part = this.#removeFrom({ tx, edit, budget, rows }, seriesId, start);
+        removed += part.removed;
+        if (part.next === undefined) continue;
+        done = lowerBound(left, seriesId);
+        from = part.next;
+        break;
+      }
+      series += done;
     }
     edit.finish();
     budget.bytes -= edit.written;
@@ -127,7 +127,10 @@ export class PointDeleter implements WindowTask {
       if (first > to || cluster.every(({ lastOffset }) => lastOffset < from)) continue;
       if (isUsedUp(at.budget, at.edit)) return { removed, next: Math.max(first, from) };
       const rest = this.#survivorsOf(cluster, seriesId);
-      if (rest === undefined) continue;
+      if (rest === undefined) {
+        for (const { count } of cluster) at.budget.points -= count / KEPT_POINTS_PER_REWRITTEN;
+        continue;
+      }
       for (const source of cluster) {
         at.budget.points -= source.count;
         at.edit.remove(bySource.get(source) as StoredBlock);

@@ -2,8 +2,8 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import { allBlockDurationsMask } from "../catalog/rows.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
-import { readBlocks, WindowBlockEditor } from "./block-rows.ts";
-import { skipAbsentSeries } from "./window-series.ts";
+import { openStoredBlock, readBlocks, WindowBlockEditor } from "./block-rows.ts";
+import { scanWindowSeries } from "./window-series.ts";
 import type { OperationBudget, WindowTask } from "./window-task.ts";
 
 const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
@@ -25,17 +25,22 @@ export class SeriesRemover implements WindowTask {
 
   step(tx: Transaction, budget: OperationBudget): boolean {
     const window = this.#window;
-    const left = this.#seriesIds.subarray(this.#next);
-    const skipped = skipAbsentSeries(tx, window, { seriesIds: left, budget });
-    const part = left.subarray(skipped, skipped + Math.max(1, budget.lookups));
-    budget.lookups -= part.length;
     const edit = new WindowBlockEditor(tx, window);
-    for (const seriesId of part) {
-      for (const block of readBlocks(tx, { ...window, seriesId }, wholeWindow)) edit.remove(block);
-      edit.forgetNewest(seriesId);
+    let next = this.#next;
+    while (next < this.#seriesIds.length && budget.lookups > 0) {
+      const seriesIds = this.#seriesIds.subarray(next);
+      const { covered, found } = scanWindowSeries(tx, window, { seriesIds, budget });
+      for (const { seriesId, rows } of found) {
+        const blocks =
+          rows?.map((row) => openStoredBlock(...row)) ??
+          readBlocks(tx, { ...window, seriesId }, wholeWindow);
+        for (const block of blocks) edit.remove(block);
+        edit.forgetNewest(seriesId);
+      }
+      next += covered;
     }
     edit.finish();
-    tx.onApplied(() => (this.#next += skipped + part.length));
-    return skipped + part.length === left.length;
+    tx.onApplied(() => (this.#next = next));
+    return next === this.#seriesIds.length;
   }
 }

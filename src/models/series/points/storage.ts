@@ -36,12 +36,12 @@ import { toSortedSeriesIds } from "../index/series-ids.ts";
 import type { SeriesIds } from "../index/series-ids.ts";
 import { offsetsIn, windowsInRange } from "./window-range.ts";
 import { SeriesStorageReadView } from "./view.ts";
-import { findSeriesWithoutPoints, listSeriesIdsWithBlocks } from "./window-series.ts";
+import { listSeriesIdsWithBlocks } from "./window-series.ts";
 import type { TimeWindowWithStats } from "./window-stats.ts";
 import { emptyWindowStats, readWindowsWithStats, PolicyTimeWindowCache } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import type { PointDropScope } from "./drop-markers.ts";
-import type { SeriesPresenceQuery } from "./window-series.ts";
+import { WrittenSeriesTracker } from "./written-series-tracker.ts";
 
 /** The maximum number of points in one batch. */
 export const BATCH_ROWS_MAX = 100_000;
@@ -78,6 +78,7 @@ export interface SeriesStorageOptions {
 }
 
 export class SeriesStorage implements DerivedState {
+  readonly written = new WrittenSeriesTracker();
   readonly #shard: Shard;
   /** The window cache that views share for as long as `record` is the last durable record. */
   #stored = { record: -1, windows: new PolicyTimeWindowCache() };
@@ -109,6 +110,7 @@ export class SeriesStorage implements DerivedState {
   }
 
   rebuild(view: ReadView): void {
+    this.written.invalidate();
     this.#drops.load(view);
     this.#heads.load(view, this.#drops);
   }
@@ -138,7 +140,10 @@ export class SeriesStorage implements DerivedState {
       throw new CronosError("TOO_LARGE", `Batch has ${batch.rows} points: ${limit}`);
     }
     if (batch.rows === 0) return;
-    tx.atCommit((at) => this.#heads.write(at, batch));
+    tx.atCommit((at) => {
+      this.#heads.write(at, batch);
+      this.written.record(batch);
+    });
     this.#background.watch();
   }
 
@@ -191,12 +196,6 @@ export class SeriesStorage implements DerivedState {
    */
   seriesIn(at: TimeWindowId, part: { readonly from: number; readonly limit: number }): number[] {
     return listSeriesIdsWithBlocks(this.#shard.tip, at, part);
-  }
-
-  /** Returns the series without points in any window of the given policies except `series.but`. */
-  findEmptySeries(view: ReadView, series: SeriesPresenceQuery): Uint32Array {
-    const recent = { heads: this.#heads.all, drops: this.#drops };
-    return findSeriesWithoutPoints(view, series, recent);
   }
 
   /**

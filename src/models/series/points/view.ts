@@ -4,6 +4,12 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { TimeWindowId } from "../catalog/rows.ts";
+import { sortAndDeduplicateIds } from "../index/series-id-union.ts";
+import { emptySeriesIds, intersectIds } from "../index/series-ids.ts";
+import type { SeriesIds } from "../index/series-ids.ts";
+import { lowerBound } from "./bounds.ts";
 import { BlockReadAhead } from "./block-read-ahead.ts";
 import {
   readBlockByteSizes,
@@ -27,7 +33,9 @@ import type {
 } from "../columns/series-scan.ts";
 import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import { offsetsIn } from "./window-range.ts";
-import { WindowSeriesFilter } from "./window-series-filter.ts";
+import { scanWindowSeries } from "./window-series.ts";
+import { splitIdsByPage, WindowSeriesFilter } from "./window-series-filter.ts";
+import { LOOKUPS_PER_OPERATION } from "./window-task.ts";
 import type { PolicyTimeWindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 
@@ -70,6 +78,17 @@ export interface ReadCostEstimate {
   readonly blockBytes: number;
 }
 
+/** An inclusive time range of a policy, in nanoseconds since 1970. */
+export interface SearchedSpan {
+  readonly policyId: number;
+  readonly from: bigint;
+  readonly to: bigint;
+  /** The start hours of windows whose points do not count. */
+  readonly ignoredHours?: ReadonlySet<number>;
+}
+
+type SeriesInPolicy = Pick<SeriesLocation, "policyId" | "seriesId">;
+
 /** The points at the start or the end of a scanned range. */
 interface PartEnd {
   /** The range of offsets for which `sources` contain all points. */
@@ -111,12 +130,8 @@ export class SeriesStorageReadView implements SeriesReadView {
     range: ScanRange,
   ): Generator<PointBatch, void, undefined> {
     const descending = range.descending === true;
-    const { policyId } = series;
-    const filter = getOrCreate(this.#filters, policyId, () => {
-      return new WindowSeriesFilter(this.#snapshot, policyId, this.#windowsOf(policyId));
-    });
     this.#assertOpen();
-    for (const window of filter.windowsOf(series.seriesId, range)) {
+    for (const window of this.#filterOf(series.policyId).windowsOf(series.seriesId, range)) {
       this.#assertOpen();
       const { startHour } = window;
       const { from, to } = offsetsIn(startHour, range);
@@ -140,6 +155,85 @@ export class SeriesStorageReadView implements SeriesReadView {
       if (part.to >= part.from)
         yield* scanPointSources(this.#sourcesOf(series, window, part), part);
     }
+  }
+
+  /**
+   * Returns those of the ascending ids that have no point in any of the spans. Each window is
+   * searched once for many series, so the cost follows the series that it has.
+   */
+  *seriesWithoutPoints(seriesIds: SeriesIds, spans: readonly SearchedSpan[]): Steps<SeriesIds> {
+    const empty = new Uint32Array(seriesIds.length);
+    let count = 0;
+    for (const page of splitIdsByPage(seriesIds)) {
+      let left = page;
+      for (const span of spans) left = yield* this.#pageWithoutPoints(left, span);
+      empty.set(left, count);
+      count += left.length;
+    }
+    return empty.slice(0, count);
+  }
+
+  *#pageWithoutPoints(page: SeriesIds, span: SearchedSpan): Steps<SeriesIds> {
+    if (page.length === 0) return page;
+    this.#assertOpen();
+    const filter = this.#filterOf(span.policyId);
+    // Most series that remain have points in the newest windows.
+    const range = { from: span.from, to: span.to, descending: true };
+    let left = page;
+    for (const window of filter.windowsOf(page[0] as number, range, page.at(-1))) {
+      if (span.ignoredHours?.has(window.startHour) === true) continue;
+      left = withoutIds(left, yield* this.#seriesInWindow(left, window, span));
+      if (left.length === 0) break;
+      yield;
+      this.#assertOpen();
+    }
+    return left;
+  }
+
+  /** Returns those of the ids that have a point in the window's part of the span. */
+  *#seriesInWindow(ids: SeriesIds, window: WindowParts, span: SearchedSpan): Steps<SeriesIds> {
+    const { startHour } = window;
+    const at = { policyId: span.policyId, startHour };
+    const part = { startHour, ...offsetsIn(startHour, span), descending: true, fieldIds: [] };
+    const isWhole = part.from === 0 && part.to >= WINDOW_OFFSET_END_NS;
+    const found: number[] = [];
+    for (const seriesId of this.#candidatesIn(ids, window, at)) {
+      if (seriesId !== undefined) {
+        if (isWhole || this.#hasPointIn({ ...at, seriesId }, window, part)) found.push(seriesId);
+        if (isWhole) continue;
+      }
+      yield;
+      this.#assertOpen();
+    }
+    return sortAndDeduplicateIds(Uint32Array.from(found));
+  }
+
+  /** Yields those of the ids that the window has, in any order, and undefined after each lookup. */
+  *#candidatesIn(
+    ids: SeriesIds,
+    { spans, heads }: WindowParts,
+    at: TimeWindowId,
+  ): Iterable<number | undefined> {
+    const inHeads = seriesInHeads(ids, heads);
+    yield* inHeads;
+    let seriesIds = spans === 0 ? emptySeriesIds : withoutIds(ids, inHeads);
+    while (seriesIds.length > 0) {
+      const budget = { lookups: LOOKUPS_PER_OPERATION };
+      const { covered, found } = scanWindowSeries(this.#snapshot, at, { seriesIds, budget });
+      for (const { seriesId } of found) yield seriesId;
+      seriesIds = seriesIds.subarray(covered);
+      yield;
+    }
+  }
+
+  #hasPointIn(series: SeriesInPolicy, window: WindowParts, part: WindowScanOptions): boolean {
+    const near = window.ahead?.blocksOf(series.seriesId)?.map(({ source }) => source);
+    const sources =
+      near === undefined
+        ? this.#sourcesOf(series, window, part)
+        : [...near, ...headSources(window, series.seriesId, part)];
+    // Merging the sources would not change the answer.
+    return sources.some((source) => scanPointSources([source], part).next().done !== true);
   }
 
   /** Returns the start times of a policy's windows in ascending order, as hours since 1970. */
@@ -185,8 +279,14 @@ export class SeriesStorageReadView implements SeriesReadView {
     assert(!this.#isReleased, "View must not be read after its release");
   }
 
+  #filterOf(policyId: number): WindowSeriesFilter<WindowParts> {
+    return getOrCreate(this.#filters, policyId, () => {
+      return new WindowSeriesFilter(this.#snapshot, policyId, this.#windowsOf(policyId));
+    });
+  }
+
   #sourcesOf(
-    series: SeriesLocation,
+    series: SeriesInPolicy,
     window: WindowParts,
     range: { readonly from: number; readonly to: number },
   ): readonly PointSource[] {
@@ -290,6 +390,33 @@ function headSources(
     if (source !== undefined) sources.push(source);
   }
   return sources;
+}
+
+/** Returns those of the ids that have visible rows in any of the heads. */
+function seriesInHeads(ids: SeriesIds, heads: WindowParts["heads"]): SeriesIds {
+  const found: number[] = [];
+  for (const { part, window } of heads) {
+    const { series } = window;
+    for (const id of series.size < ids.length ? intersectIds(series.sortedIds(), ids) : ids) {
+      if (part.head.newestOffset(window, id, part.rows) !== undefined) found.push(id);
+    }
+  }
+  return sortAndDeduplicateIds(Uint32Array.from(found));
+}
+
+/** Subtracts a subset. Unlike subtractIds(), it takes no step for each id that remains. */
+function withoutIds(ids: SeriesIds, subset: SeriesIds): SeriesIds {
+  if (subset.length === 0) return ids;
+  const rest = ids.slice();
+  let end = lowerBound(ids, subset[0] as number);
+  let start = end + 1;
+  for (let i = 1; i <= subset.length; i++) {
+    const next = i < subset.length ? lowerBound(ids, subset[i] as number) : ids.length;
+    rest.copyWithin(end, start, next);
+    end += next - start;
+    start = next + 1;
+  }
+  return rest.subarray(0, end);
 }
 
 function noBlocks(startHour: number): WindowParts {

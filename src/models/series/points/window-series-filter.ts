@@ -8,6 +8,7 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { NO_ROW } from "../index/newest-row-by-series.ts";
+import { lowerBound } from "./bounds.ts";
 import type { HeadBufferTimeWindow } from "./head-buffer.ts";
 import { windowsInRange } from "./window-range.ts";
 import type { ScanRange } from "../columns/series-scan.ts";
@@ -44,8 +45,11 @@ export class WindowSeriesFilter<T extends FilteredWindow> {
     this.#windows = windows;
   }
 
-  /** Yields the windows that may have points of the series in the range, in the order of the scan. */
-  *windowsOf(seriesId: number, range: ScanRange): Iterable<T> {
+  /**
+   * Yields the windows that may have points of the series in the range, in the order of the scan.
+   * `lastId` extends that to the following series of the same page.
+   */
+  *windowsOf(seriesId: number, range: ScanRange, lastId = seriesId): Iterable<T> {
     const first = seriesId - (seriesId % IDS_PER_SEEK);
     const candidates = windowsInRange(this.#pageAt(first), range);
     if (range.descending === true) candidates.reverse();
@@ -54,7 +58,7 @@ export class WindowSeriesFilter<T extends FilteredWindow> {
       for (const bounds of candidates) {
         if (bounds.requests++ === REQUESTS_BEFORE_BOUNDS) this.#narrow(bounds);
         hasEmpty ||= isEmpty(bounds);
-        if (mayHavePoints(bounds, seriesId)) yield bounds.window;
+        if (mayHavePoints(bounds, seriesId, lastId)) yield bounds.window;
       }
     } finally {
       if (hasEmpty)
@@ -91,7 +95,19 @@ function isEmpty({ highest, window }: PageBounds<FilteredWindow>): boolean {
   return highest === -1 && window.heads.length === 0;
 }
 
-function mayHavePoints(bounds: PageBounds<FilteredWindow>, seriesId: number): boolean {
-  if (seriesId >= bounds.lowest && seriesId <= bounds.highest) return true;
-  return bounds.window.heads.some(({ window }) => window.series.get(seriesId) !== NO_ROW);
+function mayHavePoints(bounds: PageBounds<FilteredWindow>, first: number, last: number): boolean {
+  if (last >= bounds.lowest && first <= bounds.highest) return true;
+  return bounds.window.heads.some(({ window }) => {
+    return first < last || window.series.get(first) !== NO_ROW;
+  });
+}
+
+/** Divides ascending ids into the pages of the filter. */
+export function* splitIdsByPage(ids: Uint32Array): Iterable<Uint32Array> {
+  for (let start = 0; start < ids.length;) {
+    const first = ids[start] as number;
+    const end = lowerBound(ids, first - (first % IDS_PER_SEEK) + IDS_PER_SEEK);
+    yield ids.subarray(start, end);
+    start = end;
+  }
 }

@@ -3,12 +3,14 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { pointsOf, seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
+import { countSnapshotReads } from "../../../../test/support/snapshot-reads.ts";
 import { SeriesModel } from "../../../../test/support/series-model.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { must } from "../../../base/assert.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
 import { SeriesStorage } from "./storage.ts";
-import { IDS_PER_SEEK, scanSmallSeries } from "./window-series.ts";
+import { IDS_PER_SEEK, scanWindowSeries } from "./window-series.ts";
 
 const all = { from: -(2n ** 62n), to: 2n ** 62n };
 const idsOf = (count: number, gap = 1) =>
@@ -27,8 +29,12 @@ async function start(t: TestContext, ...heads: TestPoint[][]) {
     model.write(points);
     await storage.seal();
   }
-  const findEmpty = (seriesIds: Uint32Array) =>
-    storage.findEmptySeries(shard.tip, { seriesIds, policyIds: [1] });
+  const findEmpty = (seriesIds: Uint32Array) => {
+    const view = storage.view();
+    const empty = finishSteps(view.seriesWithoutPoints(seriesIds, [{ policyId: 1, ...all }]));
+    view.release();
+    return empty;
+  };
   return { shard, storage, model, findEmpty };
 }
 
@@ -40,20 +46,26 @@ test("deleting many small series, and finding them empty, needs no seek for each
   assert.ok(inOperations.callCount() <= 8, `${inOperations.callCount()} scans`);
   await shard.execute((tx) => storage.write(tx, seriesBatch(pointsAt([7, 1024], 1))));
   await storage.seal();
-  const onTip = t.mock.method(shard.tip, "range").mock;
+  const reads = countSnapshotReads(t, shard);
   assert.equal(findEmpty(seriesIds).length, 1022);
-  assert.ok(onTip.callCount() <= 2, `${onTip.callCount()} scans`);
+  assert.ok(reads.seeks <= 2, `${reads.seeks} scans`);
 });
 
-test("a scan ends at a large series, and is not used for distant ones", async (t) => {
+test("a scan ends at a large series, and before a distant one", async (t) => {
   const large = Array.from({ length: 20_000 }, (_, time) => pointsAt([30], time)).flat();
   const { shard, storage, findEmpty } = await start(t, pointsAt(idsOf(20, 2), 0), large);
-  const scan = (ids: Uint32Array) =>
-    scanSmallSeries(shard.tip, must(storage.windows(1)[0]), ids).map(({ length }) => length);
-  assert.deepEqual(scan(Uint32Array.of(1, 2, 5, 6)), [1, 0, 1, 0]);
-  assert.deepEqual(scan(Uint32Array.of(27, 28, 30, 31)), [1, 0]);
-  assert.deepEqual(scan(Uint32Array.of(29, 31)), [1]);
-  assert.deepEqual(scan(Uint32Array.of(1, 27)), []);
+  const scan = (...ids: number[]) => {
+    const request = { seriesIds: Uint32Array.from(ids), budget: { lookups: 64 } };
+    const { covered, found } = scanWindowSeries(shard.tip, must(storage.windows(1)[0]), request);
+    return [
+      covered,
+      ...found.map(({ seriesId, rows }) => `${seriesId}: ${rows?.length ?? "many"}`),
+    ];
+  };
+  assert.deepEqual(scan(1, 2, 5, 6), [4, "1: 1", "5: 1"]);
+  assert.deepEqual(scan(27, 28, 30, 31), [3, "27: 1", "30: many"]);
+  assert.deepEqual(scan(29, 31), [1, "29: 1"]);
+  assert.deepEqual(scan(1, 39), [1, "1: 1"]);
   assert.deepEqual([...findEmpty(Uint32Array.of(27, 28, 30, 31, 32))], [28, 32]);
 });
 
