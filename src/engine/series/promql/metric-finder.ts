@@ -129,6 +129,12 @@ export class MetricFinder {
     return ids;
   }
 
+  /** Returns whether checking the tags of so many candidates costs less than reading a tag's values. */
+  isFew({ labeler }: FoundMetric, candidates: number): boolean {
+    const isSelection = this.#matchers.some(({ name }) => labeler.originOf(name).kind === "tag");
+    return isSelection && candidates <= CHECKED_SERIES_MAX;
+  }
+
   matching(metric: FoundMetric, id: number): FoundSeries | undefined {
     const tags = this.#scope.data.tagsOf(metric.measurement, id);
     for (const matcher of this.#matchers) {
