@@ -15,6 +15,7 @@ import type { TimeWindowId } from "../catalog/rows.ts";
 const RISING_MIN = 8;
 const ROWS_MIN = 8;
 const ROWS_MAX = 512;
+const BYTES_MAX = 4 * 1024 * 1024;
 /** Read-ahead beats individual lookups as long as at least one in this many rows is used. */
 const SPARSE_MAX = 16;
 /** With more blocks per series than this, it is faster to look up only the needed blocks. */
@@ -80,10 +81,16 @@ export class BlockReadAhead {
     const isUseful = this.#end === 0 || this.#used * SPARSE_MAX >= this.#rows.length;
     this.#limit = isUseful ? Math.min(this.#limit * 2, ROWS_MAX) : ROWS_MIN;
     const { start, end } = windowBlocksKeyRange(this.#at, seriesId);
-    const rows = [...this.#view.range(start, end, { limit: this.#limit })];
+    const rows: Row[] = [];
+    let bytes = 0;
+    for (const row of this.#view.range(start, end, { limit: this.#limit })) {
+      rows.push(row);
+      bytes += row[1].length;
+      if (bytes >= BYTES_MAX) break;
+    }
     const ids = rows.map(([key]) => readBlockKey(key).seriesId);
     const isDense = rows.length > new Set(ids).size * BLOCKS_OF_SERIES_MAX;
-    const isLast = rows.length < this.#limit;
+    const isLast = rows.length < this.#limit && bytes < BYTES_MAX;
     const last = rows.at(-1);
     this.#rows = rows;
     this.#next = 0;

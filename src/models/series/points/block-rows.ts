@@ -12,6 +12,7 @@ import {
   encodeSinglePointBlock,
 } from "./block.ts";
 import type { Column } from "../columns/column.ts";
+import { fieldTypeCodes } from "../columns/field-type.ts";
 import type { HeadBuffer } from "./head-buffer.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import {
@@ -40,10 +41,15 @@ import type { WindowStats } from "./window-stats.ts";
  * it.
  */
 export const BLOCK_BYTES_MAX = 1024 * 1024;
+/** The characters of a block's strings. The rest is for their lengths and the other columns. */
+const BLOCK_TEXT_MAX = (BLOCK_BYTES_MAX * 7) / 8;
 /**
  * An operation starts no new block after writing this many bytes, so it fits in one NATS message.
  */
 export const BLOCK_BYTES_PER_OPERATION = 512 * 1024;
+
+/** The size of the blocks that readLeadingBlocks() reads in each class of block duration. */
+const READ_BYTES = 4 * 1024 * 1024;
 
 /** A block together with its row key. */
 export interface StoredBlock {
@@ -66,6 +72,42 @@ export function readBlocks(
     for (const [key, bytes] of view.range(start, end)) blocks.push(openStoredBlock(key, bytes));
   }
   return blocks;
+}
+
+/** All blocks that may have points in the part of a range before the offset `end`. */
+export interface LeadingBlocks {
+  readonly blocks: StoredBlock[];
+  /** It is greater than the start of the range, and infinite if no blocks were left out. */
+  readonly end: number;
+}
+
+/** Works like readBlocks(), but stops after a few megabytes. */
+export function readLeadingBlocks(
+  view: ReadView,
+  at: SeriesWindowId,
+  range: { readonly from: number; readonly to: number; readonly spans: number },
+): LeadingBlocks {
+  const blocks: StoredBlock[] = [];
+  let end = Number.POSITIVE_INFINITY;
+  for (const keys of blockKeyRangesForTimeRange(at, range)) {
+    let bytes = 0;
+    let earlierBytes = 0;
+    for (const [key, value] of view.range(keys.start, keys.end)) {
+      const block = openStoredBlock(key, value);
+      const { firstOffset, lastOffset } = block.source;
+      // A read passes earlier blocks again, so it must gain at least as much, or the cost is quadratic.
+      if (bytes >= Math.max(READ_BYTES, earlierBytes) && firstOffset > range.from) {
+        // The keys of a whole window are not in time order. From 1 on, each class has its own range.
+        if (range.from <= 0) return readLeadingBlocks(view, at, { ...range, from: 1 });
+        end = Math.min(end, firstOffset);
+        break;
+      }
+      blocks.push(block);
+      if (lastOffset < range.from) earlierBytes += value.length;
+      else bytes += value.length;
+    }
+  }
+  return { blocks, end };
 }
 
 /** Returns the size in bytes of each block that readBlocks() would return. */
@@ -124,7 +166,7 @@ export function latestBlockStartOffset(
 }
 
 /**
- * Returns the blocks of a series that overlap the range, plus all blocks that overlap those,
+ * Returns the leading blocks of a series that overlap the range, plus all blocks that overlap those,
  * transitively. Only blocks with a sequence number up to `range.head` are considered.
  */
 export function readOverlappingBlocks(
@@ -136,18 +178,22 @@ export function readOverlappingBlocks(
     readonly spans: number;
     readonly head: number;
   },
-): StoredBlock[] {
-  let { from, to } = range;
+): LeadingBlocks {
+  const { spans, head } = range;
+  const leading = readLeadingBlocks(view, at, range);
+  let read = leading.blocks;
+  let { from } = range;
+  let to = Math.min(range.to, leading.end - 1);
   for (;;) {
-    const { spans, head } = range;
-    const blocks = readBlocks(view, at, { from, to, spans }).filter(({ source }) => {
+    const blocks = read.filter(({ source }) => {
       return source.sequence <= head && source.lastOffset >= from && source.firstOffset <= to;
     });
     const first = Math.min(...blocks.map(({ source }) => source.firstOffset));
     const last = Math.max(...blocks.map(({ source }) => source.lastOffset));
-    if (first >= from && last <= to) return blocks;
+    if (first >= from && last <= to) return { blocks, end: to < range.to ? to + 1 : Infinity };
     from = Math.min(first, from);
     to = Math.max(last, to);
+    read = readBlocks(view, at, { from, to, spans });
   }
 }
 
@@ -232,7 +278,7 @@ export class WindowBlockEditor {
   ): number {
     const offsets = source.offsets();
     const { start } = rows;
-    let points = Math.min(BLOCK_POINTS_MAX, rows.end - start);
+    let points = rowsThatMayFit(columns, start, Math.min(BLOCK_POINTS_MAX, rows.end - start));
     let bytes = encodeBlock({ offsets, columns, start, end: start + points });
     while (bytes.length > BLOCK_BYTES_MAX && points > 1) {
       points = Math.ceil(points / Math.ceil(bytes.length / BLOCK_BYTES_MAX));
@@ -334,6 +380,35 @@ export class WindowBlockEditor {
     this.#bytes += bytes;
     this.#blocks += blocks;
   }
+}
+
+/**
+ * Returns how many of `count` rows can share a block, judged by their strings, so that long ones are
+ * not encoded in vain. A repeated string counts once, because a dictionary stores it once.
+ */
+function rowsThatMayFit(
+  columns: PointSourceWithColumns["columns"],
+  start: number,
+  count: number,
+): number {
+  let texts: { readonly values: readonly string[]; readonly seen: Set<string> }[] | undefined;
+  let all = 0;
+  for (const [, column] of columns) {
+    if (column.type !== fieldTypeCodes.string) continue;
+    (texts ??= []).push({ values: column.values, seen: new Set() });
+    for (let row = 0; row < count; row++) all += column.values[start + row]?.length ?? 0;
+  }
+  if (texts === undefined || all <= BLOCK_TEXT_MAX) return count;
+  let length = 0;
+  for (let row = 0; row < count; row++) {
+    for (const { values, seen } of texts) {
+      const text = values[start + row] ?? "";
+      if (!seen.has(text)) length += text.length;
+      seen.add(text);
+    }
+    if (length > BLOCK_TEXT_MAX) return Math.max(1, row);
+  }
+  return count;
 }
 
 export function readPointSourceColumns(

@@ -4,7 +4,8 @@
  * written after the delete began survive it.
  *
  * A condition sees the same points as a reader: overlapping blocks are merged before it is
- * evaluated, and the surviving points are written as blocks that do not overlap.
+ * evaluated, and the surviving points are written as blocks that do not overlap. Many overlapping
+ * blocks are rewritten part by part, and their points outside of a part keep their sequence number.
  *
  * A crash can leave a delete partly done. Running the same delete again completes it.
  */
@@ -16,6 +17,7 @@ import { lowerBound, upperBound } from "./bounds.ts";
 import { FilteredPointSource } from "./filtered-source.ts";
 import { REPLACEMENT_MARKER_ID } from "../lines/replacement-marker.ts";
 import { MergedPointSource } from "./merged-source.ts";
+import { pointsAroundPart, pointsInPart, splitOverlap } from "./overlap-parts.ts";
 import type { PointSource } from "./point-source.ts";
 import { allBlockDurationsMask } from "../catalog/rows.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
@@ -116,32 +118,40 @@ export class PointDeleter implements WindowTask {
   ): { readonly removed: number; readonly next: number | undefined } {
     const { window, to, head } = this.#delete;
     const range = { from, to, spans: allBlockDurationsMask, head };
-    const blocks =
-      at.rows?.map((row) => openStoredBlock(...row)).filter((it) => it.source.sequence <= head) ??
-      readOverlappingBlocks(at.tx, { ...window, seriesId }, range);
+    const scanned = at.rows?.map((row) => openStoredBlock(...row));
+    const { blocks, end: unread } =
+      scanned === undefined
+        ? readOverlappingBlocks(at.tx, { ...window, seriesId }, range)
+        : { blocks: scanned.filter(({ source }) => source.sequence <= head), end: Infinity };
     const bySource = new Map<PointSource, StoredBlock>();
     for (const block of blocks) bySource.set(block.source, block);
     let removed = 0;
     for (const cluster of groupOverlappingSources([...bySource.keys()])) {
       const first = (cluster[0] as PointSource).firstOffset;
       if (first > to || cluster.every(({ lastOffset }) => lastOffset < from)) continue;
-      if (isUsedUp(at.budget, at.edit)) return { removed, next: Math.max(first, from) };
-      const rest = this.#survivorsOf(cluster, seriesId);
-      if (rest === undefined) {
-        for (const { count } of cluster) at.budget.points -= count / KEPT_POINTS_PER_REWRITTEN;
-        continue;
-      }
-      for (const source of cluster) {
-        at.budget.points -= source.count;
-        at.edit.remove(bySource.get(source) as StoredBlock);
-      }
-      at.edit.forgetNewest(seriesId);
-      removed += rest.removed;
-      for (const source of rest.sources) {
-        at.edit.put(seriesId, source, { start: 0, end: source.count });
+      const parts = splitOverlap(cluster).filter(({ start, end }) => end > from && start <= to);
+      for (const part of parts) {
+        const next = Math.max(first, from, part.start);
+        if (isUsedUp(at.budget, at.edit)) return { removed, next };
+        const rest = this.#survivorsOf(pointsInPart(part), seriesId);
+        if (rest === undefined) {
+          chargeForCheck(at.budget, part.sources);
+          continue;
+        }
+        for (const source of part.sources) {
+          at.budget.points -= source.count;
+          at.edit.remove(bySource.get(source) as StoredBlock);
+        }
+        at.edit.forgetNewest(seriesId);
+        removed += rest.removed;
+        for (const source of [...rest.sources, ...pointsAroundPart(part)]) {
+          at.edit.put(seriesId, source, { start: 0, end: source.count });
+        }
+        // The next part may share blocks with this one, so they must be read again.
+        if (part !== parts.at(-1)) return { removed, next: part.end };
       }
     }
-    return { removed, next: undefined };
+    return { removed, next: unread <= to ? unread : undefined };
   }
 
   /** Returns the surviving points of overlapping sources, or undefined if nothing is deleted. */
@@ -175,6 +185,13 @@ export class PointDeleter implements WindowTask {
       for (let i = 0; i < batch.count; i++) flags[at++] = matches[i] === 1 ? 1 : 0;
     }
     return flags;
+  }
+}
+
+function chargeForCheck(budget: OperationBudget, sources: readonly PointSource[]): void {
+  for (const { count, byteLength = 0 } of sources) {
+    budget.points -= count / KEPT_POINTS_PER_REWRITTEN;
+    budget.bytes -= byteLength / KEPT_POINTS_PER_REWRITTEN;
   }
 }
 

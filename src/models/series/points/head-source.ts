@@ -1,4 +1,5 @@
 /** Reads the points that a head holds for one series and window, sorted by time. */
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Column } from "../columns/column.ts";
 import { fieldTypeCodes, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
@@ -7,6 +8,9 @@ import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { RowSchema } from "../lines/row-schema.ts";
 import { sortByTime } from "./sort-by-time.ts";
+
+/** A larger source is read in several batches or parts, each of which asks for its columns. */
+const UNCACHED_POINTS_MAX = 8192;
 
 export class HeadBufferPointSource implements PointSource {
   readonly sequence: number;
@@ -18,6 +22,7 @@ export class HeadBufferPointSource implements PointSource {
   /** The shape that all rows share, or undefined if their shapes differ. */
   readonly #shape: RowSchema | undefined;
   #firstValues: Uint32Array | undefined;
+  #columns: Map<number, Column | undefined> | undefined;
 
   private constructor(head: HeadBuffer, rows: Int32Array) {
     this.sequence = head.sequence;
@@ -69,6 +74,11 @@ export class HeadBufferPointSource implements PointSource {
   }
 
   column(fieldId: number): Column | undefined {
+    if (this.count <= UNCACHED_POINTS_MAX) return this.#readColumn(fieldId);
+    return getOrCreate((this.#columns ??= new Map()), fieldId, () => this.#readColumn(fieldId));
+  }
+
+  #readColumn(fieldId: number): Column | undefined {
     const head = this.#head;
     const shape = this.#shape;
     if (shape !== undefined) {

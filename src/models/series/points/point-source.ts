@@ -11,6 +11,8 @@ export interface PointSource {
   readonly count: number;
   readonly firstOffset: number;
   readonly lastOffset: number;
+  /** The encoded size, if the source is a block. */
+  readonly byteLength?: number;
   /** Whether a time may occur more than once, in which case the later point wins. */
   readonly hasRepeats: boolean;
   /** Returns the `count` time offsets in ascending order. The caller must not modify them. */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PointSource } from "./point-source.ts";
-import { scanPointSources, groupOverlappingSources, sliceColumn } from "./scan.ts";
+import { sliceColumn } from "../columns/column.ts";
+import { scanPointSources, groupOverlappingSources } from "./scan.ts";
 
 /** Creates a source with the offsets first, first + 1 … that records when it is decoded. */
 function source(first: number, count: number, decoded: string[] = []): PointSource {

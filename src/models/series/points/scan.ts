@@ -4,8 +4,9 @@
  */
 import { lowerBound, upperBound } from "./bounds.ts";
 import type { Column } from "../columns/column.ts";
-import { fieldTypeCodes } from "../columns/field-type.ts";
+import { sliceColumn } from "../columns/column.ts";
 import { MergedPointSource } from "./merged-source.ts";
+import { pointsInPart, splitOverlap } from "./overlap-parts.ts";
 import type { PointSource } from "./point-source.ts";
 import type { ColumnSummary, PointBatch } from "../columns/series-scan.ts";
 
@@ -35,8 +36,17 @@ export function* scanPointSources(
   for (const cluster of clusters) {
     const [first] = cluster as [PointSource];
     const isAlone = cluster.length === 1 && !first.hasRepeats;
-    yield* slicesOf(isAlone ? first : new MergedPointSource(cluster), part);
+    yield* isAlone ? slicesOf(first, part) : mergedSlicesOf(cluster, part);
   }
+}
+
+function* mergedSlicesOf(
+  cluster: readonly PointSource[],
+  options: WindowScanOptions,
+): Generator<PointBatch> {
+  const parts = splitOverlap(cluster);
+  if (options.descending) parts.reverse();
+  for (const part of parts) yield* slicesOf(new MergedPointSource(pointsInPart(part)), options);
 }
 
 /** Groups overlapping sources, and returns the groups in time order. */
@@ -108,23 +118,4 @@ class SourceBatch implements PointBatch {
   get #isWhole(): boolean {
     return this.count === this.#source.count;
   }
-}
-
-/** Returns rows `start` to `end` (exclusive) of a column, or undefined if none has a value. */
-export function sliceColumn(column: Column, start: number, end: number): Column | undefined {
-  const present = column.present?.subarray(start, end);
-  if (present?.every((flag) => flag === 0) === true) return undefined;
-  if (column.type === fieldTypeCodes.integer) {
-    return { type: column.type, values: column.values.subarray(start, end), present };
-  }
-  if (column.type === fieldTypeCodes.unsigned) {
-    return { type: column.type, values: column.values.subarray(start, end), present };
-  }
-  if (column.type === fieldTypeCodes.float) {
-    return { type: column.type, values: column.values.subarray(start, end), present };
-  }
-  if (column.type === fieldTypeCodes.boolean) {
-    return { type: column.type, values: column.values.subarray(start, end), present };
-  }
-  return { type: column.type, values: column.values.slice(start, end), present };
 }

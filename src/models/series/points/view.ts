@@ -16,6 +16,7 @@ import {
   readEarliestBlockInRange,
   latestBlockStartOffset,
   readBlocks,
+  readLeadingBlocks,
 } from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
 import type { DropMarkerRegistry } from "./drop-markers.ts";
@@ -152,8 +153,14 @@ export class SeriesStorageReadView implements SeriesReadView {
         if (descending) part.to = end.from - 1;
         else part.from = end.to + 1;
       }
-      if (part.to >= part.from)
-        yield* scanPointSources(this.#sourcesOf(series, window, part), part);
+      while (part.to >= part.from) {
+        this.#assertOpen();
+        const next = descending ? undefined : this.#leadingPart(series, window, part);
+        const last = next?.to ?? part.to;
+        const sources = next?.sources ?? this.#sourcesOf(series, window, part);
+        yield* scanPointSources(sources, last === part.to ? part : { ...part, to: last });
+        part.from = last + 1;
+      }
     }
   }
 
@@ -296,6 +303,24 @@ export class SeriesStorageReadView implements SeriesReadView {
     const { from, to } = range;
     const blocks = spans === 0 ? [] : readBlocks(this.#snapshot, at, { from, to, spans });
     return [...blocks.map(({ source }) => source), ...headSources(window, seriesId, range)];
+  }
+
+  /** Returns as much of the start of the range as one step may read. */
+  #leadingPart(series: SeriesLocation, window: WindowParts, part: WindowScanOptions): PartEnd {
+    const { policyId, seriesId } = series;
+    const { startHour, spans } = window;
+    const { from } = part;
+    const { blocks, end } =
+      spans === 0
+        ? { blocks: [], end: Infinity }
+        : readLeadingBlocks(
+            this.#snapshot,
+            { policyId, startHour, seriesId },
+            { from, to: part.to, spans },
+          );
+    const to = Math.min(part.to, end - 1);
+    const heads = headSources(window, seriesId, { from, to });
+    return { from, to, sources: [...blocks.map(({ source }) => source), ...heads] };
   }
 
   /**
