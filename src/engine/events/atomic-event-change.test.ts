@@ -4,9 +4,13 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CrashableDatabase, neverSettles } from "../../../test/support/crashable-database.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
+import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { must } from "../../base/assert.ts";
+import { CHECKED_EVENTS_PER_STEP } from "../../models/events/changes/fired-event-editor.ts";
+import { FiredEventStateReader } from "../../models/events/changes/fired-states.ts";
 import { PendingEventEditor } from "../../models/events/changes/pending-event-editor.ts";
 import { INDEXED_REPEATS_PER_ID_MAX } from "../../models/events/dedup/dedup.ts";
+import { ResultWaiterRegistry } from "../../models/events/results/result-waiters.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { open } from "../open/open.ts";
 import type { EventSelector } from "./events-api.ts";
@@ -282,3 +286,53 @@ test("a change whose draft is too large fails without being tried again", async 
   assert.equal(direct.mock.callCount(), 0);
   assert.equal(await db.events.eventState("t", "e0"), "pending");
 });
+
+for (const kind of ["cancel", "reschedule"] as const) {
+  test(`a ${kind} of many fired events pauses in each pass, while handlers finish`, async (t) => {
+    const count = 3 * CHECKED_EVENTS_PER_STEP;
+    const lives = await CrashableDatabase.start(t);
+    const { db } = lives;
+    const started: string[] = [];
+    const finish: (() => void)[] = [];
+    db.events.work({ topic: "t", concurrency: 30 }, ({ id }) => {
+      started.push(id);
+      return new Promise<void>((resolve) => finish.push(resolve));
+    });
+    const events = Array.from({ length: count }, (_, n) => ({ ...event(`e${n}`), in: 0 }));
+    await settled(lives, db.events.publishBatch(events));
+    await lives.advance(10);
+
+    const commits = sliceCommits(t);
+    const visits = new Map<string, number>();
+    const countVisits = (prototype: object, name: string) => {
+      const original = Reflect.get(prototype, name);
+      t.after(() => Reflect.set(prototype, name, original));
+      Reflect.set(prototype, name, function (this: object, ...args: unknown[]) {
+        const step = `${name} in slice ${commits.slices}`;
+        if (commits.slices > 0) visits.set(step, (visits.get(step) ?? 0) + 1);
+        return original.apply(this, args);
+      });
+    };
+    countVisits(FiredEventStateReader.prototype, "isUnfinished");
+    countVisits(FiredEventStateReader.prototype, "holderOf");
+    countVisits(ResultWaiterRegistry.prototype, "changed");
+    for (let slice = 1; slice < 30; slice++)
+      void commits.afterSlice(slice, () => finish.shift()?.());
+    const all = { topic: "t", prefix: "" };
+    const at = lives.node.clock.now() + HOUR_MS;
+    const committed = db.transactAsync(async (tx) => {
+      await (kind === "cancel" ? tx.events.cancel(all) : tx.events.reschedule(all, at));
+    });
+    await settled(lives, committed);
+    assert.equal(commits.adopted, 1);
+    assert.ok(commits.slices >= 9, `${commits.slices} slices`);
+    for (const [step, calls] of visits) assert.ok(calls < count * 0.7, `${calls} calls of ${step}`);
+
+    const startedBefore = started.length;
+    for (const resolve of finish.splice(0)) resolve();
+    await lives.advance(HOUR_MS - 1000);
+    assert.equal(started.length, startedBefore);
+    const [partition] = must(db.shardParts.topics.model.catalog.find("t")).partitions;
+    assert.equal(partition?.pending, kind === "cancel" ? 0 : count);
+  });
+}

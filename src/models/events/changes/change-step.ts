@@ -5,7 +5,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
 import { EventCountsByState, isUnfinished } from "./event-state.ts";
-import { FiredEventEditor } from "./fired-event-editor.ts";
+import { CHECKED_EVENTS_PER_STEP, FiredEventEditor } from "./fired-event-editor.ts";
 import type { FiredEventEditorHooks } from "./fired-event-editor.ts";
 import { PendingEventEditor } from "./pending-event-editor.ts";
 import type { DueEvents, EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
@@ -122,7 +122,8 @@ export class ChangeStep {
     const changed = this.#changed;
     for (let from = 0, to = 0; from < changed.length; from = to) {
       if (from > 0) yield;
-      for (let left = EVENTS_PER_REPORT; left > 0 && to < changed.length; to++)
+      const end = Math.min(changed.length, from + CHECKED_EVENTS_PER_STEP);
+      for (let left = EVENTS_PER_REPORT; left > 0 && to < end; to++)
         if (changed[to]?.isEndDrafted !== true) left--;
       reports.push(this.#hooks.onChanging(this.#tx, changed.slice(from, to), this.#change));
     }

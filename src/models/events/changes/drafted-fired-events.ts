@@ -26,6 +26,7 @@ import { findBlock, RecentBlocks } from "../topics/lookup.ts";
 import type { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { CheckedEnds, DraftedEnd, DraftEnd } from "./drafted-ends.ts";
+import { CHECKED_EVENTS_PER_STEP } from "./fired-event-editor.ts";
 import type { FiredEventEditorHooks, KnownFiredEvent } from "./fired-event-editor.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
@@ -113,6 +114,7 @@ export class DraftedFiredEvents {
     const known = new Map<Partition, DraftedEvent[]>();
     const rest = [...this.#rest];
     const added = new Map<Partition, number>();
+    let checked = 0;
     for (const { partition, part, events, addedBytes } of this.#blocks) {
       const isSelected = (it: DraftedEvent) => !ends.isSpared(it.end) && states.isUnfinished(it);
       if (!part.isDropped && events.some((it) => it.isDrafted !== isSelected(it)))
@@ -133,7 +135,11 @@ export class DraftedFiredEvents {
       }
       if (unfinished.length > 0) known.set(partition, unfinished);
       if (!part.isDropped) added.set(partition, (added.get(partition) ?? 0) + addedBytes);
-      else if (meter.add(events[0]?.block.bytes.length ?? 0)) yield;
+      checked += events.length;
+      const isFull = part.isDropped && meter.add(events[0]?.block.bytes.length ?? 0);
+      if (!isFull && checked < CHECKED_EVENTS_PER_STEP) continue;
+      checked = 0;
+      yield;
     }
     const unsorted = new Set<Partition>();
     const addLate: CheckedFiredEvents["addLate"] = (location, end) => {

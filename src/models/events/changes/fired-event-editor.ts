@@ -35,6 +35,8 @@ import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
 const BLOCK_BYTES = 2048;
 /** Rescheduled events are published again in steps of this many. */
 export const REPUBLISHED_EVENTS_MAX = 1000;
+/** A step that only looks at the state of events in memory takes this many. */
+export const CHECKED_EVENTS_PER_STEP = 4096;
 
 export interface FiredEventEditorHooks extends EditHook {
   /** The deliveries that consumers currently hold. */
@@ -136,7 +138,7 @@ export class FiredEventEditor {
         added.length === 0 ? known : known.concat(added).sort((a, b) => a.offset - b.offset);
       const publishCopies =
         at === undefined ? undefined : yield* this.#copy(partition, changes, () => at);
-      if (at === undefined) this.#report(partition, changes);
+      if (at === undefined) yield* this.#report(partition, changes);
       for (const change of changes) if (!this.#recordHistory(change, at)) break;
       yield* this.#cancel(partition, changes);
       if (publishCopies !== undefined) yield* publishCopies;
@@ -183,27 +185,30 @@ export class FiredEventEditor {
         if (!this.#states.isUnfinishedIn(group, change)) finished.push({ group, change, index });
     }
     const copyOffsets: number[] = [];
-    this.#report(partition, changes, copyOffsets);
+    yield* this.#report(partition, changes, copyOffsets);
     return this.#publish(partition, parts, copyOffsets);
   }
 
   /** Must be called while the events exist. `copyOffsets` may be filled later in the operation. */
-  #report(
+  *#report(
     partition: Partition,
     changes: readonly KnownFiredEvent[],
     copyOffsets?: readonly number[],
-  ): void {
+  ): Steps<void> {
     const groups = [...partition.positions];
     const isRunning = (offset: number): boolean =>
       groups.some((group) => this.#states.holderOf(group, offset)?.isAcknowledged === false);
-    const states = changes.map((it) => it.state ?? (isRunning(it.offset) ? "running" : "ready"));
-    const inRows = changes.map((it) => {
-      const event = it.block === undefined ? this.#eventOf(it) : undefined;
-      return event && Buffer.from(event);
-    });
+    const states: EventState[] = [];
+    const inRows = new Map<number, Buffer>();
+    for (const change of changes) {
+      const event = change.block === undefined ? this.#eventOf(change) : undefined;
+      if (event !== undefined) inRows.set(change.offset, Buffer.from(event));
+      states.push(change.state ?? (isRunning(change.offset) ? "running" : "ready"));
+      if (states.length % CHECKED_EVENTS_PER_STEP === 0) yield;
+    }
     function* events(): Generator<EditedEvent> {
       for (const [at, { offset, block }] of changes.entries()) {
-        const bytes = block?.event(offset - block.firstOffset) ?? inRows[at];
+        const bytes = block?.event(offset - block.firstOffset) ?? inRows.get(offset);
         if (bytes === undefined) continue;
         yield { partition, offset, bytes, state: must(states[at]), copyOffset: copyOffsets?.[at] };
       }
@@ -246,25 +251,35 @@ export class FiredEventEditor {
   /** `changes` must be in offset order. */
   *#cancel(partition: Partition, changes: readonly KnownFiredEvent[]): Steps<void> {
     const revoked: Delivery[] = [];
-    for (const group of partition.positions) {
-      for (const { offset } of changes) {
-        const holder = this.#states.holderOf(group, offset);
-        // Revoke only single-event deliveries. A delivery of several events continues, and the
-        // changed event is just not delivered again.
-        if (holder?.events.length === 1 && !holder.isAcknowledged) revoked.push(holder);
-      }
-      group.cancel(this.#tx, changes);
+    const offsets: number[] = [];
+    for (let from = 0; from < changes.length; from += CHECKED_EVENTS_PER_STEP) {
+      if (from > 0) yield;
+      const some = changes.slice(from, from + CHECKED_EVENTS_PER_STEP);
+      for (const group of partition.positions) revoked.push(...this.#leaveGroup(group, some));
+      for (const { isDrafted, offset } of some) if (isDrafted !== true) offsets.push(offset);
     }
     this.#tx.onApplied(() => {
       for (const delivery of revoked) this.#hooks.revoke(delivery);
     });
-    const offsets = changes.filter(({ isDrafted }) => isDrafted !== true).map((it) => it.offset);
     const meter = new StepMeter();
     for (let i = 0; i < offsets.length;) {
       i = this.#emptyBlock(partition, offsets, i);
       if (meter.add(BLOCK_BYTES)) yield;
     }
     putPartitionCheckpoint(this.#tx, partition);
+  }
+
+  /** Removes the events from a group, and returns the deliveries to revoke. */
+  #leaveGroup(group: GroupPartitionState, changes: readonly KnownFiredEvent[]): Delivery[] {
+    const revoked: Delivery[] = [];
+    for (const { offset } of changes) {
+      const holder = this.#states.holderOf(group, offset);
+      // Revoke only single-event deliveries. A delivery of several events continues, and the
+      // changed event is just not delivered again.
+      if (holder?.events.length === 1 && !holder.isAcknowledged) revoked.push(holder);
+    }
+    group.cancel(this.#tx, changes);
+    return revoked;
   }
 
   /**
