@@ -12,7 +12,7 @@ import {
   NUMBERED_DATABASE_IDS_START,
   namespacePathFromId,
 } from "../../models/namespaces/databases.ts";
-import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
+import { namespaceReplacedError } from "../../models/namespaces/namespace-error.ts";
 import {
   createNamespace,
   fitsAfterMove,
@@ -217,7 +217,7 @@ export class NamespacesService {
 
   /** Throws NOT_FOUND if the namespace is no longer at its path. */
   check(view: ReadView, { id, name }: SessionNamespace): void {
-    if (requireNamespaceId(view, name) !== id) throw noSuchNamespaceError(name);
+    if (requireNamespaceId(view, name) !== id) throw namespaceReplacedError(name);
   }
 
   /** Returns the namespace under its current name, or undefined if it was removed. */

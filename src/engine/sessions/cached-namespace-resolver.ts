@@ -63,7 +63,11 @@ export class CachedNamespaceResolver {
   #refresh(): void {
     const state = this.#state;
     const found = state.namespaces.find(state.newestView(), this.#namespace.name);
-    if (found.id !== this.#namespace.id) this.#namespace = found;
+    if (found.id !== this.#namespace.id) {
+      this.#namespace = found;
+      // A transaction that uses both namespaces must fail, even if the first gets its name back.
+      this.#checking = undefined;
+    }
     // Do not cache the result during an operation, which may have created the namespace and may
     // still be undone.
     this.#version = state.operation === undefined ? state.namespaces.version : 0;

@@ -16,6 +16,15 @@ export function noSuchNamespaceErrorWithHint(path: string): CronosError {
   return new CronosError(code, `${reply}: ${how}`, { details: { ...details, reply } });
 }
 
+/**
+ * Returns the error for a transaction whose namespace has lost its path to another namespace. If the
+ * server began the transaction for a single command, it runs the command again.
+ */
+export function namespaceReplacedError(path: string): CronosError {
+  const { code, message, details } = noSuchNamespaceError(path);
+  return new CronosError(code, message, { details: { ...details, isReplaced: true } });
+}
+
 export function namespaceExistsError(path: string): CronosError {
   const details = { path, word: "NAMESPACEALREADYEXISTS" };
   return error("ALREADY_EXISTS", `Namespace already exists: ${path}`, details);

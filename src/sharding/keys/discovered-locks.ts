@@ -14,6 +14,7 @@ import {
   abortReasonBucketMoved,
   abortReasonLocksNeeded,
   abortReasonTopicsChanged,
+  isAbortedByNamespaceChange,
 } from "../links/local-shard.ts";
 import { parseHeaderRowKey } from "../transactions/key-rows.ts";
 import type { LockPlan, TopicLockRequest } from "./several-keys.ts";
@@ -73,9 +74,10 @@ export class RuntimeDiscoveredLocks {
     const isTopicConflict =
       error.code === "CONFLICT" || why === abortReasonTopicsChanged || isMoving === true;
     if (isTopicConflict && this.topics !== undefined) return ++this.#tries <= TRIES_MAX;
-    return (
-      (isConflict || why === abortReasonLocksNeeded || why === abortReasonBucketMoved) &&
-      ++this.#tries <= TRIES_MAX
-    );
+    const needsOtherLocks =
+      why === abortReasonLocksNeeded ||
+      why === abortReasonBucketMoved ||
+      isAbortedByNamespaceChange(error);
+    return (isConflict || needsOtherLocks) && ++this.#tries <= TRIES_MAX;
   }
 }

@@ -17,11 +17,18 @@ import type { KeyLockRequest } from "../locks/key-locks.ts";
 import type { KeyListSlice, KeyListSliceRequest } from "../transactions/key-operations.ts";
 import { orderedMapLockStripes } from "../locks/lock-names.ts";
 import type { OrderedMapEntryKeys } from "../locks/lock-names.ts";
-import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
+import {
+  convertUnknownOutcomeToAbort,
+  convertAbortToNotRunError,
+  isAbortedByNamespaceChange,
+} from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The keys or rows in one call, which holds the thread of their shard. */
 export const CALL_ITEMS_MAX = 2_000;
+
+/** The attempts of a command whose namespace keeps being replaced. */
+const NAMESPACE_TRIES_MAX = 100;
 
 /** The conditions that a transaction which changes events waits for before it is retried. */
 export interface TopicLockRequest {
@@ -179,6 +186,23 @@ export class LockPlan {
 }
 
 /**
+ * Repeats `attempt`, which must plan its locks anew, if another namespace has taken the name of the
+ * client's namespace. An open transaction is repeated by its owner instead.
+ */
+export async function repeatAfterNamespaceChange<T>(
+  coordinator: CrossShardCoordinator,
+  attempt: () => Promise<T>,
+): Promise<T> {
+  for (let left = coordinator.isOpen ? 1 : NAMESPACE_TRIES_MAX; ;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (--left === 0 || !isAbortedByNamespaceChange(error)) throw error;
+    }
+  }
+}
+
+/**
  * Runs a long read on one snapshot of all shards, so that writers need not wait for its locks.
  * Returns undefined if the caller must take them after all, which also reports a lasting error.
  */
@@ -221,16 +245,18 @@ export async function withKeysLocked<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   if (!(calls instanceof CrossShardCoordinator)) return work();
-  const plan = new LockPlan(calls);
-  const { session } = calls.branch;
-  plan.isWrite = isWrite;
-  if (keys === undefined) return plan.addAll().atomically(work);
-  if (session.namespaceName !== namespace) session.useNamespace(namespace);
-  const { id } = session.namespace;
-  if (calls.isOpen) return work();
-  const planned = calls.inSlices(plan.addKeysInSteps(id, keys));
-  if (planned instanceof Promise) await planned;
-  return plan.atomically(work);
+  return repeatAfterNamespaceChange(calls, async () => {
+    const plan = new LockPlan(calls);
+    const { session } = calls.branch;
+    plan.isWrite = isWrite;
+    if (keys === undefined) return plan.addAll().atomically(work);
+    if (session.namespaceName !== namespace) session.useNamespace(namespace);
+    const { id } = session.namespace;
+    if (calls.isOpen) return work();
+    const planned = calls.inSlices(plan.addKeysInSteps(id, keys));
+    if (planned instanceof Promise) await planned;
+    return plan.atomically(work);
+  });
 }
 
 export interface PerShardItems<Item> {

@@ -92,9 +92,21 @@ export function abortedByShardDownError(shard: number): CronosError {
  * no conflicts. Returns other errors unchanged.
  */
 export function convertAbortToNotRunError(error: unknown): unknown {
-  const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
+  const why = abortReasonOf(error);
   if (typeof why !== "string") return error;
   return notRunError(`Nothing was done, send it again: ${why}`, { why });
+}
+
+function abortReasonOf(error: unknown): unknown {
+  if (isCronosError(error, "CONFLICT")) return error.details["why"];
+  const isReplaced = isCronosError(error, "NOT_FOUND") && error.details["isReplaced"] === true;
+  return isReplaced ? abortReasonNamespacesChanged : undefined;
+}
+
+/** Returns whether a transaction was aborted because a path now refers to another namespace. */
+export function isAbortedByNamespaceChange(error: unknown): boolean {
+  if (!isCronosError(error)) return false;
+  return (abortReasonOf(error) ?? error.details["why"]) === abortReasonNamespacesChanged;
 }
 
 export function isOutcomeUnknown(error: unknown): boolean {

@@ -6,6 +6,7 @@ import type { Key } from "../../base/key.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { PreparedUsage, UsageByShard } from "../../shard/write-usage.ts";
+import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import type { KeyLockRequest } from "../locks/key-locks.ts";
 
 export interface BranchBeginRequest {
@@ -18,6 +19,11 @@ export interface BranchBeginRequest {
   /** For the report of a long commit. */
   readonly requestOrigin?: string | undefined;
   readonly lock?: KeyLockRequest | undefined;
+  /**
+   * The client's namespace as the coordinator resolves it, if `lock` covers all keys. Otherwise
+   * nothing would notice that two shards resolve its name differently while it is moved.
+   */
+  readonly namespace?: SessionNamespace | undefined;
   /**
    * Whether to abort if a transaction has reserved a key of `lock` (row-reservations.ts). An
    * exclusive transaction aborts for any reserved namespace.

@@ -13,6 +13,7 @@ import type { Key } from "../../base/key.ts";
 import { finishSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
+import { lookUpNamespace } from "../../models/namespaces/namespaces.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
@@ -24,6 +25,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { PreparedUsage } from "../../shard/write-usage.ts";
 import { allKeysReadWriteSet, RETRY_PRIORITY_WAITS_MAX } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet, StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type {
   BranchBeginRequest,
@@ -46,6 +49,7 @@ import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
 import {
   abortReasonAlreadyEnded,
   abortReasonKeysReserved,
+  abortReasonNamespacesChanged,
   abortReasonSlotsMoved,
   transactionAbortedError,
   withoutQuotas,
@@ -192,6 +196,8 @@ export class TransactionBranch {
       });
       this.session.useTransaction(transaction);
       this.#prolongWhileBusy(open, transaction);
+      const { namespace } = request;
+      if (namespace) transaction.checkAtCommit((view) => checkNotReplaced(view, namespace));
       transaction.earlyStamp = () => (open.stamp ??= shard.stamps.next());
     }
     return open.purpose === "exec" && this.session.watchedChanged();
@@ -546,7 +552,7 @@ export class TransactionBranch {
       const isCovered = open.lock === undefined || open.lock === needed.coveredBy;
       const lock = (open.lock ??= locks.take(needed, needed.nameSet));
       if (!isCovered && !lockCovers(lock, needed))
-        throw transactionAbortedError("its namespace was changed meanwhile");
+        throw transactionAbortedError(abortReasonNamespacesChanged);
       await lock.granted;
       if (!open.rows.isEmpty) await this.#claim(open, open.rows);
       const waitsForCapacity = transaction.hasWrites && !transaction.holdsWrites;
@@ -668,4 +674,11 @@ export class TransactionBranch {
 
 function ended(): Error {
   return transactionAbortedError(abortReasonAlreadyEnded);
+}
+
+/** A missing namespace is no error here, because the transaction may not use it. */
+function checkNotReplaced(view: ReadView, { name, id }: SessionNamespace): void {
+  const current = lookUpNamespace(view, name);
+  if (typeof current === "number" && current !== id)
+    throw transactionAbortedError(abortReasonNamespacesChanged);
 }

@@ -472,6 +472,8 @@ export class CrossShardCoordinator implements TransactionControl {
     this.#claimed = claimed;
     open.hasWriteLocks = [...locks.values()].some(({ isWrite }) => isWrite);
     const shards = [...locks.keys()].sort((a, b) => b - a);
+    const { session } = this.branch;
+    const namespace = tryOrUndefined(() => session.findNamespace(session.namespaceName));
     let hasChanged = false;
     await this.#orRollBack(open, async () => {
       for (const shard of shards) await this.#host.links.whenUp(shard);
@@ -484,6 +486,7 @@ export class CrossShardCoordinator implements TransactionControl {
         hasChanged ||= await this.#beginOn(open, shard, {
           ...how,
           claimsAll,
+          ...(how.lock?.names === undefined && { namespace }),
           respectsReservations,
         });
         if (hasChanged) return;

@@ -14,6 +14,7 @@ import type { KeyListSlice } from "../../../sharding/transactions/key-operations
 import {
   LockPlan,
   listKeysAcrossShards,
+  repeatAfterNamespaceChange,
   tryReadOnSnapshot,
 } from "../../../sharding/keys/several-keys.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
@@ -121,7 +122,9 @@ export async function runOnAllShards(
   };
   const isKeys = command.spec.name === "keys";
   const readKeys = async () => (await tryReadOnSnapshot(coordinator, run)) ?? runLocked();
-  const replies = await (isKeys ? inOneNamespace(client.session, readKeys) : runLocked());
+  const replies = await repeatAfterNamespaceChange(coordinator, () =>
+    isKeys ? inOneNamespace(client.session, readKeys) : runLocked(),
+  );
   if (isKeys)
     return reply.raw(await runInSlices(mergeKeyLists(replies), client.session.sliceClock));
   return (merges[command.spec.name] ?? first)(reply, { replies, args: command.args, client });

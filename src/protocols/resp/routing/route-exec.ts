@@ -3,9 +3,8 @@
  * single operation. Any other queue runs as a cross-shard transaction (cross-shard-exec.ts), and so
  * does a queue whose scripts or events turn out to need more shards.
  */
-import { isCronosError } from "../../../base/errors.ts";
 import { RuntimeDiscoveredLocks } from "../../../sharding/keys/discovered-locks.ts";
-import { abortReasonNamespacesChanged } from "../../../sharding/links/local-shard.ts";
+import { isAbortedByNamespaceChange } from "../../../sharding/links/local-shard.ts";
 import type { CommandWithStats } from "../command.ts";
 import type { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -101,9 +100,7 @@ async function execInSteps(
       parts.found = found;
       return await attempt.run(reply, watches);
     } catch (error) {
-      const isOvertaken =
-        isCronosError(error) && error.details["why"] === abortReasonNamespacesChanged;
-      const restarts = isOvertaken
+      const restarts = isAbortedByNamespaceChange(error)
         ? tries < EXEC_TRIES_MAX
         : ownsTransaction && found.restartsAfter(error);
       if (!restarts || executor.existingState !== before) throw error;

@@ -13,6 +13,7 @@ import {
   runPerShard,
   deleteOrCountAcrossShards,
   LockPlan,
+  repeatAfterNamespaceChange,
 } from "../../../sharding/keys/several-keys.ts";
 import { runInCrossShardTransaction } from "../../../sharding/keys/cross-shard-key-runner.ts";
 import type { ShardKeyUsage } from "../../../sharding/transactions/coordinator.ts";
@@ -63,8 +64,10 @@ export async function runCrossShardCommand(
   const split = splits[spec.name];
   const keys = await coordinator.inSlices(mapInSteps(keyArguments(command), keyFromBytes));
   const plan = () => lockPlanOfCommand(routingContext, command, keys);
-  if (split !== undefined)
-    return (await (await plan()).atomically(() => split(routingContext, keys, args)))(reply);
+  if (split !== undefined) {
+    const attempt = async () => (await plan()).atomically(() => split(routingContext, keys, args));
+    return (await repeatAfterNamespaceChange(coordinator, attempt))(reply);
+  }
   const bytes = await runInCrossShardTransaction(coordinator, { plan, found }, (work) => {
     return work.complete(keys, (runSteps) =>
       withKeyStepRunner(client, runSteps, () => captureReply(client, handle)),
