@@ -115,6 +115,16 @@ bucketScenario("a sorted RESP2 loop passes later batches that need no change", a
   assert.deepEqual(next, [cursor, ["job-4", "job-5"]]);
 });
 
+bucketScenario("in RESP2, BUCKET.ADVANCE with LIMIT 1 is empty only at the end", async (client) => {
+  await insertJobs(client, 6);
+  await client.ask("BUCKET.UPDATE", "b", { n: { $in: [1, 2, 4] } }, mark[3], "ALL");
+  await client.ask("HELLO", 2);
+  const [cursor, first] = (await client.ask(...mark, "LIMIT", 1)) as Batch;
+  assert.deepEqual(first, ["job-0"]);
+  for (const ids of [["job-3"], ["job-5"], []])
+    assert.deepEqual(await client.ask("BUCKET.ADVANCE", "UPDATE", cursor), [cursor, ids]);
+});
+
 test("a sorted claim gets its documents although others take the first of each search", async (t) => {
   const database = await respDatabase();
   t.after(() => database.close());

@@ -165,7 +165,7 @@ export class UpdateOrDeleteCursor implements BucketCursor {
     // A RESP3 reply says whether the cursor is exhausted, so it may be empty.
     if (changedIds.length > 0 || this.#found.isExhausted || client.version !== 2) return false;
     // Repeating an update of one document, or of the first few in an order, must not change others.
-    return limit > 1 && (this.#hasReplied || !selectsFirst);
+    return this.#hasReplied || (limit > 1 && !selectsFirst);
   }
 
   #changeNext(): MaybePromise<BatchResult> {
