@@ -95,7 +95,7 @@ export class PartitionFixture {
       rowsIn: () => [],
       offsetsWithRows: () => [],
       hasRowsIn: () => false,
-      eventOfRow: () => undefined,
+      waitingEvent: () => undefined,
     });
   }
 

@@ -76,7 +76,8 @@ export class EventLookupAndChangeService {
     let bytes: Uint8Array | undefined = block.isGone(position) ? undefined : block.event(position);
     // If retention has removed the event from its block, read it from a group's retry row or
     // parked-event row, which holds a copy.
-    for (const group of partition.positions) bytes ??= group.eventOfRow(this.#shard.tip, offset);
+    for (const group of partition.positions)
+      bytes ??= group.waitingEvent(this.#shard.tip, offset)?.event;
     if (bytes === undefined) return undefined;
     const { createdAt } = block;
     return decodeEvent({ bytes, partition: partition.number, offset, createdAt });

@@ -1,7 +1,6 @@
 /** Stores and runs a database's bulk tasks (bulk-task.ts). Dry runs are kept only in memory. */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
-import { tryOrUndefined } from "../../base/or-undefined.ts";
 import {
   bulkTaskPrefix,
   encodeJsonRowValue,
@@ -87,14 +86,14 @@ export class BulkTaskRunner {
     user: string,
   ): Promise<number> {
     const { shard } = this.#deps;
-    this.#checkRoom(request);
+    const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
+    if (alike.filter((task) => !isTaskFinished(task)).length >= OPEN_TASKS_MAX) {
+      const text = `Task cannot start: ${OPEN_TASKS_MAX} are running or paused, stop one first`;
+      throw new CronosError("OVERLOADED", text);
+    }
     const id = ++this.#lastId;
     const begun = { state: "running", scanned: 0, matched: 0, sample: [] } as const;
-    const fields = { ...request, ...begun, id, user, ...scope };
-    const tracking = cancelsEvents(request) ? this.#trackMoves(fields) : undefined;
-    if (tracking !== undefined) await tracking;
-    const alike = this.#checkRoom(request);
-    const row = { ...fields, createdAt: shard.now };
+    const row = { ...request, ...begun, id, user, createdAt: shard.now, ...scope };
     const old = alike.filter(isTaskFinished).slice(0, -ENDED_TASKS_MAX);
     await this.#save(row, (tx) => {
       for (const each of old) tx.delete(bulkTaskPrefix + encodeKeyU32(each.id));
@@ -104,25 +103,13 @@ export class BulkTaskRunner {
     return id;
   }
 
-  /** Returns the dry runs or the real tasks, like the request. Throws if too many of them are open. */
-  #checkRoom(request: BulkTaskRequest): readonly BulkTaskRow[] {
-    const alike = this.all.filter(({ dryRun }) => (dryRun === true) === (request.dryRun === true));
-    if (alike.filter((task) => !isTaskFinished(task)).length < OPEN_TASKS_MAX) return alike;
-    const text = `Task cannot start: ${OPEN_TASKS_MAX} are running or paused, stop one first`;
-    throw new CronosError("OVERLOADED", text);
-  }
-
-  /**
-   * Makes the topic's shards note the moves of their present events (task-moves.ts), with a step
-   * that changes nothing. The first real step on a shard may come much later. For a finished task,
-   * the shards drop their notes.
-   */
-  #trackMoves(task: Omit<BulkTaskRow, "createdAt">): Promise<unknown> | undefined {
-    const empty = { ...task, limit: 0, createdAt: Number.MAX_SAFE_INTEGER };
+  /** Makes the topic's shards drop the notes of a finished task (task-moves.ts), with an empty step. */
+  #dropMoves(task: BulkTaskRow): void {
+    const empty = { ...task, limit: 0 };
     const remoteStep = this.#deps.awayStep?.(empty);
-    if (remoteStep === undefined) tryOrUndefined(() => planNextTaskStep(this.#deps, empty));
-    // The real steps report a failure.
-    return remoteStep?.catch(() => {});
+    if (remoteStep === undefined) planNextTaskStep(this.#deps, empty);
+    // A shard that misses this message keeps the notes of a limited number of tasks.
+    remoteStep?.catch(() => {});
   }
 
   /** Pauses, resumes or stops a task. A finished task is left unchanged. */
@@ -159,7 +146,7 @@ export class BulkTaskRunner {
       });
     }
     this.#rows.set(row.id, row);
-    if (cancelsEvents(row) && isTaskFinished(row)) void this.#trackMoves(row);
+    if (cancelsEvents(row) && isTaskFinished(row)) this.#dropMoves(row);
     return row.dryRun === true ? Promise.resolve() : shard.tipDurable();
   }
 

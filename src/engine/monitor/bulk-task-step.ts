@@ -46,6 +46,8 @@ const STEPS_PER_SECOND = 10;
 const SAMPLE_IDS = 10;
 const SAMPLE_KEY_BYTES = 500;
 
+const atStart = { events: undefined, runs: undefined } as const;
+
 export interface BulkTaskStepDependencies extends MonitorDependencies {
   /** Returns a namespace's key context, or undefined if the namespace was removed. */
   readonly keysOf: (namespaceId: number) => KeyOperationContext | undefined;
@@ -155,7 +157,7 @@ interface StepInput {
 interface StepResult extends Pick<BulkTaskStep, "change"> {
   readonly scanned: number;
   readonly isOver: boolean;
-  readonly cursor: Pick<BulkTaskRow, "events" | "runs" | "letters" | "keys">;
+  readonly cursor: Pick<BulkTaskRow, "events" | "runs" | "movesNumber" | "letters" | "keys">;
 }
 
 function stepOf(deps: BulkTaskStepDependencies, stepping: StepInput): StepResult {
@@ -207,27 +209,29 @@ function eventsStep(
   topic: Topic,
   { task, batch }: StepInput,
 ): StepResult {
-  const { action, filter, at = 0, events: cursor = [0] } = task;
+  const { action, filter, at = 0, movesNumber: lastNumber } = task;
   const newest = cutoffOf(task);
   const states = filter.states ?? unfinishedEventStates;
   const scan = buildEventScan(model, topic, { ...filter, states, order: "life" });
   if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
-  const { taskMoves } = model.changes;
+  const selection = { topic, cutoff: newest, matches: scan.matches, lastNumber };
   const moves = cancelsEvents(task)
-    ? taskMoves.track(task.id, shard.tip, { topic, cutoff: newest, matches: scan.matches })
+    ? model.changes.taskMoves.track(task.id, shard.tip, selection)
     : undefined;
-  // This step only begins to track the moves.
-  if (task.limit === 0) return { scanned: 0, isOver: false, cursor: {}, change: () => {} };
+  // Events may have moved behind the cursors unnoticed, unless the notes are still the same.
+  const { events, runs: runCursor } = moves?.number === lastNumber ? task : atStart;
+  const position = { events, runs: runCursor, movesNumber: moves?.number };
   const locations: EventLocation[] = [];
   const take = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
     return batch.add(bytes.subarray(start, end), bytes) && locations.push(event) > 0;
   };
   const isSkipped = ({ event }: EventScanMatch): boolean => {
-    if (event.createdAt > newest && moves?.isCopy(event) !== true) return true;
+    const { bytes, start, end } = event;
+    if (event.createdAt > newest && moves?.isCopy(bytes, start, end) !== true) return true;
     // The scan may meet an event again that this step has taken, or an earlier step has moved.
     if (moves?.unexamined.has(event) === true) return true;
-    return action === "move" && readScheduleTime(event.bytes, event.start, event.end) === at;
+    return action === "move" && readScheduleTime(bytes, start, end) === at;
   };
   const { open } = model.dispatcher;
   const change = (tx: Transaction): void => {
@@ -241,22 +245,26 @@ function eventsStep(
     );
   };
   if (moves && !scanLocations(shard.tip, scan, { open, locations: moves.unexamined, take }))
-    return { scanned: 0, isOver: false, cursor: {}, change };
-  if (task.runs !== undefined) {
+    return { scanned: 0, isOver: false, cursor: position, change };
+  if (runCursor !== undefined) {
     const runs = scanRunSlice(shard.tip, scan, {
       open,
-      cursor: task.runs,
+      cursor: runCursor,
       cutoff: newest,
       locationsOf: (id) => model.changes.locationsOf(topic, id),
       take: (it) => moves?.unexamined.has(it.event) === true || take(it),
     });
-    return { scanned: 0, isOver: runs === undefined, cursor: { runs }, change };
+    return { scanned: 0, isOver: runs === undefined, cursor: { ...position, runs }, change };
   }
-  const request = { open, cursor, take: (it: EventScanMatch) => isSkipped(it) || take(it) };
-  const { scanned, next } = scanEventSlice(shard.tip, scan, request);
+  const { scanned, next } = scanEventSlice(shard.tip, scan, {
+    open,
+    cursor: events ?? [0],
+    take: (it) => isSkipped(it) || take(it),
+  });
   const mayHaveMissedRuns = cancelsEvents(task) && topic.jobs.hasRunRows === true;
   const runs = next === undefined && mayHaveMissedRuns ? {} : undefined;
-  return { scanned, isOver: (next ?? runs) === undefined, cursor: { events: next, runs }, change };
+  const cursor = { ...position, events: next, runs };
+  return { scanned, isOver: (next ?? runs) === undefined, cursor, change };
 }
 
 function lettersStep(

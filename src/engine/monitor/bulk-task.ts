@@ -79,6 +79,8 @@ export interface BulkTaskRow extends BulkTask {
   readonly events?: ScanCursor | undefined;
   /** It is set when a cancel has scanned the events, and looks for runs with newer ones. */
   readonly runs?: RunScanCursor | undefined;
+  /** For a cancel, the number of the notes (task-moves.ts) with which the cursors are valid. */
+  readonly movesNumber?: number | undefined;
   readonly letters?: DeadLetterCursor | undefined;
   /**
    * For a divided topic, its partitions' shards when the task began, and how many shards are

@@ -186,7 +186,7 @@ export class DraftedFiredEvents {
         event.isDrafted = event.isEndDrafted = true;
         event.end = draftEnd(bytes, event);
         if (change.kind === "reschedule")
-          event.copy = this.#list(withScheduleTime(bytes, change.at));
+          event.copy = this.#list(withScheduleTime(bytes, change.at, block.createdAt));
       }
       if (!this.#meter.add(block.length(offset - block.firstOffset))) continue;
       yield this.#endStep();

@@ -205,7 +205,8 @@ export function* scanNewRetries(
   const offsets = new OffsetSet();
   for (const group of partition.positions) {
     for (const offset of group.offsetsWithRows()) {
-      const event = seen.next(offset) === offset ? undefined : group.eventOfRow(tip, offset);
+      const event =
+        seen.next(offset) === offset ? undefined : group.waitingEvent(tip, offset)?.event;
       if (event !== undefined && matches(asBuffer(event), 0, event.length)) offsets.add(offset, 1);
     }
   }

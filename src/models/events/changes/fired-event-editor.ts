@@ -24,7 +24,7 @@ import type { EditedEvent, EditHook } from "./move-tracker.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
-import type { GroupPartitionState } from "../topics/group-partition-state.ts";
+import type { GroupPartitionState, WaitingEvent } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ListedEvent } from "../messages/event-list.ts";
 import { readScheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
@@ -173,9 +173,7 @@ export class FiredEventEditor {
         yield;
       }
       const { copies, positions, finished } = part;
-      const original = change.copy === undefined ? this.#eventOf(change) : undefined;
-      const copy =
-        original === undefined ? change.copy : withScheduleTime(original, timeOf(change));
+      const copy = change.copy ?? this.#copyOf(change, timeOf(change));
       if (copy === undefined) continue;
       const index = copies.push(copy) - 1;
       positions.push(position);
@@ -232,12 +230,23 @@ export class FiredEventEditor {
     }
   }
 
-  #eventOf({ partition, offset, block }: FiredEvent): Uint8Array | undefined {
-    let event: Uint8Array | undefined = block?.event(offset - block.firstOffset);
+  #copyOf(fired: FiredEvent, at: number): Uint8Array | undefined {
+    const stored = this.#storedOf(fired);
+    return stored && withScheduleTime(stored.event, at, stored.createdAt);
+  }
+
+  #eventOf(fired: FiredEvent): Uint8Array | undefined {
+    return this.#storedOf(fired)?.event;
+  }
+
+  #storedOf({ partition, offset, block }: FiredEvent): WaitingEvent | undefined {
+    if (block !== undefined)
+      return { event: block.event(offset - block.firstOffset), createdAt: block.createdAt };
+    let row: WaitingEvent | undefined;
     for (const group of partition.positions) {
-      if (!group.ephemeral) event ??= group.eventOfRow(this.#tx, offset);
+      if (!group.ephemeral) row ??= group.waitingEvent(this.#tx, offset);
     }
-    return event;
+    return row;
   }
 
   /** Returns false if the history takes no more notes now. */

@@ -87,7 +87,7 @@ export class SuccessorFinder {
       return selection.matches(stored.bytes, stored.start, stored.end);
     // Retention leaves the event in the rows of its retries.
     return [...location.partition.positions].some((group) => {
-      const event = group.eventOfRow(this.#tx, location.offset);
+      const event = group.waitingEvent(this.#tx, location.offset)?.event;
       return event !== undefined && selection.matches(asBuffer(event), 0, event.length);
     });
   }

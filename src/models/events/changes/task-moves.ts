@@ -1,13 +1,13 @@
 /**
- * A bulk task that cancels events scans its topic once, and skips events that are newer than the
- * task. A reschedule can move an event behind that scan, and the copy of a fired event looks new.
- * So the task's shard notes where the task's events move, and each step examines these first.
+ * A bulk task that cancels events scans its topic, and a reschedule can move an event behind that
+ * scan. So the task's shard notes where the task's events move, and each step examines these first.
  *
- * The notes are only in memory. After a restart, a rollback or a move of the topic, they begin again.
+ * The notes are only in memory. After a restart, a rollback or a move of the topic, they begin again
+ * with a new number, and so does the scan.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import { endOffsetOfBlocksOlderThan } from "../dedup/find-event.ts";
-import type { EventLocation } from "../dedup/find-event.ts";
+import { readOrigin } from "../messages/schedule-time.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { LocationSet } from "./location-set.ts";
@@ -22,41 +22,42 @@ export interface TaskSelection {
   /** The task selects the events that were created up to this time. */
   readonly cutoff: number;
   readonly matches: EventMatcher | undefined;
+  /** The number of the notes that the task's last step has used, if any. */
+  readonly lastNumber: number | undefined;
 }
 
 export class TaskMoves implements MoveObserver {
   readonly topic: Topic;
+  readonly number: number;
   /** The present locations of the moved events that the task has yet to examine. */
   readonly unexamined = new LocationSet();
   readonly #matches: EventMatcher | undefined;
   /** The offset of each partition's first event after the cutoff. */
   readonly #ends: ReadonlyMap<Partition, number>;
-  readonly #copies = new LocationSet();
+  readonly #cutoff: number;
 
-  constructor(tip: ReadView, { topic, cutoff, matches }: TaskSelection) {
+  constructor(tip: ReadView, { topic, cutoff, matches, lastNumber = 0 }: TaskSelection) {
     this.topic = topic;
+    this.number = lastNumber + 1;
+    this.#cutoff = cutoff;
     this.#matches = matches;
     this.#ends = new Map(
       topic.partitions.map((it) => [it, endOffsetOfBlocksOlderThan(tip, it, cutoff + 1)]),
     );
   }
 
-  /** Returns whether the event stands for one that was created up to the cutoff. */
-  isCopy(location: EventLocation): boolean {
-    return this.#copies.has(location);
+  /** Returns whether the event in bytes[start … end) stands for one from up to the cutoff. */
+  isCopy(bytes: Uint8Array, start: number, end: number): boolean {
+    return (readOrigin(bytes, start, end) ?? Infinity) <= this.#cutoff;
   }
 
   onEdited(event: EditedEvent, { kind }: EditContext): boolean {
     const { partition, offset, copyOffset, bytes } = event;
     if (kind !== "reschedule") return false;
-    const isOld = offset < (this.#ends.get(partition) ?? 0) || this.isCopy(event);
+    const isOld = offset < (this.#ends.get(partition) ?? 0) || this.isCopy(bytes, 0, bytes.length);
     if (!isOld || this.#matches?.(bytes, 0, bytes.length) === false) return false;
-    if (copyOffset !== undefined) {
-      // Each event has one note, however often it moves while the task is paused.
-      this.#copies.delete(event);
-      this.unexamined.delete(event);
-      this.#copies.add({ partition, offset: copyOffset });
-    }
+    // Each event has one note, however often it moves while the task is paused.
+    if (copyOffset !== undefined) this.unexamined.delete(event);
     this.unexamined.add({ partition, offset: copyOffset ?? offset });
     return false;
   }

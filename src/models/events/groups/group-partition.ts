@@ -27,6 +27,7 @@ import type { StoredGroupPosition } from "../topics/position.ts";
 import { RetryQueue } from "./retry-queue.ts";
 import type { RetryRowRef } from "./retry-queue.ts";
 import { decodeFailedEvent } from "./retry.ts";
+import type { FailedEvent } from "./retry.ts";
 import { deadLetterKey, groupPositionKey } from "../topics/rows.ts";
 import type { CachedBlockOwner, GroupBlockCache } from "./group-block-cache.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
@@ -352,10 +353,10 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     return letter !== undefined;
   }
 
-  eventOfRow(view: ReadView, offset: number): Uint8Array | undefined {
+  waitingEvent(view: ReadView, offset: number): FailedEvent | undefined {
     const row = this.retries.find(offset) ?? this.parked.find(offset);
     const value = row === undefined ? undefined : view.get(row);
-    return value === undefined ? undefined : decodeFailedEvent(value).event;
+    return value === undefined ? undefined : decodeFailedEvent(value);
   }
 
   /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
-import { readScheduleTime, withScheduleTime } from "./schedule-time.ts";
+import { readOrigin, readScheduleTime, withScheduleTime } from "./schedule-time.ts";
 
 const id = encodeBytesField(1, "id");
 const payload = encodeBytesField(3, "payload");
@@ -21,6 +21,29 @@ for (const [name, before, after] of cases) {
     assert.equal(readScheduleTime(moved, 0, moved.length), 9);
   });
 }
+
+const created = (time: number): Buffer => encodeVarintField(6, time);
+const originOf = (event: Buffer) => readOrigin(event, 0, event.length);
+
+test("withScheduleTime() keeps the first origin, and the event does not grow", () => {
+  const copy = withScheduleTime(Buffer.concat([id, at(5), payload]), 7, 1);
+  for (const createdAt of [2, undefined]) {
+    const moved = withScheduleTime(copy, 9, createdAt);
+    assert.deepEqual(moved, Buffer.concat([id, at(5), payload, at(9), created(1)]));
+    assert.equal(originOf(moved), 1);
+  }
+});
+
+test("readOrigin() ignores a creation time that a client has published", () => {
+  for (const fields of [
+    [at(5), payload],
+    [payload, at(5)],
+  ]) {
+    const event = Buffer.concat([id, ...fields, created(1)]);
+    const all = [event, withScheduleTime(event, 9), withScheduleTime(event, 9, 3)];
+    assert.deepEqual(all.map(originOf), [undefined, undefined, 3]);
+  }
+});
 
 test("readScheduleTime() returns the event's last time field and ignores neighbouring events", () => {
   const event = Buffer.concat([id, at(5), payload, at(2 ** 47)]);

@@ -49,7 +49,12 @@ export interface GroupPartitionState {
    * Returns the group's stored copy of an event that waits for a retry or for its key's limit, or
    * undefined for any other event.
    */
-  eventOfRow(view: ReadView, offset: number): Uint8Array | undefined;
+  waitingEvent(view: ReadView, offset: number): WaitingEvent | undefined;
+}
+
+export interface WaitingEvent {
+  readonly event: Uint8Array;
+  readonly createdAt: number;
 }
 
 /**

@@ -98,3 +98,26 @@ for (const [how, passMs] of Object.entries({ "is stopped": 1, "reaches its limit
     assert.deepEqual([(await world.done(moving)) >= 12, mock.callCount()], [true, 0]);
   });
 }
+
+for (const homes of [[2], [2, 1], [0], [2, 0, 2, 0]]) {
+  test(`a task cancels rescheduled events after their topic has moved to ${homes.join()}`, async (t) => {
+    const world = await TopicShards.start(t);
+    const { events } = world;
+    const monitor = world.all.engine(0).monitors.of("global");
+    await world.divide("t", [1, 1, 1, 1]);
+    await world.done(events.createGroup("g", "t"));
+    await world.publish("t", 20);
+    const all = { topic: "t", prefix: "" };
+    const request = { action: "cancel", filter: { topic: "t" }, perSecond: 10 } as const;
+    const { id, createdAt } = await world.done(monitor.startTask(request));
+    await world.pass(200);
+    await world.done(monitor.setTaskState(id, "paused"));
+    await world.done(events.reschedule(all, createdAt + 3_600_000));
+    if (homes.length > 2) await world.divide("t", homes);
+    else for (const shard of homes) await world.move("t", shard);
+    await world.done(monitor.setTaskState(id, "running"));
+    await world.rest(5000);
+    const { state, matched } = await world.done(monitor.task(id));
+    assert.deepEqual([state, matched, await world.done(events.cancel(all))], ["done", 20, 0]);
+  });
+}

@@ -20,7 +20,7 @@ export async function runTaskStepOnShard(
   const anew = { ...task, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
   const own = String(task.parts?.homes) === String(homes) ? task : anew;
   const shards = shardsOfTopic(topic);
-  // A step that may change nothing begins or ends the tracking of moves, on all shards.
+  // A step that may change nothing ends the tracking of moves, on all shards.
   if (task.limit === 0) {
     await Promise.all(shards.map((shard) => step(shard, own)));
     return { row: task, count: 0 };
