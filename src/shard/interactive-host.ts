@@ -6,7 +6,7 @@ import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts
 import type { CommitStager } from "./staged-commits.ts";
 
 export interface InteractiveTransactionOptions {
-  readonly bytesMax?: number;
+  readonly bytesMax?: number | undefined;
   /** Whether it does the work of one operation in slices, and so must accept as much. */
   readonly replacesOperation?: boolean;
   /** Whether its calls come from another process, with a round trip between them. */

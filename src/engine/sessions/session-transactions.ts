@@ -40,6 +40,7 @@ interface SessionTransactionsDependencies {
 interface OwningSession {
   readonly owner: string;
   readonly isRemote: boolean;
+  readonly transactionBytesMax: number | undefined;
   readonly context: SessionCallContext;
   useTransaction(transaction: InteractiveTransaction | undefined): void;
 }
@@ -95,7 +96,8 @@ export class SessionTransactionManager {
   }
 
   #beginNow(turn?: RetryPriority): void {
-    const options = { turn, isRemote: this.#session.isRemote, onTimeout: this.#reportTimeout };
+    const { isRemote, transactionBytesMax: bytesMax } = this.#session;
+    const options = { turn, isRemote, bytesMax, onTimeout: this.#reportTimeout };
     this.#session.useTransaction(this.#deps.shard.begin(options));
   }
 

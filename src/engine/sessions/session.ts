@@ -68,6 +68,8 @@ export class Session {
   owner = LOCAL_OWNER;
   /** Set with several shards. Throws unless the namespace's ordered map is on this shard. */
   checkMap: ((namespaceId: number) => void) | undefined;
+  /** The memory limit of the transactions that begin from now on, instead of the default. */
+  transactionBytesMax: number | undefined;
   #namespace: CachedNamespaceResolver;
   #context: SessionCallContext;
   #isClosed = false;

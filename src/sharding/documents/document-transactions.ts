@@ -110,6 +110,7 @@ export async function transactWithRetries<T>(
   session.enterNamespace(outer.namespaceName);
   await outer.settled();
   const coordinator = new CrossShardCoordinator(host, session);
+  coordinator.isImplicit = true;
   let aligns = false;
   try {
     for (let tries = 1; ; tries++) {
@@ -144,6 +145,7 @@ export async function tryInCrossShardTransaction<T>(
   session.enterNamespace(outer.namespaceName);
   const conflicts = new ConflictHistory({ reservesAtOnce: true });
   const coordinator = new CrossShardCoordinator(host, session, conflicts);
+  coordinator.isImplicit = true;
   let scope: SnapshotScope = "none";
   try {
     // A commit stops at its first conflict, so each attempt may protect only one more shard.

@@ -14,6 +14,7 @@ import { TurnQueues } from "../../engine/documents/turn-queues.ts";
 import { DocumentQueryExecutor } from "../../engine/documents/document-query-executor.ts";
 import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
+import { TransactionSizeTracker } from "../../shard/transaction-size.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 
 const COUNT = 10_001;
@@ -143,6 +144,30 @@ test("a large routed insert pauses while it assigns shards, and begins with few 
   assert.equal((await db.all.until(Promise.resolve(inserted))).inserted, COUNT);
   const first = written.calls.find((call) => Array.isArray(call.result))?.result as unknown[];
   assert.deepEqual([pausesBefore, first.length], [1, 16]);
+});
+
+const insertCommand = (documents: readonly object[]): string[] => [
+  "BUCKET.INSERT",
+  "b",
+  "DOCS",
+  ...documents.map((it) => JSON.stringify(it)),
+];
+
+test("one write on a divided bucket may use more memory than a client's transaction", async (t) => {
+  const db = await BucketShards.divided(t, 0, "k");
+  const { addWrite } = TransactionSizeTracker.prototype;
+  const inflated = new WeakSet<TransactionSizeTracker>();
+  function addLargeWrite(this: TransactionSizeTracker, bytes: number): void {
+    addWrite.call(this, bytes, inflated.has(this) ? 0 : 65 * 1024 * 1024);
+    inflated.add(this);
+  }
+  t.mock.method(TransactionSizeTracker.prototype, "addWrite", addLargeWrite);
+  const client = db.all.connect(0);
+  const update = ["BUCKET.UPDATE", "b", "{}", '{"$set": {"n": 1}}'];
+  await db.all.until(client.pipeline(insertCommand(keyedDocuments(30)), update));
+  assert.equal((await db.find("b", { filter: { n: 1 } })).length, 30);
+  const replies = client.pipeline("BEGIN", insertCommand(keyedDocuments(1, 30)));
+  assert.match(String((await db.all.until(replies))[1]), /must stay within 67108864 bytes/);
 });
 
 test("an update of a large document pauses on its shard, and is applied once despite a retry and a move", async (t) => {

@@ -16,6 +16,8 @@ export interface BranchBeginRequest {
   readonly version: number;
   /** Whether its last attempt had a conflict on any shard. */
   readonly isRetry?: boolean | undefined;
+  /** Whether the server has begun it for a single write on documents. */
+  readonly isImplicit?: boolean | undefined;
   /** For the report of a long commit. */
   readonly requestOrigin?: string | undefined;
   readonly lock?: KeyLockRequest | undefined;

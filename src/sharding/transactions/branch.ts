@@ -68,10 +68,10 @@ const LOCK_MS_MAX = 10_000;
 /** How often a long call reports to the other shards. An idle priority expires after four times this. */
 const PROLONG_MS = 250;
 /**
- * The memory limit of a transaction that begins with its locks. It lets a shard accept as large a part
- * of an MSET, or as large a result of ZUNIONSTORE, as a single process accepts.
+ * The memory limit of a transaction that stands for one operation. It lets a shard accept as large a
+ * part of an MSET or insertMany(), or as large a result of ZUNIONSTORE, as a single process accepts.
  */
-const LOCKED_BYTES_MAX = 256 * 1024 * 1024;
+const IMPLICIT_BYTES_MAX = 256 * 1024 * 1024;
 
 export interface TransactionBranchDependencies extends CommandAdmissionDependencies {
   readonly prepared: PreparedTransactionStore;
@@ -191,7 +191,7 @@ export class TransactionBranch {
     } else {
       // The lock's timer ends an idle transaction.
       const transaction = shard.begin({
-        bytesMax: LOCKED_BYTES_MAX,
+        bytesMax: IMPLICIT_BYTES_MAX,
         idleTimeoutMs: 2 * LONG_LOCK_MS_MAX,
       });
       this.session.useTransaction(transaction);
@@ -251,6 +251,7 @@ export class TransactionBranch {
     this.rollback();
     if (request.isRetry === true) this.#host.shard.retryPriorities.noteRetry();
     this.session.assumedPaths.clear();
+    this.session.transactionBytesMax = request.isImplicit === true ? IMPLICIT_BYTES_MAX : undefined;
     const open: OpenTransaction = {
       ...request,
       lock: undefined,

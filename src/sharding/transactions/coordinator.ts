@@ -117,6 +117,8 @@ export class CrossShardCoordinator implements TransactionControl {
   readonly client: number;
   /** The client's session and transaction state on the local shard. */
   readonly branch: TransactionBranch;
+  /** See BranchBeginRequest.isImplicit. */
+  isImplicit = false;
   readonly #host: CoordinatorDependencies;
   readonly #service: ShardRpcClient<TransactionBranchCalls>;
   /** The shards that may keep a session for this client, which close() must notify. */
@@ -398,6 +400,7 @@ export class CrossShardCoordinator implements TransactionControl {
       for (const shard of routes.map.shards) if (isWanted(shard)) await links.whenUp(shard);
       const open = this.#start(routes.map, false);
       open.isLazy = isLazy;
+      if (this.isImplicit) open.isImplicit = true;
       if (retry.conflicts > 0) open.isRetry = true;
       open.avoidsMeta = avoidsMeta;
       const all = new Set([...open.map.shards.filter(isWanted), links.own].sort((a, b) => b - a));

@@ -73,6 +73,7 @@ export class CrossShardTransaction {
   readonly isLocked: boolean;
   /** See BranchBeginRequest.isRetry. */
   isRetry: true | undefined;
+  isImplicit: true | undefined;
   /**
    * The shards on which the transaction is in progress, each with a token for the connection on
    * which it began there. A different token later reveals a reconnect.
@@ -193,9 +194,9 @@ export class CrossShardTransaction {
   }
 
   #beginRequest(): BranchBeginRequest {
-    const { id, map, isRetry } = this;
+    const { id, map, isRetry, isImplicit } = this;
     const requestOrigin = this.#requestOrigin;
-    return { id, version: map.version, isLong: this.#isLong, isRetry, requestOrigin };
+    return { id, version: map.version, isLong: this.#isLong, isRetry, isImplicit, requestOrigin };
   }
 
   /**
