@@ -8,6 +8,7 @@ import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { TransactionBranchAddress } from "../transactions/branches.ts";
 import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
@@ -140,6 +141,9 @@ export class DuplicateIdLookupService {
       await transaction.pending?.settled;
       await this.#outbox.catchUp();
     }
+    // A read would make this shard's part of a large insert run to its end in one step.
+    const nextSlice = schedulerOf(this.#host.clock).join();
+    while (transaction.completePausedWrite !== undefined) await transaction.pause(nextSlice);
     await this.#waitForCompeting(from, reservations, rows);
     const { taken, absent } = transaction.checked(() => {
       return divide(rows, (row) => transaction.get(row) !== undefined);

@@ -7,6 +7,7 @@ import {
   BucketShards,
   keyedDocuments,
   retryableWriteFields,
+  shardKeyValueFor,
   updateCommand,
 } from "../../../test/support/sharded-buckets.ts";
 import { CallGate } from "../../engine/common/call-gate.ts";
@@ -14,6 +15,8 @@ import { TurnQueues } from "../../engine/documents/turn-queues.ts";
 import { DocumentQueryExecutor } from "../../engine/documents/document-query-executor.ts";
 import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
+import { sleep } from "../../ports/sleep.ts";
+import { InteractiveTransaction } from "../../shard/interactive.ts";
 import { TransactionSizeTracker } from "../../shard/transaction-size.ts";
 import { CrossShardCoordinator } from "../transactions/coordinator.ts";
 
@@ -168,6 +171,27 @@ test("one write on a divided bucket may use more memory than a client's transact
   assert.equal((await db.find("b", { filter: { n: 1 } })).length, 30);
   const replies = client.pipeline("BEGIN", insertCommand(keyedDocuments(1, 30)));
   assert.match(String((await db.all.until(replies))[1]), /must stay within 67108864 bytes/);
+});
+
+test("another shard's lookup of ids does not make an insert run in one step", async (t) => {
+  const db = await BucketShards.divided(t, 0, "k");
+  const { get } = InteractiveTransaction.prototype;
+  let interrupted = 0;
+  t.mock.method(
+    InteractiveTransaction.prototype,
+    "get",
+    function (this: InteractiveTransaction, ...args: Parameters<typeof get>) {
+      if (this.completePausedWrite !== undefined) interrupted++;
+      return get.apply(this, args);
+    },
+  );
+  // Shard 0 begins to write while shard 1 still looks up its ids.
+  t.mock.method(Scheduler.prototype, "join", () => () => sleep(db.all.time, 1));
+  const documents = Array.from({ length: 20_000 }, (_, _id) => {
+    return { _id, k: shardKeyValueFor(_id < 9_000 ? 0 : 1) };
+  });
+  await db.all.until(db.all.connect(0).call(insertCommand(documents)));
+  assert.deepEqual([interrupted, db.stored()], [0, [9_000, 11_000, 0]]);
 });
 
 test("an update of a large document pauses on its shard, and is applied once despite a retry and a move", async (t) => {
