@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Transaction } from "../../../shard/transaction.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import { EventEncoder } from "../messages/event-encoder.ts";
 import type { GroupLimits } from "./group-limits.ts";
@@ -56,4 +57,31 @@ test("an exhausted rate wakes the group when it has capacity again", () => {
   gate?.wake(at);
   assert.ok(state.opened > 0);
   assert.equal(limiter.capacity(), 2);
+});
+
+test("the limiters of idle keys are discarded a few at a time", () => {
+  const { limiter, state } = limiterOf({
+    perKey: { tag: "k", rate: { events: 1, perMs: 60_000 } },
+  });
+  const rows = new Set<string>();
+  let deletes = 0;
+  const tx = {
+    put: (row: string) => rows.add(row),
+    delete: (row: string) => (deletes += Number(rows.delete(row))),
+    useReserve: () => {},
+    onUndone: () => {},
+    onApplied: (run: () => void) => run(),
+  } as unknown as Transaction;
+  let deletesMax = 0;
+  for (let n = 0; n < 30_000; n++) {
+    state.now += 20;
+    deletes = 0;
+    limiter.begin(`k${n}`);
+    limiter.end(`k${n}`);
+    limiter.store(tx, "p");
+    deletesMax = Math.max(deletesMax, deletes);
+  }
+  assert.ok(deletesMax > 0 && deletesMax < 10, `${deletesMax} deletes at once`);
+  assert.ok(rows.size < 3 * 3000, `${rows.size} rows for 3,000 active keys`);
+  assert.equal(limiter.admits("k27500"), false);
 });

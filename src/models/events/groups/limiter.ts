@@ -28,6 +28,8 @@ import {
 
 /** The minimum number of per-key limiters at which the idle ones are discarded. */
 const SWEEP_GATES_MIN = 1024;
+/** Each new limiter checks this many others. A pass over all at once could delete a million rows. */
+const SWEPT_GATES_PER_KEY = 4;
 /**
  * The length above which an event's key (a tag value) is shortened, because it becomes part of row
  * keys.
@@ -67,6 +69,8 @@ export class GroupDeliveryLimiter {
   #tag: Buffer | undefined;
   readonly #keyLimiters = new Map<string, ConcurrencyAndRateLimiter>();
   #keyLimitersMax = SWEEP_GATES_MIN;
+  /** The limiters that the current search for idle ones has yet to check. */
+  #unswept: Iterator<[string, ConcurrencyAndRateLimiter]> | undefined;
   /**
    * The event keys whose rate limit rows store() must write, or delete if the key's limiter was
    * discarded as idle.
@@ -127,7 +131,8 @@ export class GroupDeliveryLimiter {
     this.#limits = limits;
     this.#tag = tagBytes(limits);
     this.#groupLimiter.change(limits, now);
-    for (const gate of this.#keyLimiters.values()) gate.change(effectivePerKeyLimits(limits), now);
+    const perKey = effectivePerKeyLimits(limits);
+    for (const gate of this.#keyLimiters.values()) gate.change(perKey, now);
   }
 
   /** Returns the event's key for the per-key limits, or undefined if it has none. */
@@ -315,7 +320,9 @@ export class GroupDeliveryLimiter {
   #limiterOfKey(key: string): ConcurrencyAndRateLimiter {
     let gate = this.#keyLimiters.get(key);
     if (gate !== undefined) return gate;
-    if (this.#keyLimiters.size >= this.#keyLimitersMax) this.#sweep();
+    if (this.#keyLimiters.size >= this.#keyLimitersMax)
+      this.#unswept ??= this.#keyLimiters.entries();
+    if (this.#unswept !== undefined) this.#sweep(this.#unswept);
     gate = new ConcurrencyAndRateLimiter(effectivePerKeyLimits(this.#limits), () =>
       this.recheckKey(key),
     );
@@ -327,14 +334,20 @@ export class GroupDeliveryLimiter {
     if (isRateLimitUsagePersisted(this.#limits.perKey?.rate)) this.#unstored.add(key);
   }
 
-  #sweep(): void {
+  #sweep(unswept: Iterator<[string, ConcurrencyAndRateLimiter]>): void {
     const { now } = this.#hooks.time();
-    for (const [key, gate] of this.#keyLimiters) {
+    for (let count = 0; count < SWEPT_GATES_PER_KEY; count++) {
+      const next = unswept.next();
+      if (next.done === true) {
+        this.#unswept = undefined;
+        this.#keyLimitersMax = Math.max(SWEEP_GATES_MIN, 2 * this.#keyLimiters.size);
+        return;
+      }
+      const [key, gate] = next.value;
       if (!gate.isIdle(now)) continue;
       this.#keyLimiters.delete(key);
       this.#changed(key);
     }
-    this.#keyLimitersMax = Math.max(SWEEP_GATES_MIN, 2 * this.#keyLimiters.size);
   }
 }
 
