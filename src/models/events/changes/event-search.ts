@@ -203,8 +203,10 @@ export function* scanNewRetries(
   matches: EventMatcher,
 ): EventSearchGenerator {
   const offsets = new OffsetSet();
+  let examined = 0;
   for (const group of partition.positions) {
     for (const offset of group.offsetsWithRows()) {
+      if (++examined % RETRIES_PER_STEP === 0) yield undefined;
       const event =
         seen.next(offset) === offset ? undefined : group.waitingEvent(tip, offset)?.event;
       if (event !== undefined && matches(asBuffer(event), 0, event.length)) offsets.add(offset, 1);

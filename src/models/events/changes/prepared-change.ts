@@ -433,23 +433,21 @@ function* findRest(
 ): Steps<EventLocation[]> {
   const { topic, selection, ends, scanned } = plan;
   const matches = selection.kind === "ids" ? idMatcher(selection.ids) : selection.matches;
-  const addAll = (search: EventSearchGenerator): void => {
-    for (const found of search) {
-      if (found === undefined) continue;
-      for (const offset of found.offsets) rest.push({ partition: found.partition, offset });
-    }
-  };
-  addAll(searchRepeatedIds(view, topic, plan.often));
+  const paged = withPagedScans(view);
+  yield* collect(searchRepeatedIds(paged, topic, plan.often), rest);
   for (const partition of topic.partitions) {
     if (selection.kind === "matching") {
       const { from, to } = unsettledRange(view, partition);
       const done = scanned.get(partition) ?? { partition, from, to: from, seen: new OffsetSet() };
       // A seek or a new group may have made earlier events unfinished.
-      addAll(scanFired(view, { partition, from, to: done.from }, matches));
-      addAll(scanFired(view, { partition, from: Math.max(from, done.to), to }, matches));
-      addAll(scanNewRetries(view, done, matches));
+      yield* collect(scanFired(paged, { partition, from, to: done.from }, matches), rest);
+      yield* collect(
+        scanFired(paged, { partition, from: Math.max(from, done.to), to }, matches),
+        rest,
+      );
+      yield* collect(scanNewRetries(paged, done, matches), rest);
     }
-    const published = eventsFrom(withPagedScans(view), partition, ends.get(partition) ?? 0);
+    const published = eventsFrom(paged, partition, ends.get(partition) ?? 0);
     yield* forEachInSteps(published, ({ offset, event }) => {
       plan.draftedEnds?.onPublished(event);
       if (matches(event, 0, event.length)) rest.push({ partition, offset });
@@ -458,4 +456,11 @@ function* findRest(
   }
   // Neighbouring events share the reads of their block.
   return rest.sort((a, b) => a.partition.number - b.partition.number || a.offset - b.offset);
+}
+
+function* collect(search: EventSearchGenerator, events: EventLocation[]): Steps<void> {
+  for (const found of search) {
+    if (found === undefined) yield;
+    else for (const offset of found.offsets) events.push({ partition: found.partition, offset });
+  }
 }
