@@ -104,7 +104,8 @@ export function readKeyBytes(key: Key, at: number): { bytes: Key; next: number }
 /** Decodes the encodeKeyText() value at `at`. Also returns the position of the next part. */
 export function readKeyText(key: Key, at: number): { text: string; next: number } {
   const { bytes, next } = readKeyBytes(key, at);
-  return { text: Buffer.from(bytes, "latin1").toString("utf8"), next };
+  const isAscii = !/[\x80-\xff]/.test(bytes);
+  return { text: isAscii ? bytes : Buffer.from(bytes, "latin1").toString("utf8"), next };
 }
 
 const joined = Buffer.alloc(64);

@@ -22,6 +22,13 @@ const LIMIT_MAX = 10_000;
 /** A page ends once this many bytes of dead letters have been read. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
+/** Does a step of the work on the group's index that a page needs, and returns whether none is left. */
+export function prepareBlockedKeys(tip: ReadView, group: Group): boolean {
+  const prefix = blockingDeadLettersPrefix(group.topic.id, group.id);
+  const [blocker] = tip.range(prefix, prefixUpperBound(prefix), { limit: 1 });
+  return blocker === undefined || group.order?.continueBuilding() !== false;
+}
+
 export function readBlockedKeysPage(
   tip: ReadView,
   group: Group,

@@ -10,9 +10,11 @@ import { rejectTimeInSeconds } from "../../models/events/messages/time-in-second
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { closedError } from "../../shard/shard-errors.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { readBlockedKeysPage } from "./blocked-keys.ts";
+import { prepareBlockedKeys, readBlockedKeysPage } from "./blocked-keys.ts";
 import { noBindings, checkGroupChangeable, checkGroupJoinable } from "./bound-groups.ts";
 import type { BindingExistenceChecks } from "./bound-groups.ts";
 import type { GroupInfo, GroupLimits, Page, SeekPosition } from "./events-api.ts";
@@ -75,8 +77,13 @@ export class GroupAdmin {
 
   async listBlockedKeys(topicName: TopicRef, query: BlockedKeysQuery): Promise<Page<BlockedKey>> {
     const { catalog, groups } = this.#model;
-    const group = groups.get(catalog.get(topicName), query.group);
-    const page = readBlockedKeysPage(this.#shard.tip, group, query);
+    const find = (): Group => groups.get(catalog.get(topicName), query.group);
+    const nextSlice = schedulerOf(this.#clock).join();
+    while (!prepareBlockedKeys(this.#shard.tip, find())) {
+      await nextSlice();
+      if (this.#shard.longWrites.isClosed) throw closedError();
+    }
+    const page = readBlockedKeysPage(this.#shard.tip, find(), query);
     await this.#shard.tipDurable();
     return page;
   }

@@ -424,17 +424,16 @@ export class DeliveryDispatcher {
 
   /** Applies the group's limits after they were changed or loaded. */
   applyLimits(group: Group): void {
-    const parked = Array.from(group.partitions.values()).flatMap((at) => [...at.parked.keys]);
+    const queues = Array.from(group.partitions.values(), (at) => at.parked);
     // Only a group with a limiter delivers parked events, and one that is out may still come back.
-    const isOut = Array.from(group.partitions.values()).some((at) => at.parked.out > 0);
-    const isNeeded = group.isLimited || parked.length > 0 || isOut;
+    const isNeeded = group.isLimited || queues.some(({ waiting, out }) => waiting + out > 0);
     if (group.limiter?.limits.perKey?.tag !== group.limits.perKey?.tag) group.order?.invalidate();
     group.limiter = isNeeded ? (group.limiter ?? this.#newLimiter(group)) : undefined;
     group.limiter?.change(group.limits);
     group.limiter?.resetRunningCounts();
     group.order = this.#orderOf(group);
     group.order?.wakeAll();
-    if (group.order === undefined) for (const key of parked) group.limiter?.ready.add(key);
+    if (group.order === undefined) for (const parked of queues) parked.markAllReady();
     for (const delivery of this.open) if (delivery.group === group) this.count(delivery);
     this.cancelledWork.countAgain(group);
     for (const member of group.members.values()) member.updateAvailability();

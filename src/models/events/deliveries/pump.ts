@@ -4,7 +4,7 @@
  *
  * The pump runs at most once per group and tick of the event loop, however often it is triggered.
  * The triggers are a fired event, a due retry, freed credits, a drained socket and a new member.
- * Parking a backlog grows with the data, so it continues in time slices instead.
+ * Parking a backlog and checking its keys grow with the data, so they continue in time slices instead.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
@@ -16,6 +16,7 @@ import type { Delivery, DeliveryContent, Group, GroupMember } from "../groups/gr
 import { OrderedDeliveryBuilder } from "../groups/ordered-delivery-builder.ts";
 import type { OrderedDeliveryBuilderOptions } from "../groups/ordered-delivery-builder.ts";
 import { parkEvents } from "../groups/park.ts";
+import { checkReadyKeys } from "../groups/ready-keys.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { Topic } from "../topics/topic.ts";
 import { DeliveryBalancer } from "./balancer.ts";
@@ -205,14 +206,13 @@ export class DeliveryPump {
   ): EventsToDeliverOrPark {
     const { now, room } = at;
     const { group } = member;
-    const { order } = group;
+    const { order, limiter } = group;
     if (order !== undefined) return this.#composeOrdered(group, { order, own: partitions, now });
-    distributeReadyKeys(group);
-    const draft = new DeliveryBatchBuilder(
-      this.#shard,
-      Math.min(member.pace.batch, room),
-      member.group.limiter,
-    );
+    if (limiter !== undefined && !checkReadyKeys(limiter, group.partitions)) {
+      this.#continueInSlice(group);
+      return new DeliveryBatchBuilder(this.#shard, 0, limiter);
+    }
+    const draft = new DeliveryBatchBuilder(this.#shard, Math.min(member.pace.batch, room), limiter);
     // Among partitions of the same priority, rotate which partition is read first.
     const { rotation: turns } = member;
     for (let first = 0, next = 0; first < partitions.length && draft.hasCapacity; first = next) {
@@ -257,7 +257,8 @@ export class DeliveryPump {
       groupPartition.fill(this.#shard.durable);
     }
     const draft = new OrderedDeliveryBuilder({ shard: this.#shard, all, ...sources });
-    if (sources.order.continueBuilding()) draft.fill();
+    if (sources.order.continueBuilding() && sources.order.checkCandidates(sources.own))
+      draft.fill();
     else this.#continueInSlice(group);
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
@@ -296,19 +297,6 @@ export class DeliveryPump {
       this.request(group);
     });
   }
-}
-
-/**
- * Passes the event keys that may be below their per-key limits again to each partition that has
- * waiting events with them, so that a partition does not search through the keys of the other
- * partitions.
- */
-function distributeReadyKeys({ limiter, partitions }: Group): void {
-  if (limiter === undefined || limiter.ready.size === 0) return;
-  for (const { parked } of partitions.values()) {
-    for (const key of limiter.ready) parked.markReady(key);
-  }
-  limiter.ready.clear();
 }
 
 export function areDeliveriesPaused(group: Group): boolean {

@@ -308,15 +308,26 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
 
   cancel(tx: Transaction, events: readonly FiredEventLocation[]): void {
     let queued = 0;
+    const retries: Key[] = [];
+    const parked: Key[] = [];
     for (const event of events) {
       const retry = this.retries.find(event.offset);
       const row = retry ?? this.parked.find(event.offset);
       if (row !== undefined) {
         tx.delete(row);
-        tx.onApplied(() => (retry === undefined ? this.parked : this.retries).removed(row));
+        (retry === undefined ? parked : retries).push(row);
       } else if (this.#spanState(event) === "queued") queued++;
     }
-    tx.onApplied(() => (this.#cancelled += queued));
+    const forgetRows = (): void => {
+      for (const row of retries) this.retries.removed(row);
+      for (const row of parked) this.parked.removed(row);
+    };
+    tx.onApplied(() => {
+      this.#cancelled += queued;
+      const { order } = this.parked.group;
+      if (order === undefined) forgetRows();
+      else order.cancelling(forgetRows);
+    });
   }
 
   leaveOut(tx: Transaction, event: FiredEventLocation, offset: number): void {

@@ -5,8 +5,9 @@
  *
  * This index exists only in memory. After a restart, a rollback or a seek, it is rebuilt on first
  * use. Keys are read from the events themselves, because a row may have been parked under an
- * earlier tag.
+ * earlier tag. Changes of many rows or keys are also left to the next use, which takes them in steps.
  */
+import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
 import { readKeyU16 } from "../../../base/key.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -24,6 +25,7 @@ import type { GroupPartition } from "./group-partition.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
 import { eventSortsBefore, EventOrderHeap, STARTED_RANK } from "./event-order-heap.ts";
 import type { EventSortKey } from "./event-order-heap.ts";
+import { CHECKED_KEYS_PER_STEP } from "./ready-keys.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { EventRowKind, EventRowWatcher } from "./row-watcher.ts";
 
@@ -76,6 +78,11 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
   #isStale = true;
   /** The steps that read the remaining rows, once a stale index has begun to be built. */
   #building: Steps<void> | undefined;
+  /** The deleted rows that still have entries. */
+  #cancelled = new Fifo<Key>();
+  #isCancelling = false;
+  /** The entries that wakeAll() has yet to reconsider. */
+  #unproposed: Iterator<Entry> | undefined;
 
   constructor(deps: PerKeyOrderDependencies) {
     this.#deps = deps;
@@ -88,7 +95,23 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     this.returned(row);
   }
 
+  /**
+   * Calls `remove`, and leaves its removals to continueBuilding(). This is safe only for cancelled
+   * events, whose rows are never written again.
+   */
+  cancelling(remove: () => void): void {
+    // A stale index that is not being built has no entries.
+    this.#isCancelling = this.#entries.size > 0;
+    try {
+      remove();
+    } finally {
+      this.#isCancelling = false;
+    }
+    if (this.#cancelled.size > 0) this.#deps.onWork();
+  }
+
   removed(row: Key): void {
+    if (this.#isCancelling) return void this.#cancelled.push(row);
     const entry = this.#entries.get(row);
     if (entry === undefined) return;
     this.#entries.delete(row);
@@ -112,19 +135,21 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     this.#entries.clear();
     this.#queues.clear();
     this.#candidates.clear();
+    this.#cancelled = new Fifo();
+    this.#unproposed = undefined;
     this.#deps.onWork();
   }
 
-  /** Reads some more rows if the index is stale, and returns whether it is complete. */
+  /** Does a step of the work that the index needs before its next use, and returns whether none is left. */
   continueBuilding(): boolean {
-    if (!this.#isStale) return true;
+    if (!this.#isStale) return this.#catchUp();
     try {
       (this.#building ??= this.#build()).next();
     } catch (error) {
       this.#building = undefined;
       throw error;
     }
-    return !this.#isStale;
+    return !this.#isStale && this.#catchUp();
   }
 
   /** Reconsiders the key's first event, because the key's limits may allow a start again. */
@@ -133,7 +158,7 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
   }
 
   wakeAll(): void {
-    for (const key of this.#queues.keys()) this.wake(key);
+    this.#unproposed = this.#entries.values();
   }
 
   /**
@@ -145,6 +170,17 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     return (first === undefined || !eventSortsBefore(first, event)) && this.limiter.admits(key);
   }
 
+  /** Removes some of the candidates that nextParked() would pass over, and returns whether none are left. */
+  checkCandidates(partitions: readonly GroupPartition[]): boolean {
+    let left = CHECKED_KEYS_PER_STEP;
+    for (const at of partitions) {
+      const candidates = this.#candidates.get(at.partition.number);
+      if (candidates === undefined) continue;
+      while (this.#dropFirstIfBlocked(candidates, at)) if (--left === 0) return false;
+    }
+    return true;
+  }
+
   /**
    * Returns the partition's earliest event that was set aside (parked) to wait for its key and may
    * start now.
@@ -153,14 +189,8 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     this.#refresh();
     const candidates = this.#candidates.get(at.partition.number);
     if (candidates === undefined) return undefined;
-    while (candidates.first !== undefined) {
-      const entry = candidates.first;
-      const isWaiting = this.#isFirst(entry) && !at.parked.isOut(entry.row);
-      if (isWaiting && this.limiter.admits(entry.key)) return entry;
-      entry.isCandidate = false;
-      candidates.removeFirst();
-    }
-    return undefined;
+    while (this.#dropFirstIfBlocked(candidates, at));
+    return candidates.first;
   }
 
   /**
@@ -172,6 +202,31 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     const entry = this.#entries.get(row);
     if (entry?.key === undefined || !this.#isFirst(entry)) return undefined;
     return (this.#queues.get(entry.key) as KeyQueue).size - 1;
+  }
+
+  #dropFirstIfBlocked(candidates: EventOrderHeap<Entry>, at: GroupPartition): boolean {
+    const entry = candidates.first;
+    if (entry === undefined) return false;
+    const isWaiting = this.#isFirst(entry) && !at.parked.isOut(entry.row);
+    if (isWaiting && this.limiter.admits(entry.key)) return false;
+    entry.isCandidate = false;
+    candidates.removeFirst();
+    return true;
+  }
+
+  /** Returns whether all removals and wake-ups have been applied. */
+  #catchUp(): boolean {
+    for (let count = 0; count < CHECKED_KEYS_PER_STEP; count++) {
+      const row = this.#cancelled.shift();
+      if (row !== undefined) this.removed(row);
+      else if (this.#unproposed === undefined) return true;
+      else {
+        const next = this.#unproposed.next();
+        if (next.done === true) this.#unproposed = undefined;
+        else this.#propose(next.value);
+      }
+    }
+    return false;
   }
 
   #firstOf(key: string): Entry | undefined {
@@ -243,6 +298,6 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
     }
     this.#isStale = false;
     this.#building = undefined;
-    for (const entry of this.#entries.values()) this.#propose(entry);
+    this.wakeAll();
   }
 }

@@ -53,7 +53,10 @@ test("an event is found by its offset, and forgotten with its row", () => {
   queue.removed(rows[1]);
   queue.removed(rows[2]);
   assert.deepEqual([queue.find(2), queue.find(3)], [undefined, undefined]);
-  assert.deepEqual([[...queue.keys], queue.waiting, queue.out], [["a"], 1, 0]);
+  assert.deepEqual(
+    [["a", "b"].filter((key) => queue.hasKey(key)), queue.waiting, queue.out],
+    [["a"], 1, 0],
+  );
 });
 
 test("reset() rebuilds the counts from the rows", () => {
@@ -61,7 +64,8 @@ test("reset() rebuilds the counts from the rows", () => {
   for (let offset = 0; offset < 10; offset++) put(`k${offset % 3}`, offset);
   queue.take(store, "k0");
   queue.reset(store);
-  assert.deepEqual([queue.waiting, queue.out, [...queue.keys].sort()], [10, 0, ["k0", "k1", "k2"]]);
+  const keys = ["k0", "k1", "k2", "k3"].filter((key) => queue.hasKey(key));
+  assert.deepEqual([queue.waiting, queue.out, keys], [10, 0, ["k0", "k1", "k2"]]);
 });
 
 test("nextReady() checks a key once, and only if its events are in this partition", (t) => {

@@ -14,6 +14,8 @@ import type { GroupWithRowWatcher } from "./row-watcher.ts";
 import { GROUP_RATE_KEY, WAKE_UP_KEY_PREFIX } from "./wake-ups.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
 
+type KeyAdmission = Pick<GroupDeliveryLimiter, "admits">;
+
 export class ParkedEventQueue implements RetryOrParkedQueue {
   /**
    * The group whose per-key ordering index (`order`) is notified when rows change. The owning
@@ -32,6 +34,8 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   /** The keys that may be below their limits, without duplicates. */
   readonly #ready = new Fifo<string>();
   readonly #readySet = new Set<string>();
+  /** The keys that markAllReady() has left to checkKeys(). */
+  #unmarked: Iterator<string> | undefined;
   /** The keys that have undelivered wake-ups (wake-ups.ts), without their prefix. */
   readonly #wakeUpKeys = new Set<string>();
   readonly #readyWakeUpKeys = new Set<string>();
@@ -51,11 +55,6 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     return this.#inFlight.size;
   }
 
-  /** The keys that have undelivered events. */
-  get keys(): Iterable<string> {
-    return this.#waiting.keys();
-  }
-
   hasKey(key: string): boolean {
     return this.#waiting.has(key) || this.#wakeUpKeys.has(key);
   }
@@ -67,6 +66,26 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     if (!this.#waiting.has(own) || this.#readySet.has(own) || own === GROUP_RATE_KEY) return;
     this.#readySet.add(own);
     this.#ready.push(own);
+  }
+
+  /** Works like markReady() for every key, once checkKeys() has got through them. */
+  markAllReady(): void {
+    this.#unmarked = this.#waiting.keys();
+  }
+
+  /**
+   * Does the work of markAllReady(), and removes the leading keys that nextReady() would pass over.
+   * Returns the number of keys that it has handled, which is below `countMax` if it has finished.
+   */
+  checkKeys(limiter: KeyAdmission, countMax: number): number {
+    let count = 0;
+    for (; this.#unmarked !== undefined && count < countMax; count++) {
+      const next = this.#unmarked.next();
+      if (next.done === true) this.#unmarked = undefined;
+      else this.markReady(next.value);
+    }
+    while (count < countMax && this.#dropFirstIfBlocked(limiter)) count++;
+    return count;
   }
 
   /** Returns the key to take() next. Events that wait for the group's rate are the newest. */
@@ -84,13 +103,17 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
    * Returns the first key passed to markReady() that has waiting events and is below its limit. The
    * keys before it are removed from the ready list.
    */
-  nextReady(limiter: { admits(key: string): boolean }): string | undefined {
-    for (let key = this.#ready.peek(); key !== undefined; key = this.#ready.peek()) {
-      if (this.#waiting.has(key) && limiter.admits(key)) return key;
-      this.#ready.shift();
-      this.#readySet.delete(key);
-    }
-    return undefined;
+  nextReady(limiter: KeyAdmission): string | undefined {
+    while (this.#dropFirstIfBlocked(limiter));
+    return this.#ready.peek();
+  }
+
+  #dropFirstIfBlocked(limiter: KeyAdmission): boolean {
+    const key = this.#ready.peek();
+    if (key === undefined || (this.#waiting.has(key) && limiter.admits(key))) return false;
+    this.#ready.shift();
+    this.#readySet.delete(key);
+    return true;
   }
 
   /** Rebuilds the state from the stored rows, treating all events as undelivered. */

@@ -10,6 +10,8 @@ export interface EventRowWatcher {
   /** Called after the row was written, which may not be durable yet. */
   added(row: Key, kind: EventRowKind): void;
   removed(row: Key): void;
+  /** Calls `remove`, which reports the rows of cancelled events. There may be very many. */
+  cancelling(remove: () => void): void;
   /** Called when the row's event was requeued after it had been taken for a delivery. */
   returned(row: Key): void;
   /** Called when any number of rows may have changed. */
