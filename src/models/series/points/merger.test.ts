@@ -32,7 +32,7 @@ async function opened() {
     await storage.close();
     await shard.close();
   };
-  return { storage, write, check, close };
+  return { shard, storage, write, check, close };
 }
 
 function series(seriesId: number, count: number, time: (i: number) => number): TestPoint[] {
@@ -134,5 +134,39 @@ test("BlockMerger rewrites only a few hundred small blocks in one step", async (
   await storage.merge();
   assert.equal(storage.windows(1)[0]?.stats.blocks, 1000);
   assert.ok(step.mock.callCount() >= 7);
+  await close();
+});
+
+function overwrite(points: readonly TestPoint[], value: bigint, textLength = 0): TestPoint[] {
+  return points.map((point) => {
+    const text = textLength > 0 ? { 2: `${point.time} ${value}`.padEnd(textLength, "x") } : {};
+    return { ...point, fields: { 1: value, ...text } };
+  });
+}
+
+test("BlockMerger keeps the newer values of blocks that an earlier merge has left", async () => {
+  const { storage, write, check, close } = await opened();
+  const points = series(1, 400, (i) => i);
+  await write(overwrite(points, 1n, 8000));
+  await write(overwrite(points.slice(20), 2n, 8000));
+  await storage.merge();
+  assert.equal(storage.windows(1)[0]?.stats.points, 780);
+  for (const value of [3n, 4n]) await write(overwrite(points.slice(0, 1), value));
+  await storage.merge();
+  check(1);
+  await close();
+});
+
+test("BlockMerger keeps the newer values of blocks that are sealed during the merge", async () => {
+  const { shard, storage, write, check, close } = await opened();
+  const points = series(1, 1000, (i) => i);
+  for (const part of [points.slice(0, 500), points.slice(500)]) await write(part);
+  await storage.merge();
+  for (const value of [-1n, -2n]) await write(overwrite(points.slice(0, 1), value));
+  const merger = new BlockMerger(storage.windows(1)[0] ?? assert.fail());
+  await write(overwrite(points.slice(900, 901), -3n));
+  await write(overwrite(points.slice(0, 1), -4n));
+  while (!merger.isDone) await shard.execute((tx) => merger.step(tx));
+  check(1);
   await close();
 });

@@ -16,6 +16,7 @@ import { lowerBound } from "./bounds.ts";
 import { combinePointSources } from "./concatenated-source.ts";
 import type { PointSource } from "./point-source.ts";
 import { allBlockDurationsMask, windowBlocksKeyRange, readBlockKey } from "../catalog/rows.ts";
+import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
 import type { TimeWindowWithStats } from "./window-stats.ts";
 import { emptyWindowStats, readWindowStats, writeWindowStats } from "./window-stats.ts";
 
@@ -121,18 +122,40 @@ export class BlockMerger {
     edit: WindowBlockEditor,
     seriesId: number,
   ): { readonly points: number; readonly hasMore: boolean } {
-    const { dirtyFrom: from, dirtyTo: to } = this.#window.stats;
-    // Search all classes of block duration, because the blocks that this merge has already written
-    // may be in any of them.
-    const range = { from, to, spans: allBlockDurationsMask };
-    const blocks = readBlocks(tx, { ...this.#window, seriesId }, range);
+    const { groups, blocks } = this.#findGroups(tx, seriesId);
     let points = 0;
-    for (const group of groupBlocksToMerge(blocks)) {
+    for (const group of groups) {
       const isPart = rewrite(edit, seriesId, group);
       points += group.reduce((sum, { source }) => sum + source.count, 0);
       if (isPart || points >= POINTS_PER_OPERATION || edit.isFull) return { points, hasMore: true };
     }
-    return { points: points + blocks.length, hasMore: false };
+    return { points: points + blocks, hasMore: false };
+  }
+
+  /**
+   * Returns the groups to merge, and the number of blocks read. A group can reach beyond the sealed
+   * range, where blocks may overlap it that an earlier merge has left, or that were sealed during
+   * this one. So the range is extended until it contains the groups.
+   */
+  #findGroups(
+    tx: Transaction,
+    seriesId: number,
+  ): { readonly groups: readonly StoredBlock[][]; readonly blocks: number } {
+    let { dirtyFrom: from, dirtyTo: to } = this.#window.stats;
+    for (let isExtended = false; ; isExtended = true) {
+      // Search all classes of block duration, because the blocks that this merge has already written
+      // may be in any of them.
+      const range = { from, to, spans: allBlockDurationsMask };
+      const blocks = readBlocks(tx, { ...this.#window, seriesId }, range);
+      const groups = groupBlocksToMerge(blocks);
+      for (const { source } of groups.flat()) {
+        from = Math.min(from, source.firstOffset);
+        to = Math.max(to, source.lastOffset);
+      }
+      if (from === range.from && to === range.to) return { groups, blocks: blocks.length };
+      // Following a long chain of overlapping blocks would take quadratic time.
+      if (isExtended) [from, to] = [0, WINDOW_OFFSET_END_NS];
+    }
   }
 
   /**
