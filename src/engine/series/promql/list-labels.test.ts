@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeriesShards } from "../../../../test/support/sharded-series.ts";
-import { TagCache } from "../state/storage-data-source.ts";
+import { StorageDataSource, TagCache } from "../state/storage-data-source.ts";
 import { listLabelNames, listLabelValues } from "./list-labels.ts";
 import { storedNames } from "./name-scheme.ts";
 import { SampleBuffer } from "./sample-buffer.ts";
@@ -57,5 +57,28 @@ for (const [name, lister, expected] of listers) {
     assert.deepEqual((await series.all.until(lists.next())).value, expected);
     await lists.return();
     assert.ok(reads.callCount() <= 200, `${reads.callCount()} series`);
+  });
+}
+
+for (const [name, values, searches] of [
+  ["pod", 1000, 0],
+  ["host", 100, 1],
+] as const) {
+  test(`listLabelValues() reads the tag index only if series repeat a value: ${name}`, async (t) => {
+    const series = await SeriesShards.start(t, { count: 1 });
+    const lines = Array.from({ length: 1000 }, (_, n) => `m,host=${n % 100},pod=${n} value=1 5`);
+    await series.write(lines.join("\n"), "ms");
+    const reads = t.mock.method(StorageDataSource.prototype, "tagValues").mock;
+    const listing = { selectors: [[]], range: { from: 2, to: Infinity }, limit: Infinity };
+    const lists = series.engine.queries.promql.run(
+      { text: "", database: "db" },
+      {
+        names: () => storedNames,
+        read: async (context) => [await listLabelValues(name, listing, context)],
+      },
+    );
+    assert.equal((await series.all.until(lists.next())).value?.length, values);
+    await lists.return();
+    assert.equal(reads.callCount(), searches);
   });
 }

@@ -129,6 +129,7 @@ async function collect(
   const { pacer } = context;
   const bounds = { ...scanBoundsOf(range), takesFew: true };
   const samples = new SampleBuffer(context.memory);
+  const progress = { added: 0 };
   const addIfSampled = async (page: readonly LabeledSeries[]): Promise<void> => {
     const reader = createPointReader(page, bounds, context);
     for (const { labels } of page) {
@@ -142,7 +143,10 @@ async function collect(
         samples.append(points);
         return samples.length === 0;
       });
-      if (samples.length > 0) collector.add(labels);
+      if (samples.length > 0) {
+        collector.add(labels);
+        progress.added++;
+      }
       if (pacer.isDue()) await pacer.pause();
     }
   };
@@ -168,8 +172,8 @@ async function collect(
     const finder = new MetricFinder(context, matchers);
     for (const metric of finder.metrics()) {
       if (metric && collector.wantsMetric(metric.labeler)) {
-        for await (const ids of seriesToVisit({ finder, metric, collector, limit }, context))
-          await visit(finder, metric, ids);
+        const search = { finder, metric, collector, limit, progress };
+        for await (const ids of seriesToVisit(search, context)) await visit(finder, metric, ids);
       }
       if (pacer.isDue()) await pacer.pause();
     }
@@ -182,16 +186,23 @@ interface MetricSearch {
   readonly metric: FoundMetric;
   readonly collector: Collector;
   readonly limit: number;
+  /** Counts the series that have added something. */
+  readonly progress: { readonly added: number };
 }
 
 /** Yields sets of a metric's series. Each depends on what the earlier ones have added. */
 async function* seriesToVisit(
-  { finder, metric, collector, limit }: MetricSearch,
+  { finder, metric, collector, limit, progress }: MetricSearch,
   { data, pacer }: MetricReadingContext,
 ): AsyncIterable<SeriesIds> {
-  const all = await pacer.run(finder.candidates(metric));
-  yield all.subarray(0, FIRST_SERIES);
-  let left = all.subarray(FIRST_SERIES);
+  let left = await pacer.run(finder.candidates(metric));
+  // The index saves nothing for as long as most series add something.
+  for (let size = FIRST_SERIES; left.length > 0; size *= 2) {
+    const { added } = progress;
+    yield left.subarray(0, size);
+    left = left.subarray(size);
+    if (2 * (progress.added - added) <= size || !collector.wantsMetric(metric.labeler)) break;
+  }
   // One series of each value is usually enough. The others follow if it has no sample in the range.
   for (const sampleMax of [limit + 1, undefined]) {
     if (left.length === 0 || !collector.wantsMetric(metric.labeler)) return;
