@@ -633,8 +633,7 @@ export class EventsModel implements DerivedState {
   ): number[] {
     const list = new EventList();
     list.scanEach(events);
-    // Ignore validation errors: the events were valid when first published, perhaps under older
-    // rules.
+    // An event that earlier rules have accepted may count as malformed today.
     list.error.fill(0);
     const namespaceId = topicRefNamespaceId(topic);
     const how = { namespaceId, knownIds: "replace", ...place } as const;

@@ -122,7 +122,10 @@ export class EventList {
     }
   }
 
-  /** Fills the list from separate Event messages, and from events that other lists have scanned. */
+  /**
+   * Fills the list from stored Event messages, and from events that other lists have scanned. They
+   * are not validated: the rules may have changed, and a reschedule appends fields.
+   */
   scanEach(events: readonly (Uint8Array | ListedEvent)[]): void {
     this.#reset(Buffer.alloc(0), true);
     const parts: Uint8Array[] = [];
@@ -139,7 +142,7 @@ export class EventList {
     for (const event of events) {
       const at = positions.get("list" in event ? event.list.bytes : event) as number;
       if ("list" in event) this.#addListed(event, at);
-      else this.#scanEvent(at, at + event.length);
+      else this.#scanEvent(at, at + event.length, true);
     }
   }
 
@@ -228,11 +231,11 @@ export class EventList {
     this.error[i] = list.error[k] as number;
   }
 
-  #scanEvent(start: number, end: number): void {
+  #scanEvent(start: number, end: number, isStored = false): void {
     const i = this.#add(start, end);
     try {
       this.#scanFields(i, start, end);
-      this.#check(i);
+      this.#check(i, isStored);
     } catch (thrown) {
       this.#setMalformed(i, thrown);
     }
@@ -297,12 +300,13 @@ export class EventList {
    * Validates event `i` and stores the result in `error`. For a valid event, also computes its id
    * and partitioning hashes.
    */
-  #check(i: number): void {
+  #check(i: number, isStored: boolean): void {
     const idStart = this.idStart[i] as number;
     const idEnd = this.idEnd[i] as number;
-    this.error[i] = this.#errorOf(i);
+    this.error[i] = isStored ? eventErrorNumber.none : this.#errorOf(i);
     if (this.error[i] !== eventErrorNumber.none) return;
-    this.priority[i] = this.#priority;
+    // An earlier release has stored this field without a check.
+    this.priority[i] = Math.abs(this.#priority) > PRIORITY_MAX ? 0 : this.#priority;
     const hash = primaryIdHash(this.bytes, idStart, idEnd);
     this.hash1[i] = hash;
     this.hash2[i] = secondaryIdHash(this.bytes, idStart, idEnd);
