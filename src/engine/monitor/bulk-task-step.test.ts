@@ -136,3 +136,20 @@ test("stopped tasks do not displace the notes of a paused one", async (t) => {
   await monitor.setTaskState(id, "running");
   assert.deepEqual(await finish(), [COUNT, 0]);
 });
+
+test("a dry run with asOf counts the rescheduled events that the task cancels", async (t) => {
+  const { db, monitor, setState } = await startTask(t, T0, { at: T0 + HOUR_MS });
+  await setState("stopped");
+  await db.events.publish(db.event("new"));
+  await db.events.reschedule(all, T0 + HOUR_MS);
+  for (const dryRun of [true, false]) {
+    const { id } = await monitor.startTask({
+      action: "cancel",
+      filter: { topic },
+      asOf: T0,
+      dryRun,
+    });
+    await db.advance(100);
+    assert.equal((await monitor.task(id)).matched, COUNT, `dryRun ${dryRun}`);
+  }
+});

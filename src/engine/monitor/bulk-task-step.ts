@@ -4,7 +4,7 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
-import { readScheduleTime } from "../../models/events/messages/schedule-time.ts";
+import { readOrigin, readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
@@ -204,6 +204,16 @@ function cutoffOf({ createdAt, asOf = Infinity }: BulkTaskRow): number {
   return Math.min(createdAt, asOf);
 }
 
+/**
+ * Returns whether the task cancels the event as the copy of an older one. A dry run leaves out the
+ * copies that were made after it began, because it may have counted their originals.
+ */
+function isCopyToCancel(task: BulkTaskRow, event: EventScanMatch["event"]): boolean {
+  if (task.action !== "cancel") return false;
+  if (task.dryRun === true && event.createdAt > task.createdAt) return false;
+  return (readOrigin(event.bytes, event.start, event.end) ?? Infinity) <= cutoffOf(task);
+}
+
 function eventsStep(
   { shard, model }: MonitorDependencies,
   topic: Topic,
@@ -228,7 +238,7 @@ function eventsStep(
   };
   const isSkipped = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
-    if (event.createdAt > newest && moves?.isCopy(bytes, start, end) !== true) return true;
+    if (event.createdAt > newest && !isCopyToCancel(task, event)) return true;
     // The scan may meet an event again that this step has taken, or an earlier step has moved.
     if (moves?.unexamined.has(event) === true) return true;
     return action === "move" && readScheduleTime(bytes, start, end) === at;

@@ -46,15 +46,12 @@ export class TaskMoves implements MoveObserver {
     );
   }
 
-  /** Returns whether the event in bytes[start … end) stands for one from up to the cutoff. */
-  isCopy(bytes: Uint8Array, start: number, end: number): boolean {
-    return (readOrigin(bytes, start, end) ?? Infinity) <= this.#cutoff;
-  }
-
   onEdited(event: EditedEvent, { kind }: EditContext): boolean {
     const { partition, offset, copyOffset, bytes } = event;
     if (kind !== "reschedule") return false;
-    const isOld = offset < (this.#ends.get(partition) ?? 0) || this.isCopy(bytes, 0, bytes.length);
+    const isOld =
+      offset < (this.#ends.get(partition) ?? 0) ||
+      (readOrigin(bytes, 0, bytes.length) ?? Infinity) <= this.#cutoff;
     if (!isOld || this.#matches?.(bytes, 0, bytes.length) === false) return false;
     // Each event has one note, however often it moves while the task is paused.
     if (copyOffset !== undefined) this.unexamined.delete(event);
