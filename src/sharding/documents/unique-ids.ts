@@ -28,7 +28,7 @@ import {
   documentRowKey,
 } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { placementOf } from "../../models/documents/placement.ts";
+import { bucketMovedError, placementOf } from "../../models/documents/placement.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { abortReasonProcessDown, transactionAbortedError } from "../links/local-shard.ts";
@@ -121,6 +121,7 @@ class IdCheck implements IdUniquenessCheck {
   readonly #deps: Dependencies;
   readonly #call: InsertContext;
   readonly #generated: IdReservation | undefined;
+  #mayHaveInserted = false;
 
   constructor(deps: Dependencies, call: InsertContext) {
     const { transaction } = call.context;
@@ -141,6 +142,7 @@ class IdCheck implements IdUniquenessCheck {
 
   check(document: Buffer, isGenerated: boolean): void {
     const { context, bucket } = this.#call;
+    this.#checkNamespace();
     if (isGenerated) this.#generated?.add(documentRowKey(bucket, document), "free");
     const state = isGenerated ? "free" : this.reservation.add(documentRowKey(bucket, document));
     if (typeof state === "number") {
@@ -154,13 +156,25 @@ class IdCheck implements IdUniquenessCheck {
     if (state === "undecided" && !context.isAtomic) {
       throw new DocumentLockedError(new RowsLockedError((run) => this.#decide().then(run)));
     }
+    this.#mayHaveInserted = true;
+  }
+
+  /**
+   * Has the call routed again if another namespace has taken the name meanwhile, because the lookups
+   * concern the former bucket. An insert that has begun stays in its namespace.
+   */
+  #checkNamespace(): void {
+    if (this.#mayHaveInserted) return;
+    const { context, bucket } = this.#call;
+    const namespace = this.#deps.host.parts.buckets.namespaceOf(context);
+    if (namespace && namespace.id !== bucket.namespaceId) throw bucketMovedError(bucket.name);
   }
 
   /** Repeats the lookup on the other shards until each id is either free or taken. */
   async #decide(): Promise<void> {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const rows = this.reservation.undecided;
-      if (rows.length === 0) return;
+      if (rows.length === 0) return this.#checkNamespace();
       for (let at = 0; at < rows.length; at += LOOKUP_IDS) {
         await this.#askWhenFree(rows.slice(at, at + LOOKUP_IDS));
       }
