@@ -238,7 +238,7 @@ export class BucketCallRouter {
     return repeatCall<DocumentResultOf<Name>>(this.host, attempt, {
       isRead: !isWriteCall(name) && mode === undefined,
       // If this process has the current definition, the shard has yet to receive it.
-      afterMove: () => this.#isCurrent(bucket) && sleep(clock, REPEAT_MS).then(() => true),
+      afterMove: () => this.#isCurrent(target) && sleep(clock, REPEAT_MS).then(() => true),
     });
   }
 
@@ -391,8 +391,11 @@ export class BucketCallRouter {
     return currentBucketDefinition(this.host, context, request.bucket) === undefined;
   }
 
-  #isCurrent({ id, namespaceId, name, placement }: Bucket): boolean {
+  #isCurrent({ context, bucket }: RoutedBucketContext): boolean {
     if (!this.host.catalog.isCurrent) return true;
+    const { id, namespaceId, name, placement } = bucket;
+    // The shards refuse the call for as long as its namespace has another name.
+    if (this.host.parts.buckets.namespaceOf(context)?.id !== namespaceId) return false;
     const now = this.host.parts.buckets.catalog.find(this.host.shard.tip, namespaceId, name);
     return now?.id === id && String(now.placement?.shards) === String(placement?.shards);
   }

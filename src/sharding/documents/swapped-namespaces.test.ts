@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { BucketShards, shardKeyValueFor } from "../../../test/support/sharded-buckets.ts";
 import { sleep } from "../../ports/sleep.ts";
+import { BucketShardServer } from "./bucket-shard-server.ts";
 import { DuplicateIdLookupService } from "./id-lookups.ts";
 
 const moves = ["own former", "other own", "former other"].map((it) => `NAMESPACE MOVE ${it}`);
@@ -45,7 +46,9 @@ for (const [name, write] of Object.entries(writes)) {
 
   test(`an ${name} of a free id is stored once although the names are swapped`, async (t) => {
     const db = await start(t);
+    const calls = t.mock.method(BucketShardServer.prototype, "call").mock;
     await db.run({ ...write(2), $db: "own" });
+    assert.ok(calls.callCount() < 10, `The write was sent ${calls.callCount()} times`);
     const stored = await db.find("b", { sort: { _id: 1 }, $db: "own" });
     assert.deepEqual(
       [stored, db.stored()],
