@@ -99,13 +99,17 @@ export class ConsumerGroup {
     const consumer = this.consumer(name);
     if (consumer === undefined) return 0;
     const owned = this.#ownedBy(consumer);
-    let count = 0;
-    yield* forEachInSteps(scanRowsInIdRange(tx, owned, fullStreamIdRange), (row) => {
-      if (row === undefined) return 0;
-      tx.delete(this.#pendingRow(row[0]));
-      count++;
-      return 0;
-    });
+    const count = consumer.pending;
+    if (count > 0 && count === this.state.pending) {
+      // A consumer that never acknowledges can have more entries than one operation may delete.
+      const all = this.#pendingRow("");
+      tx.deleteRange(all, keyAfterPrefix(all));
+    } else {
+      yield* forEachInSteps(scanRowsInIdRange(tx, owned, fullStreamIdRange), (row) => {
+        if (row !== undefined) tx.delete(this.#pendingRow(row[0]));
+        return 0;
+      });
+    }
     if (count > 0) tx.deleteRange(owned, keyAfterPrefix(owned));
     tx.delete(this.#consumerRow(name));
     this.#changed.delete(name);

@@ -120,3 +120,30 @@ test("entries are claimed once idle, and a destroyed group leaves no rows", asyn
   db.run((tx, at) => ConsumerGroup.find(Stream.open(tx, at, key), name)?.destroy(tx));
   assert.equal(countElementRows(db), 1);
 });
+
+test("a consumer with all pending entries is deleted in a few writes, and leaves no rows", async () => {
+  const db = await keysFixture();
+  const position = { lastId: lowestStreamId, entriesRead: 0 };
+  db.run((tx, at) => {
+    for (let n = 0; n < 300; n++) finishSteps(addEntry(tx, at, entry));
+  });
+  db.run((tx, at) => ConsumerGroup.create(Stream.open(tx, at, key), "g", position).save(tx));
+  const rows = countElementRows(db);
+  for (const consumer of ["a", "b"]) {
+    db.run((tx, at) => {
+      const group = must(ConsumerGroup.find(Stream.open(tx, at, key), "g"));
+      const limits = { limit: new ResultSizeLimiter(), meter: new StepMeter() };
+      finishSteps(deliverNewEntries(tx, group, { consumer, count: 150, noAck: false, ...limits }));
+    });
+  }
+  const deleteConsumer = (name: string, left: number) =>
+    countRowAccesses(db, (tx, at) => {
+      const group = must(ConsumerGroup.find(Stream.open(tx, at, key), "g"));
+      assert.equal(finishSteps(group.deleteConsumer(tx, name)), 150);
+      assert.equal(group.state.pending, left);
+      assert.equal([...group.pendingIn(fullStreamIdRange)].filter(Boolean).length, left);
+    });
+  deleteConsumer("a", 150);
+  assert.ok(deleteConsumer("b", 0).writes < 10);
+  assert.equal(countElementRows(db), rows);
+});
