@@ -287,9 +287,13 @@ test("a change whose draft is too large fails without being tried again", async 
   assert.equal(await db.events.eventState("t", "e0"), "pending");
 });
 
-for (const kind of ["cancel", "reschedule"] as const) {
-  test(`a ${kind} of many fired events pauses in each pass, while handlers finish`, async (t) => {
-    const count = 3 * CHECKED_EVENTS_PER_STEP;
+for (const [kind, count, groups] of [
+  ["cancel", 3 * CHECKED_EVENTS_PER_STEP, 1],
+  ["reschedule", 3 * CHECKED_EVENTS_PER_STEP, 1],
+  ["cancel", COUNT, 20],
+  ["reschedule", COUNT, 20],
+] as const) {
+  test(`a ${kind} of fired events in ${groups} groups pauses in each pass, while handlers finish`, async (t) => {
     const lives = await CrashableDatabase.start(t);
     const { db } = lives;
     const started: string[] = [];
@@ -298,6 +302,7 @@ for (const kind of ["cancel", "reschedule"] as const) {
       started.push(id);
       return new Promise<void>((resolve) => finish.push(resolve));
     });
+    for (let n = 1; n < groups; n++) await settled(lives, db.events.createGroup(`g${n}`, "t"));
     const events = Array.from({ length: count }, (_, n) => ({ ...event(`e${n}`), in: 0 }));
     await settled(lives, db.events.publishBatch(events));
     await lives.advance(10);
@@ -326,7 +331,8 @@ for (const kind of ["cancel", "reschedule"] as const) {
     await settled(lives, committed);
     assert.equal(commits.adopted, 1);
     assert.ok(commits.slices >= 9, `${commits.slices} slices`);
-    for (const [step, calls] of visits) assert.ok(calls < count * 0.7, `${calls} calls of ${step}`);
+    for (const [step, calls] of visits)
+      assert.ok(calls < 2.1 * CHECKED_EVENTS_PER_STEP, `${calls} calls of ${step}`);
 
     const startedBefore = started.length;
     for (const resolve of finish.splice(0)) resolve();

@@ -35,7 +35,7 @@ import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
 const BLOCK_BYTES = 2048;
 /** Rescheduled events are published again in steps of this many. */
 export const REPUBLISHED_EVENTS_MAX = 1000;
-/** A step that only looks at the state of events in memory takes this many. */
+/** A step that only looks at the state of events in memory takes this many, each counted once per group. */
 export const CHECKED_EVENTS_PER_STEP = 4096;
 
 export interface FiredEventEditorHooks extends EditHook {
@@ -84,6 +84,7 @@ export class FiredEventEditor {
   #known: KnownFiredEvents = new Map();
   #bytes = 0;
   #lastBlock: number | undefined;
+  #checksInStep = 0;
 
   constructor(tx: Transaction, hooks: FiredEventEditorHooks) {
     this.#tx = tx;
@@ -181,6 +182,7 @@ export class FiredEventEditor {
       if (groups.length === 1) continue;
       for (const group of groups)
         if (!this.#states.isUnfinishedIn(group, change)) finished.push({ group, change, index });
+      if (this.#countChecks(groups.length)) yield;
     }
     const copyOffsets: number[] = [];
     yield* this.#report(partition, changes, copyOffsets);
@@ -202,7 +204,7 @@ export class FiredEventEditor {
       const event = change.block === undefined ? this.#eventOf(change) : undefined;
       if (event !== undefined) inRows.set(change.offset, Buffer.from(event));
       states.push(change.state ?? (isRunning(change.offset) ? "running" : "ready"));
-      if (states.length % CHECKED_EVENTS_PER_STEP === 0) yield;
+      if (this.#countChecks(groups.length || 1)) yield;
     }
     function* events(): Generator<EditedEvent> {
       for (const [at, { offset, block }] of changes.entries()) {
@@ -262,9 +264,11 @@ export class FiredEventEditor {
     const revoked: Delivery[] = [];
     const offsets: number[] = [];
     for (let from = 0; from < changes.length; from += CHECKED_EVENTS_PER_STEP) {
-      if (from > 0) yield;
       const some = changes.slice(from, from + CHECKED_EVENTS_PER_STEP);
-      for (const group of partition.positions) revoked.push(...this.#leaveGroup(group, some));
+      for (const group of partition.positions) {
+        revoked.push(...this.#leaveGroup(group, some));
+        if (this.#countChecks(some.length)) yield;
+      }
       for (const { isDrafted, offset } of some) if (isDrafted !== true) offsets.push(offset);
     }
     this.#tx.onApplied(() => {
@@ -276,6 +280,14 @@ export class FiredEventEditor {
       if (meter.add(BLOCK_BYTES)) yield;
     }
     putPartitionCheckpoint(this.#tx, partition);
+  }
+
+  /** Counts checks of an event in a group, and returns whether the step must end. */
+  #countChecks(count: number): boolean {
+    this.#checksInStep += count;
+    if (this.#checksInStep < CHECKED_EVENTS_PER_STEP) return false;
+    this.#checksInStep = 0;
+    return true;
   }
 
   /** Removes the events from a group, and returns the deliveries to revoke. */

@@ -17,7 +17,7 @@
  */
 import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
-import { forEachInSteps } from "../../../base/steps.ts";
+import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
@@ -425,6 +425,9 @@ function* withoutIds(
   return kept;
 }
 
+/** What reading the position of a group counts as in a StepMeter. */
+const POSITION_BYTES = 256;
+
 /** Adds the events that the draft has not seen. */
 function* findRest(
   view: ReadView,
@@ -435,7 +438,9 @@ function* findRest(
   const matches = selection.kind === "ids" ? idMatcher(selection.ids) : selection.matches;
   const paged = withPagedScans(view);
   yield* collect(searchRepeatedIds(paged, topic, plan.often), rest);
+  const meter = new StepMeter();
   for (const partition of topic.partitions) {
+    if (meter.add(partition.positions.size * POSITION_BYTES)) yield;
     if (selection.kind === "matching") {
       const { from, to } = unsettledRange(view, partition);
       const done = scanned.get(partition) ?? { partition, from, to: from, seen: new OffsetSet() };
