@@ -31,6 +31,8 @@ import type { EventHistory } from "./history/event-history.ts";
 import { deletePartitionsExcept } from "./topics/divided-rows.ts";
 import { encodeGroupPosition } from "./topics/position.ts";
 import type { WorkflowRuns } from "./runs/workflow-runs.ts";
+import type { PreloadedGroup } from "./groups/preloaded-group.ts";
+import type { PreloadedTopic } from "./preloaded-topic.ts";
 import type { LargeBatches } from "./results/large-batches.ts";
 
 interface TopicLifecycleDependencies {
@@ -52,6 +54,12 @@ interface TopicLifecycleDependencies {
   readonly results: EventResultStore;
   readonly runs: WorkflowRuns;
   readonly largeBatches: LargeBatches;
+}
+
+interface OpenTopicOptions {
+  /** Whether this shard's dedup index already has the topic's event ids. */
+  readonly hasIds: boolean;
+  readonly preloaded?: PreloadedTopic | undefined;
 }
 
 export class TopicLifecycle {
@@ -107,25 +115,28 @@ export class TopicLifecycle {
 
   /**
    * Loads a topic from storage and resumes work on it, after it was stopped for a move between
-   * shards. `hasIds` is true if this shard's dedup index already has its event ids.
+   * shards.
    */
-  openTopic(ref: TopicRef, row: TopicRow, hasIds: boolean): void {
+  openTopic(ref: TopicRef, row: TopicRow, { hasIds, preloaded }: OpenTopicOptions): void {
     const { shard, alarm, catalog, groups, firing, schedules, dedup } = this.#parts;
     const topic = shard.run((tx) => {
       tx.useReserve();
       const isOther = String(catalog.find(ref)?.held) !== String(row.held);
       const opened = catalog.replace(tx, ref, { ...row, away: undefined });
       if (row.held !== undefined) deletePartitionsExcept(tx, row.id, row.held);
-      this.loadTopic(tx, opened);
+      this.loadTopic(tx, opened, preloaded);
       const outdated = isOther ? groups.of(opened).values() : [];
       for (const group of outdated) groups.dropIndex(tx, group);
       return opened;
     });
     topic.hasArrived = true;
     for (const partition of topic.partitions) firing.arm(partition);
-    schedules.loadTopic(shard.tip, topic.id);
+    if (preloaded === undefined) schedules.loadTopic(shard.tip, topic.id);
+    else schedules.add(preloaded.scheduleRuns);
     dedup.opened(shard.tip, topic, hasIds);
-    for (const group of groups.of(topic).values()) this.startGroup(group);
+    for (const group of groups.of(topic).values()) {
+      this.startGroup(group, preloaded?.groups.get(group.id));
+    }
     this.indexGroups(groups.of(topic).values());
     alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, CONSUMER_RECONNECT_TIMEOUT_MS);
   }
@@ -145,25 +156,25 @@ export class TopicLifecycle {
   }
 
   /** Restores a loaded group's leases and limits. */
-  startGroup(group: Group): void {
+  startGroup(group: Group, preloaded?: PreloadedGroup): void {
     const { shard, dispatcher, leases } = this.#parts;
     const { tip } = shard;
     leases.load(tip, group);
     dispatcher.applyLimits(group);
     const prefix = rateLimitWindowsPrefix(group.topic.id, group.id);
-    const stale = group.limiter?.restore(tip, prefix) ?? [];
+    const stale = group.limiter?.restore(tip, prefix, preloaded?.keyUsage) ?? [];
     if (stale.length > 0) shard.run((tx) => stale.forEach((row) => tx.delete(row)));
   }
 
   /** Builds the in-memory state of a topic's partitions and groups from their rows. */
-  loadTopic(view: ReadView, topic: Topic): void {
+  loadTopic(view: ReadView, topic: Topic, preloaded?: PreloadedTopic): void {
     const { groups, successors, consumers } = this.#parts;
     this.connectPartitions(topic);
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);
     successors.load(view, topic);
     this.#parts.runs.timers.load(view, topic);
     this.#parts.largeBatches.load(view, topic);
-    for (const removedGroup of groups.load(view, topic)) {
+    for (const removedGroup of groups.load(view, topic, preloaded?.groups)) {
       consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);
     }
   }

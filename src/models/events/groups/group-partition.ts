@@ -50,6 +50,27 @@ export interface GroupPartitionHooks {
   /** Called when there may be events to deliver. */
   readonly onWork: () => void;
   readonly blocks: GroupBlockCache;
+  /** Queues that already reflect the stored rows. See startAt(). */
+  readonly queues?: GroupPartitionQueues | undefined;
+}
+
+/** The state of a group in one partition that has a row for each event. */
+export interface GroupPartitionQueues {
+  readonly retries: RetryQueue;
+  readonly parked: ParkedEventQueue;
+  readonly leftOut: EventOffsetsToSkip;
+}
+
+export function newPartitionQueues(
+  topicId: number,
+  groupId: number,
+  partition: number,
+): GroupPartitionQueues {
+  return {
+    retries: new RetryQueue(topicId, groupId, partition),
+    parked: new ParkedEventQueue(topicId, groupId, partition),
+    leftOut: new EventOffsetsToSkip(topicId, groupId, partition),
+  };
 }
 
 export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedBlockOwner {
@@ -86,7 +107,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   constructor(
     group: GroupWithRowWatcher & { readonly id: number; readonly ephemeral: boolean },
     partition: Partition,
-    { onWork, blocks }: GroupPartitionHooks,
+    { onWork, blocks, queues }: GroupPartitionHooks,
   ) {
     const topicId = partition.topic.id;
     this.topicId = topicId;
@@ -96,11 +117,13 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.#onWork = onWork;
     this.#blocks = blocks;
     this.key = groupPositionKey(topicId, group.id, partition.number);
-    this.retries = new RetryQueue(topicId, group.id, partition.number);
-    this.parked = new ParkedEventQueue(topicId, group.id, partition.number);
+    const { retries, parked, leftOut } =
+      queues ?? newPartitionQueues(topicId, group.id, partition.number);
+    this.retries = retries;
+    this.parked = parked;
     this.retries.group = this.parked.group = group;
     this.#late = new LateEventTracker(partition.number, this.#spans);
-    this.#leftOut = new EventOffsetsToSkip(topicId, group.id, partition.number);
+    this.#leftOut = leftOut;
   }
 
   /** Called by the alarm when the next retry is due. */
@@ -110,6 +133,14 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
 
   /** Resets the in-memory state to a stored position. */
   moveTo(position: StoredGroupPosition, view: ReadView): void {
+    this.retries.reset(view);
+    this.parked.reset(view);
+    this.#leftOut.reset(view);
+    this.startAt(position, view);
+  }
+
+  /** Works like moveTo(), for queues that already reflect the stored rows. */
+  startAt(position: StoredGroupPosition, view: ReadView): void {
     const { gaps } = position;
     const spans = this.#spans;
     spans.reset(gaps[0]?.sequence ?? position.sequence, position.offset);
@@ -124,9 +155,6 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
       while (spans.read < end) this.#readTo(view, end);
       this.#appendFinished(view, gaps[i + 1]?.sequence ?? position.sequence);
     }
-    this.retries.reset(view);
-    this.parked.reset(view);
-    this.#leftOut.reset(view);
     this.#dropBlock();
     this.partition.onChanged();
   }

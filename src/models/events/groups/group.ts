@@ -412,7 +412,7 @@ export class Group {
   limiter: GroupDeliveryLimiter | undefined;
   /** Keeps the events of each key in order. It exists only if `perKey.ordered` is set. */
   order: PerKeyEventOrderIndex | undefined;
-  readonly postponedKeys: PostponedKeyTracker;
+  postponedKeys: PostponedKeyTracker;
   /** Whether `DeliveryPump` is already scheduled to deliver this group's queued events. */
   pumpScheduled = false;
   /** Set while the scheduled run waits for a time slice. It resolves after that run. */

@@ -9,6 +9,8 @@ import { readFiredLog } from "../topics/fired-log.ts";
 import { keyTagIfDeadLettersBlock } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
+import type { GroupPartitionQueues } from "./group-partition.ts";
+import type { PreloadedGroup } from "./preloaded-group.ts";
 import type { GroupRow } from "./group.ts";
 import { Group } from "./group.ts";
 import { GroupBlockCache } from "./group-block-cache.ts";
@@ -312,8 +314,11 @@ export class GroupRegistry {
     });
   }
 
-  /** Reloads the topic's groups from their rows, and returns the groups that no longer exist. */
-  load(view: ReadView, topic: Topic): Group[] {
+  /**
+   * Reloads the topic's groups from their rows, and returns the groups that no longer exist. A topic
+   * that is being opened may come with `preloaded` groups, by id.
+   */
+  load(view: ReadView, topic: Topic, preloaded?: ReadonlyMap<number, PreloadedGroup>): Group[] {
     const groups = this.of(topic);
     const known = new Map(groups);
     groups.clear();
@@ -330,9 +335,11 @@ export class GroupRegistry {
       group.isIndexed = row.indexed ?? false;
       group.deadTally = undefined;
       group.limits = row.limits ?? {};
-      group.deadLetters = countDeadLetters(view, topic, group.id);
-      group.postponedKeys.load(view);
-      this.#loadPositions(view, group);
+      const loaded = preloaded?.get(row.id);
+      group.deadLetters = loaded?.deadLettersIn(topic) ?? countDeadLetters(view, topic, group.id);
+      if (loaded === undefined) group.postponedKeys.load(view);
+      else group.postponedKeys = loaded.postponedKeys;
+      this.#loadPositions(view, group, loaded);
     }
     this.#updateOrderedFlag(topic);
     for (const removedGroup of known.values()) {
@@ -346,7 +353,7 @@ export class GroupRegistry {
     topic.hasOrderedGroup = groups.some(({ limits }) => limits.perKey?.ordered === true);
   }
 
-  #loadPositions(view: ReadView, group: Group): void {
+  #loadPositions(view: ReadView, group: Group, preloaded: PreloadedGroup | undefined): void {
     const { topic } = group;
     for (const partition of topic.partitions) {
       const value = view.get(groupPositionKey(topic.id, group.id, partition.number));
@@ -355,15 +362,18 @@ export class GroupRegistry {
         if (known !== undefined) this.#removePosition(group, known);
         continue;
       }
-      const at = known ?? this.#addPosition(group, partition);
-      at.moveTo(decodeGroupPosition(value), view);
+      const queues = known === undefined ? preloaded?.queues.get(partition.number) : undefined;
+      const at = known ?? this.#addPosition(group, partition, queues);
+      if (queues === undefined) at.moveTo(decodeGroupPosition(value), view);
+      else at.startAt(decodeGroupPosition(value), view);
     }
   }
 
-  #addPosition(group: Group, partition: Partition): GroupPartition {
+  #addPosition(group: Group, partition: Partition, queues?: GroupPartitionQueues): GroupPartition {
     const at = new GroupPartition(group, partition, {
       onWork: () => this.#onWork(group),
       blocks: this.#blocks,
+      queues,
     });
     this.#attachPosition(group, at);
     return at;

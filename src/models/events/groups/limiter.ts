@@ -4,7 +4,8 @@
  * An event whose key is at its limit is parked (park.ts), so that later events need not wait.
  */
 import type { Key } from "../../../base/key.ts";
-import { encodeKeyText, readKeyText } from "../../../base/key.ts";
+import { encodeKeyText } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
@@ -16,7 +17,8 @@ import {
 import { effectivePerKeyLimits } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { ClockReading } from "./rate-window.ts";
-import { prefixUpperBound } from "../topics/rows.ts";
+import { StoredKeyUsage } from "./stored-key-usage.ts";
+import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import { readEventTag } from "../messages/read-event-tag.ts";
 import type { LocatedEventBytes } from "../messages/stored-event.ts";
 import {
@@ -67,7 +69,7 @@ export class GroupDeliveryLimiter {
   readonly #groupLimiter: ConcurrencyAndRateLimiter;
   #limits: GroupLimits;
   #tag: Buffer | undefined;
-  readonly #keyLimiters = new Map<string, ConcurrencyAndRateLimiter>();
+  #keyLimiters = new Map<string, ConcurrencyAndRateLimiter>();
   #keyLimitersMax = SWEEP_GATES_MIN;
   /** The limiters that the current search for idle ones has yet to check. */
   #unswept: Iterator<[string, ConcurrencyAndRateLimiter]> | undefined;
@@ -278,22 +280,42 @@ export class GroupDeliveryLimiter {
    * Loads the rate limit usage that store() wrote, and returns the keys of the rows that have
    * expired.
    */
-  restore(view: ReadView, prefix: Key): Key[] {
+  restore(view: ReadView, prefix: Key, preloaded?: StoredKeyUsage): Key[] {
     const time = this.#hooks.time();
     const stale: Key[] = [];
     for (const rate of [this.#limits.rate, this.#limits.perKey?.rate]) {
       if (rate === undefined || isRateLimitUsagePersisted(rate)) continue;
       this.#closedUntil = Math.max(this.#closedUntil, time.now + rate.perMs);
     }
-    for (const [row, value] of view.range(prefix, prefixUpperBound(prefix))) {
-      const isWhole = row.length === prefix.length;
-      const gate = isWhole
-        ? this.#groupLimiter
-        : this.#limiterOfKey(readKeyText(row, prefix.length).text);
-      gate.restore(value, time);
-      if (gate.isIdle(time.now)) stale.push(row);
+    const whole = view.get(prefix);
+    if (whole !== undefined) {
+      this.#groupLimiter.restore(whole, time);
+      if (this.#groupLimiter.isIdle(time.now)) stale.push(prefix);
     }
+    const usage = preloaded ?? new StoredKeyUsage();
+    if (preloaded === undefined) {
+      const source = {
+        prefix,
+        limits: this.#limits,
+        time,
+        onExpired: (row: Key) => stale.push(row),
+      };
+      finishSteps(usage.load(new SteppedRowReader(() => view), source));
+    }
+    this.#takeOver(usage);
     return stale;
+  }
+
+  /** The limiters that exist already count only the running events of restored leases. */
+  #takeOver(usage: StoredKeyUsage): void {
+    for (const [key, gate] of this.#keyLimiters) {
+      const stored = usage.limiters.get(key);
+      if (stored === undefined) usage.limiters.set(key, gate);
+      else stored.inProgress = gate.inProgress;
+    }
+    usage.onOpen = (key) => this.recheckKey(key);
+    this.#keyLimiters = usage.limiters;
+    this.#unswept = undefined;
   }
 
   #isExempt(event: LocatedEventBytes | undefined): boolean {

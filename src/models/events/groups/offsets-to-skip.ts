@@ -6,8 +6,11 @@
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { skippedEventsPrefix, prefixUpperBound, readSkippedEventOffset } from "../topics/rows.ts";
+import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
+import { skippedEventsPrefix, readSkippedEventOffset } from "../topics/rows.ts";
 
 const nothing = Buffer.alloc(1);
 
@@ -22,9 +25,12 @@ export class EventOffsetsToSkip {
   /** Reloads the offsets from the stored rows. */
   reset(view: ReadView): void {
     this.#offsets.clear();
-    for (const [key] of view.range(this.#prefix, prefixUpperBound(this.#prefix))) {
-      this.#offsets.add(readSkippedEventOffset(key));
-    }
+    finishSteps(this.load(new SteppedRowReader(() => view)));
+  }
+
+  /** Reads the stored rows into an empty set. */
+  *load(reader: SteppedRowReader): Steps<void> {
+    yield* reader.forEach(this.#prefix, ([key]) => this.#offsets.add(readSkippedEventOffset(key)));
   }
 
   has(offset: number): boolean {

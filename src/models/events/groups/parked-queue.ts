@@ -6,7 +6,10 @@
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyText, encodeKeyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import { OffsetMap } from "./offset-map.ts";
 import type { RetryRowRef, RetryOrParkedQueue } from "./retry-queue.ts";
 import { parkedEventsPrefix, prefixUpperBound } from "../topics/rows.ts";
@@ -125,7 +128,12 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     this.#inFlight.clear();
     this.#rowsByOffset.clear();
     this.#rows = 0;
-    for (const [row] of view.range(this.#prefix, this.#end)) this.added(row);
+    finishSteps(this.load(new SteppedRowReader(() => view)));
+  }
+
+  /** Reads the stored rows into an empty queue. */
+  *load(reader: SteppedRowReader): Steps<void> {
+    yield* reader.forEach(this.#prefix, ([row]) => this.added(row));
     for (const key of this.#wakeUpKeys) this.#readyWakeUpKeys.add(key);
   }
 

@@ -6,7 +6,10 @@
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyText, readKeyText } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import {
   encodeJsonRowValue,
   postponedEventKeysPrefix,
@@ -27,13 +30,17 @@ export class PostponedKeyTracker {
   }
 
   load(view: ReadView): void {
+    finishSteps(this.loadInSteps(new SteppedRowReader(() => view)));
+  }
+
+  *loadInSteps(reader: SteppedRowReader): Steps<void> {
     this.#times.clear();
-    for (const [row, value] of view.range(this.#prefix, prefixUpperBound(this.#prefix))) {
+    yield* reader.forEach(this.#prefix, ([row, value]) => {
       this.#times.set(
         readKeyText(row, this.#prefix.length).text,
         decodeJsonRowValue<number>(value),
       );
-    }
+    });
   }
 
   until(key: string): number | undefined {

@@ -3,7 +3,10 @@
  * the time of its next attempt. Retries that are due are read ahead into a queue.
  */
 import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import { OffsetMap } from "./offset-map.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
@@ -108,7 +111,12 @@ export class RetryQueue implements RetryOrParkedQueue {
     this.#read = this.#prefix;
     this.#inFlight = 0;
     this.#rows = 0;
-    for (const [key] of view.range(this.#prefix, this.#end)) this.added(key);
+    finishSteps(this.load(new SteppedRowReader(() => view)));
+  }
+
+  /** Reads the stored rows into an empty queue. */
+  *load(reader: SteppedRowReader): Steps<void> {
+    yield* reader.forEach(this.#prefix, ([key]) => this.added(key));
     this.nextAt = 0;
   }
 

@@ -188,6 +188,11 @@ export class ScheduleRunner {
       const nextRun = readNextScheduleRun(row);
       if (nextRun !== undefined) nextRuns.push(nextRun);
     }
+    this.add(nextRuns);
+  }
+
+  /** Begins to run schedules whose rows have been read. */
+  add(nextRuns: readonly NextScheduleRun[]): void {
     for (const nextRun of nextRuns) this.#setNextRun(nextRun);
     this.#corrector.queueCheck(nextRuns);
   }

@@ -12,6 +12,8 @@ import type { Key } from "../../../base/key.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { survivesTopicMove } from "../../../models/events/topic-lifecycle.ts";
+import { preloadTopic } from "../../../models/events/preloaded-topic.ts";
+import type { PreloadedTopic } from "../../../models/events/preloaded-topic.ts";
 import type { GroupRow } from "../../../models/events/groups/group.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import { EventBlock } from "../../../models/events/topics/block.ts";
@@ -121,11 +123,17 @@ export class TopicCopier {
   readonly #rows: RowMover<MovingTopic, TopicRow>;
   /** Whether this shard is sending only some partitions of a topic. */
   #sendsPartitions = false;
+  /** Whether it has other partitions, and so opens the topic again after sending. */
+  #keepsPartitions = false;
   /**
    * The id of the topic that is moving to or from this shard. Its event ids are already in the
    * deduplication index, which needs no rebuild when the topic is served again.
    */
   #moving: number | undefined;
+  /** The state of the moving topic, read after its last change. */
+  #preloaded: PreloadedTopic | undefined;
+  /** Counts the calls of #discardPreloaded(), each of which also ends a preload in progress. */
+  #discards = 0;
   /** The topic whose deliveries were stopped. */
   #quiesced: Topic | undefined;
 
@@ -141,7 +149,10 @@ export class TopicCopier {
       rowsOf: ({ topicId, part }) =>
         selectMovingTopicRows({ topicId: this.#topic(topicId).id, part }),
       stateOf: ({ topicId }) => this.#topic(topicId).row,
-      lastWrite: () => shard.tipDurable(),
+      lastWrite: async ({ topicId }) => {
+        await shard.tipDurable();
+        if (this.#keepsPartitions) await this.#preload(topicId);
+      },
       store: (tx, row) => this.#storeRow(tx, row),
       rebuild: (piece, row) => this.#indexIds(piece, row),
     });
@@ -168,11 +179,7 @@ export class TopicCopier {
         return held?.isIdle === false ? held.whenFree([topicId], close) : close();
       },
       receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
-      pull: (_from, source, isFinal) => {
-        const copy = this.#rows.copyFrom(source);
-        if (copy === undefined) throw interrupted();
-        return this.#rows.pull(copy, { isFinal });
-      },
+      pull: (_from, source, isFinal) => this.#pull(source, isFinal),
       giveTimes: (_from, times) => times.forEach((ms, id) => model.responses.giveTime(id, ms)),
       keep: (...[, whose, topics, moving]) => {
         // Ignore the call if this process's data directory belongs to another shard or database.
@@ -206,7 +213,10 @@ export class TopicCopier {
   #open(topic: Topic, row: TopicRow): void {
     const { model, shard } = this.#deps;
     const { catalog, groups } = model;
-    model.lifecycle.openTopic(topic.ref, row, this.#moving === topic.id);
+    const hasIds = this.#moving === topic.id;
+    const preloaded = hasIds ? this.#preloaded : undefined;
+    if (hasIds) this.#discardPreloaded();
+    model.lifecycle.openTopic(topic.ref, row, { hasIds, preloaded });
     // Advance this shard's group id counter past the topic's groups, so that no id is reused. A
     // removed shard with the same number may have allocated them from the same range.
     const first = catalog.firstGroupId ?? Infinity;
@@ -232,7 +242,39 @@ export class TopicCopier {
   #interrupt(): void {
     this.#rows.end();
     this.#moving = undefined;
-    this.#sendsPartitions = false;
+    this.#sendsPartitions = this.#keepsPartitions = false;
+    this.#discardPreloaded();
+  }
+
+  async #pull(
+    source: number,
+    isFinal: boolean,
+  ): Promise<CopyProgress & { readonly state: TopicRow }> {
+    const copy = this.#rows.copyFrom(source);
+    if (copy === undefined) throw interrupted();
+    const progress = await this.#rows.pull(copy, { isFinal });
+    const { topicId, part } = copy.what;
+    // A move of only some partitions ends with #addGroups(), which preloads instead.
+    if (isFinal && progress.isLast && part === undefined) await this.#preload(topicId);
+    return progress;
+  }
+
+  /** Reads the closed topic in slices now, because keep() must open it in one step. */
+  async #preload(topicId: number): Promise<void> {
+    const discards = this.#discards;
+    const check = (): void => {
+      if (this.#discards !== discards || this.#topic(topicId).away === undefined)
+        throw interrupted();
+    };
+    check();
+    const preloaded = await preloadTopic(this.#deps, topicId, check);
+    check();
+    this.#preloaded = preloaded;
+  }
+
+  #discardPreloaded(): void {
+    this.#preloaded = undefined;
+    this.#discards++;
   }
 
   #topic(topicId: number): Topic {
@@ -244,6 +286,8 @@ export class TopicCopier {
   #send({ topicId, part }: MovingTopic): void {
     this.#moving = topicId;
     this.#sendsPartitions = part !== undefined;
+    this.#keepsPartitions = part?.isLast === false;
+    this.#discardPreloaded();
     this.#checkDivisible(this.#topic(topicId));
   }
 
@@ -280,6 +324,7 @@ export class TopicCopier {
     topic: TopicCreationData | undefined,
   ): Promise<void> {
     this.#moving = moving.topicId;
+    this.#discardPreloaded();
     await this.#rows.begin(source, moving, async () => {
       await (topic === undefined ? this.#clearOthers(moving.topicId) : this.#addClosed(topic));
       await this.#deps.links.whenUp(source);
@@ -295,7 +340,7 @@ export class TopicCopier {
       tx.put(deliveryIdSecretKey, key);
     });
     model.dispatcher.open.key = Buffer.from(key);
-    model.lifecycle.openTopic(ref, row, true);
+    model.lifecycle.openTopic(ref, row, { hasIds: true });
     model.catalog.get(ref).hasArrived = false;
     this.#deps.bindings.reconcileSoon();
   }
@@ -322,13 +367,14 @@ export class TopicCopier {
     });
   }
 
-  #addGroups(topicId: number, groups: NamedGroups): Promise<void> {
-    return this.#execute((tx) => {
+  async #addGroups(topicId: number, groups: NamedGroups): Promise<void> {
+    await this.#execute((tx) => {
       const own = groupsIn(tx, this.#topic(topicId).id);
       for (const [name, row] of groups) {
         if (!own.has(name)) tx.put(groupRowKey(topicId, name), encodeJsonRowValue(row));
       }
     });
+    await this.#preload(topicId);
   }
 
   #storeRow(tx: Transaction, row: TopicRow): void {

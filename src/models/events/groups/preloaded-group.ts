@@ -1,0 +1,74 @@
+/**
+ * The part of a group's in-memory state that grows with its rows. It is read in steps while the
+ * topic is closed for a move between shards, and used once, when the topic opens.
+ */
+import type { Key } from "../../../base/key.ts";
+import { readKeyU16 } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
+import {
+  deadLettersPrefix,
+  groupPositionsPrefix,
+  rateLimitWindowsPrefix,
+  readDeadLetterKey,
+} from "../topics/rows.ts";
+import type { SteppedRowReader } from "../topics/stepped-row-reader.ts";
+import type { Topic } from "../topics/topic.ts";
+import type { GroupPartitionQueues } from "./group-partition.ts";
+import { newPartitionQueues } from "./group-partition.ts";
+import type { GroupRow } from "./group.ts";
+import { PostponedKeyTracker } from "./postponed-key-tracker.ts";
+import type { ClockReading } from "./rate-window.ts";
+import { StoredKeyUsage } from "./stored-key-usage.ts";
+
+export interface GroupPreloadContext {
+  readonly reader: SteppedRowReader;
+  readonly time: ClockReading;
+  /** Receives each row of a rate limit whose usage has expired. */
+  readonly onExpired: (row: Key) => void;
+}
+
+export class PreloadedGroup {
+  /** The queues by partition number. */
+  readonly queues = new Map<number, GroupPartitionQueues>();
+  readonly postponedKeys: PostponedKeyTracker;
+  readonly keyUsage = new StoredKeyUsage();
+  readonly #topicId: number;
+  readonly #row: GroupRow;
+  /** The number of dead letters by partition number. */
+  readonly #deadLetters = new Map<number, number>();
+
+  constructor(topicId: number, row: GroupRow) {
+    this.#topicId = topicId;
+    this.#row = row;
+    this.postponedKeys = new PostponedKeyTracker(topicId, row.id);
+  }
+
+  *load({ reader, time, onExpired }: GroupPreloadContext): Steps<void> {
+    const topicId = this.#topicId;
+    const { id, limits = {} } = this.#row;
+    const positions = groupPositionsPrefix(topicId, id);
+    yield* reader.forEach(positions, ([key]) => {
+      const partition = readKeyU16(key, positions.length);
+      this.queues.set(partition, newPartitionQueues(topicId, id, partition));
+    });
+    for (const { retries, parked, leftOut } of this.queues.values()) {
+      yield* retries.load(reader);
+      yield* parked.load(reader);
+      yield* leftOut.load(reader);
+    }
+    yield* reader.forEach(deadLettersPrefix(topicId, id), ([key]) => {
+      const { partition } = readDeadLetterKey(key);
+      this.#deadLetters.set(partition, (this.#deadLetters.get(partition) ?? 0) + 1);
+    });
+    yield* this.postponedKeys.loadInSteps(reader);
+    const prefix = rateLimitWindowsPrefix(topicId, id);
+    yield* this.keyUsage.load(reader, { prefix, limits, time, onExpired });
+  }
+
+  /** Returns the number of dead letters in the partitions that this shard has of the topic. */
+  deadLettersIn(topic: Topic): number {
+    let count = 0;
+    for (const { number } of topic.partitions) count += this.#deadLetters.get(number) ?? 0;
+    return count;
+  }
+}

@@ -1,0 +1,132 @@
+/** Moves of topics whose groups have more rows than one step reads. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { TopicShards } from "../../../../test/support/sharded-topics.ts";
+import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
+import { ConcurrencyAndRateLimiter } from "../../../models/events/groups/concurrency-and-rate-limiter.ts";
+import { ParkedEventQueue } from "../../../models/events/groups/parked-queue.ts";
+import { RetryQueue } from "../../../models/events/groups/retry-queue.ts";
+import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
+import { ScheduleRunner } from "../../../models/events/schedules/schedule-runner.ts";
+import { ROWS_PER_STEP } from "../../../models/events/topics/stepped-row-reader.ts";
+
+const COUNT = 2.5 * ROWS_PER_STEP;
+const MINUTE_MS = 60_000;
+const retryLater = { ok: false, error: "no", delayMs: MINUTE_MS } as const;
+
+/** Tracks how often a method was called without a pause. `onFirst` runs in the first pause. */
+function longestBurst(t: TestContext, [prototype, name]: [object, string], onFirst = () => {}) {
+  const original = Reflect.get(prototype, name);
+  t.after(() => Reflect.set(prototype, name, original));
+  const bursts = { current: 0, longest: 0 };
+  Reflect.set(prototype, name, function (this: object, ...args: unknown[]) {
+    if (bursts.longest === 0) queueMicrotask(onFirst);
+    if (bursts.current++ === 0) queueMicrotask(() => (bursts.current = 0));
+    bursts.longest = Math.max(bursts.longest, bursts.current);
+    return original.apply(this, args);
+  });
+  return bursts;
+}
+
+function assertInSteps({ longest }: { readonly longest: number }): void {
+  assert.ok(longest > 0 && longest <= ROWS_PER_STEP, `${longest} rows in one step`);
+}
+
+/** Gives every available event the outcome, and returns their ids. */
+async function settleAll(world: TopicShards, outcome: EncodedDeliveryOutcome): Promise<string[]> {
+  const { events } = world;
+  const ids: string[] = [];
+  for (;;) {
+    const request = { topic: "t", group: "g", count: 1000, waitMs: 50 };
+    const taken = await world.done(events.takeEncoded(request).taken);
+    if (taken.length === 0) return ids;
+    ids.push(...taken.flatMap((each) => each.events.map((event) => decodeEvent(event).id)));
+    await world.done(
+      Promise.all(taken.map((each) => events.settleEncoded(each.deliveryId, outcome))),
+    );
+  }
+}
+
+async function startWithRetries(t: TestContext): Promise<TopicShards> {
+  const world = await TopicShards.start(t);
+  await world.done(world.events.configureTopic("t", { partitions: 2 }));
+  await world.publish("t", 30, { from: COUNT });
+  await settleAll(world, { ...retryLater, isFinal: true });
+  await world.publish("t", COUNT);
+  assert.equal((await settleAll(world, retryLater)).length, COUNT);
+  return world;
+}
+
+async function assertRetriedOnce(world: TopicShards): Promise<void> {
+  assert.deepEqual(await settleAll(world, { ok: true }), []);
+  await world.pass(MINUTE_MS);
+  const ids = await settleAll(world, { ok: true });
+  assert.deepEqual([ids.length, new Set(ids).size], [COUNT, COUNT]);
+  let deadLetters = 0;
+  for (const shard of new Set(world.homesOf("t"))) {
+    const { groups, catalog } = world.model(shard);
+    deadLetters += groups.get(catalog.get("t"), "g").deadLetters;
+  }
+  assert.equal(deadLetters, 30);
+}
+
+test("retries are read in steps when a topic is moved, divided and joined", async (t) => {
+  const world = await startWithRetries(t);
+  const added = longestBurst(t, [RetryQueue.prototype, "added"]);
+  await world.move("t", 1);
+  await world.divide("t", [1, 0]);
+  await world.move("t", 0);
+  await world.divide("t", [0, 2]);
+  assertInSteps(added);
+  await assertRetriedOnce(world);
+});
+
+test("a move survives a restart of its target while that reads the retries", async (t) => {
+  const world = await startWithRetries(t);
+  const reading = new Promise<void>((resolve) => {
+    longestBurst(t, [RetryQueue.prototype, "added"], () => resolve(world.all.kill(1)));
+  });
+  world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 1 });
+  await world.done(reading);
+  await world.all.restart(1);
+  await world.move("t", 1);
+  await assertRetriedOnce(world);
+});
+
+test("parked events and the usage of their keys are read in steps, and the limit holds", async (t) => {
+  const world = await TopicShards.start(t);
+  const { events } = world;
+  const perKey = { tag: "k", rate: { events: 1, perMs: MINUTE_MS } };
+  await world.done(events.limitGroup("g", "t", { perKey }));
+  for (const round of [1, 2]) {
+    const batch = Array.from({ length: COUNT }, (_, n) => {
+      return { topic: "t", id: `${round}-${n}`, payload: "x", meta: { k: `k${n}` } };
+    });
+    await world.done(events.publishBatch(batch));
+  }
+  assert.equal((await settleAll(world, { ok: true })).length, COUNT);
+  const added = longestBurst(t, [ParkedEventQueue.prototype, "added"]);
+  const restored = longestBurst(t, [ConcurrencyAndRateLimiter.prototype, "restore"]);
+  await world.move("t", 1);
+  assertInSteps(added);
+  assertInSteps(restored);
+  const { inbox } = await world.subscribe({ topic: "t", group: "g" });
+  await world.pass(1000);
+  assert.deepEqual(inbox.ids, []);
+  await world.pass(MINUTE_MS);
+  assert.match(inbox.ids[0] ?? "", /^2-/);
+});
+
+test("schedules are read before their topic opens, and run on the target", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.done(
+    world.events.schedule({ topic: "t", name: "s", cron: "* * * * *", payload: "x" }),
+  );
+  const reads = t.mock.method(ScheduleRunner.prototype, "loadTopic");
+  await world.move("t", 1);
+  assert.equal(reads.mock.callCount(), 0);
+  const { inbox } = await world.subscribe({ topic: "t", group: "g" });
+  await world.pass(MINUTE_MS);
+  assert.equal(inbox.ids.length, 1);
+});
