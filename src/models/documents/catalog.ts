@@ -109,6 +109,13 @@ export class BucketCatalog {
     for (const [key, bytes] of view.range(start, end)) yield this.#decode(key, bytes);
   }
 
+  /** Returns up to `limit` buckets of all namespaces, beginning behind the name of `after`. */
+  page(view: ReadView, after: Bucket | undefined, limit: number): Bucket[] {
+    const { start, end } = bucketDefinitionRange();
+    const from = after ? `${bucketDefinitionKey(after.namespaceId, after.name)}\x00` : start;
+    return Array.from(view.range(from, end, { limit }), ([key, bytes]) => this.#decode(key, bytes));
+  }
+
   #decode(key: Key, value: Uint8Array): Bucket {
     const bytes = asBuffer(value);
     const known = this.#cache.get(key);

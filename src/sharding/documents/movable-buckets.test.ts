@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
+import { must } from "../../base/assert.ts";
+import { BALANCER_ROUND_MS } from "../placement/load-balancer.ts";
+import { MEASURED_BUCKETS_PER_SLICE } from "./movable-buckets.ts";
 
 test("buckets leave a drained shard, and a divided bucket extends to a new shard", async (t) => {
   const db = await BucketShards.divided(t, 90);
@@ -28,4 +31,28 @@ test("a move starts again after a restart of the meta shard", async (t) => {
   await db.all.restart(0);
   await db.all.time.advance(5_000);
   assert.deepEqual(db.stored(), [0, 30, 0]);
+});
+
+test("a round of the balancer reads many buckets in slices, and measures each once", async (t) => {
+  const db = await BucketShards.start(t);
+  const names = Array.from({ length: 2 * MEASURED_BUCKETS_PER_SLICE + 1 }, (_, n) => `b${n}`);
+  await db.all.until(Promise.all(names.map((name) => db.send({ create: name }))), 1);
+  const used = ["b0", "b500", "b999"];
+  for (const name of used) await db.run({ insert: name, documents: keyedDocuments(1) });
+  const measure = t.mock.method(must(db.all.shards(0).documents.placer), "measure");
+  const { catalog } = db.all.engine(0).documents.shardParts.parts.buckets;
+  const lists = t.mock.method(catalog, "list");
+  const pages = t.mock.method(catalog, "page");
+  await db.all.time.advance(BALANCER_ROUND_MS);
+  assert.equal(lists.mock.callCount(), 0);
+  const sizes = [MEASURED_BUCKETS_PER_SLICE, MEASURED_BUCKETS_PER_SLICE, 1];
+  assert.deepEqual(
+    pages.mock.calls.map(({ result }) => result?.length),
+    [...sizes, ...sizes],
+  );
+  const measured = await must(measure.mock.calls[0]?.result);
+  assert.deepEqual(
+    measured.map(({ item }) => item.name),
+    used,
+  );
 });

@@ -14,6 +14,7 @@ import {
 } from "../../models/documents/placement-rules.ts";
 import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import type {
   Destination,
   ItemName,
@@ -31,6 +32,8 @@ import type { BucketMoveDependencies } from "./move-bucket.ts";
 
 /** The size of the largest bucket that the balancer moves. A move needs space for a second copy. */
 const BALANCED_BYTES_MAX = 1024 ** 3;
+/** The number of definitions that a measurement decodes in a slice, in a few milliseconds. */
+export const MEASURED_BUCKETS_PER_SLICE = 500;
 
 type Host = BucketMoveDependencies & PlacementServices & { readonly historyPlacer: HistoryPlacer };
 type BucketName = Pick<Bucket, "namespaceId" | "name">;
@@ -109,10 +112,12 @@ export class MovableBuckets implements PlacedModel {
     return this.#host.historyPlacer.evacuate();
   }
 
-  measure(usages: ReadonlyMap<number, ItemUsage>, seconds: number): MeasuredItem[] {
-    return this.buckets.flatMap((bucket) => {
+  async measure(usages: ReadonlyMap<number, ItemUsage>, seconds: number): Promise<MeasuredItem[]> {
+    if (usages.size === 0) return [];
+    const measured = new Map<number, MeasuredItem>();
+    await forEachBucketInSlices(this.#host, (bucket) => {
       const usage = usages.get(bucket.id);
-      if (usage === undefined) return [];
+      if (usage === undefined) return;
       const item = itemOf(bucket);
       const isBuilding = bucket.indexes.some(({ state }) => state === "building");
       const units = item.shards.map((shard) => ({
@@ -122,8 +127,9 @@ export class MovableBuckets implements PlacedModel {
         mayMove: () => !item.isDivided && !usage.isLarge && !isBuilding && item.canLeaveMeta(),
         move: (to: number) => this.#host.itemPlacer.move(item, { shard: to }, false),
       }));
-      return { item, units, usage };
+      measured.set(bucket.id, { item, units, usage });
     });
+    return [...measured.values()];
   }
 
   get #owners(): readonly number[] {
@@ -181,12 +187,31 @@ export class MovableBuckets implements PlacedModel {
 }
 
 /** Marks this shard's large buckets. Even an idle one keeps the balancer from moving its namespace. */
-export function reportLargeBuckets(host: DocumentShardDependencies & PlacementServices): void {
-  const { parts, shard, links, loads } = host;
-  for (const bucket of parts.buckets.catalog.list(shard.tip)) {
-    if (!isOnlyOnShard(bucket, links.own)) continue;
+export function reportLargeBuckets(
+  host: DocumentShardDependencies & PlacementServices,
+): Promise<void> {
+  const { shard, links, loads } = host;
+  return forEachBucketInSlices(host, (bucket) => {
+    if (!isOnlyOnShard(bucket, links.own)) return;
     if (readBucketTotals(shard.tip, bucket.id).bytes > BALANCED_BYTES_MAX)
       loads.of("bucket", bucket.id).isLarge = true;
+  });
+}
+
+/**
+ * Visits the buckets of all namespaces for a round of the balancer. A bucket that is renamed during
+ * a pause may be missed, or visited twice.
+ */
+async function forEachBucketInSlices(
+  { parts, shard, links, clock }: DocumentShardDependencies,
+  visit: (bucket: Bucket) => void,
+): Promise<void> {
+  for (let last: Bucket | undefined; !links.isClosed;) {
+    const page = parts.buckets.catalog.page(shard.tip, last, MEASURED_BUCKETS_PER_SLICE);
+    for (const bucket of page) visit(bucket);
+    if (page.length < MEASURED_BUCKETS_PER_SLICE) return;
+    last = page.at(-1);
+    await nextUpkeepSlice(clock, "measuring the load of buckets");
   }
 }
 

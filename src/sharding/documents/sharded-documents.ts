@@ -119,7 +119,7 @@ export class ShardedDocumentService implements DocumentRouter {
     this.#historyCopier = new HistoryCopier({ ...host, starter, outboxes });
     this.#transactions = new NamespaceTransactions(host);
     this.#builds = new RemoteIndexBuilder(host);
-    host.loads.beforeReport.push(() => reportLargeBuckets(host));
+    host.loads.slicedBeforeReport.push(() => reportLargeBuckets(host));
     this.calls = createRoutedDocumentCalls(this.#routes, (context, name) => {
       if (this.#shouldPlaceNewBucket(context, name)) documents.createBucket(context, name);
     });

@@ -11,12 +11,15 @@ type Usages = Record<ItemKind, Map<number, ItemUsage>>;
 export class LoadCollector {
   /** Each model adds here what only an item's own shard knows, before the counts are sent. */
   readonly beforeReport: (() => void)[] = [];
+  /** The same for work in slices. It runs first, because further items are counted meanwhile. */
+  readonly slicedBeforeReport: (() => Promise<void>)[] = [];
   readonly #service: ShardRpcClient<{ take(): Usages }>;
   #usages = noUsages();
 
   constructor(links: ShardLinkManager) {
     this.#service = links.offer<{ take(): Usages }>("loads", {
-      take: () => {
+      take: async () => {
+        for (const complete of this.slicedBeforeReport) await complete();
         for (const complete of this.beforeReport) complete();
         const usages = this.#usages;
         this.#usages = noUsages();

@@ -37,7 +37,10 @@ export class NamespaceUnits implements MovableUnitProvider {
     const { links, loads, routes, placer, isMoving } = this.#deps;
     if (!links.supports("homeShards")) return [];
     const usages = await loads.collect([...new Set([...routes.map.shards, ...links.others])]);
-    const all = placer.models.flatMap((model) => model.measure(usages[model.kind], seconds));
+    const measuring = placer.models.map(async (model) =>
+      model.measure(usages[model.kind], seconds),
+    );
+    const all = (await Promise.all(measuring)).flat();
     this.#recordTransactions(all);
     const apart: MovableUnit[] = [];
     const atHome = new Map<number, MeasuredItem[]>();

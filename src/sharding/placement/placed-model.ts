@@ -63,5 +63,8 @@ export interface PlacedModel {
   /** Completes the drain of shards whose items have all moved. */
   evacuated?(): Promise<void>;
   /** Describes the items that have a usage, which is keyed as in LoadCollector.of(). */
-  measure(usage: ReadonlyMap<number, ItemUsage>, seconds: number): MeasuredItem[];
+  measure(
+    usage: ReadonlyMap<number, ItemUsage>,
+    seconds: number,
+  ): MeasuredItem[] | Promise<MeasuredItem[]>;
 }
