@@ -133,8 +133,11 @@ test("ScheduleRunner does not run paused or deleted schedules", async () => {
   await simulated.advance(minute);
   assert.deepEqual(simulated.published(), [`n@${simulated.start + 11 * minute}`]);
   assert.equal(simulated.runner.size, 1);
-  simulated.runner.forgetTopic(simulated.topicId);
-  assert.equal(simulated.runner.size, 0);
+  const { runner, topicId } = simulated;
+  runner.forgetTopic(topicId + 1);
+  assert.deepEqual([runner.countIn([topicId]), runner.countIn([topicId + 1])], [1, 0]);
+  runner.forgetTopic(topicId);
+  assert.deepEqual([runner.size, runner.countIn([topicId])], [0, 0]);
 });
 
 test("ScheduleRunner neither fires early nor loses a run when the clock is set back", async () => {

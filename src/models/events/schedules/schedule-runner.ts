@@ -16,6 +16,7 @@
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -128,6 +129,7 @@ class ScheduleAlarmEntry implements AlarmTarget {
 export class ScheduleRunner {
   readonly #options: ScheduleRunnerOptions;
   readonly #entries = new Map<Key, ScheduleAlarmEntry>();
+  readonly #keysByTopic = new Map<number, Set<Key>>();
   /** The queue of due schedules. It is a set, so that a deleted schedule can be removed from it. */
   readonly #waiting = new Set<ScheduleAlarmEntry>();
   #running = 0;
@@ -159,10 +161,7 @@ export class ScheduleRunner {
 
   /** Returns the number of schedules of these topics. */
   countIn(topicIds: readonly number[]): number {
-    const prefixes = new Set(topicIds.map((id) => schedulesPrefix(id)));
-    const { length } = schedulesPrefix(0);
-    const keys = Array.from(this.#entries.keys());
-    return keys.filter((key) => prefixes.has(key.slice(0, length))).length;
+    return topicIds.reduce((sum, id) => sum + (this.#keysByTopic.get(id)?.size ?? 0), 0);
   }
 
   /**
@@ -239,8 +238,7 @@ export class ScheduleRunner {
 
   /** Stops running the schedules of a topic that was deleted or is moving to another shard. */
   forgetTopic(topicId: number): void {
-    const prefix = schedulesPrefix(topicId);
-    for (const key of this.#entries.keys()) if (key.startsWith(prefix)) this.#forget(key);
+    for (const key of this.#keysByTopic.get(topicId) ?? []) this.#forget(key);
   }
 
   /** Stops all schedules. Operations that have already started still complete. */
@@ -254,6 +252,7 @@ export class ScheduleRunner {
     if (entry === undefined) {
       entry = new ScheduleAlarmEntry(key, (woken) => this.#onWake(woken));
       this.#entries.set(key, entry);
+      getOrCreate(this.#keysByTopic, topicIdFromScheduleKey(key), () => new Set()).add(key);
       this.#watch ??= this.#options.clock.onSetBack(() => this.#clockSetBack());
     }
     entry.nextAt = nextAt;
@@ -278,6 +277,9 @@ export class ScheduleRunner {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
+    const topicId = topicIdFromScheduleKey(key);
+    const ofTopic = this.#keysByTopic.get(topicId);
+    if (ofTopic?.delete(key) === true && ofTopic.size === 0) this.#keysByTopic.delete(topicId);
     this.#waiting.delete(entry);
     this.#corrector.cancelCheck(key);
     this.#options.alarm.cancel(entry);
