@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dayMs, openLibrary } from "../../../test/support/library-database.ts";
+import { ResultWaiterRegistry } from "../../models/events/results/result-waiters.ts";
 
 test("result() waits for completion, progress or its timeout", async (t) => {
   const { events, clock } = await openLibrary(t);
@@ -34,4 +35,19 @@ test("result() does not wait for an event that can no longer end", async (t) => 
   assert.equal((await skipped.value)?.state, "acknowledged");
   await db.close();
   await closed;
+});
+
+test("result() does not read its event again when another topic has a seek or is deleted", async (t) => {
+  const { events, clock } = await openLibrary(t);
+  const waits = t.mock.method(ResultWaiterRegistry.prototype, "add");
+  await events.createGroup("workers", "other");
+  await events.publish({ topic: "t", id: "a", in: 1000, payload: "x" });
+  const result = events.result("t", "a", { waitMs: 500 });
+  await clock.advance(1);
+  await events.seekGroup("workers", "other", { position: "earliest" });
+  await events.deleteTopic("other");
+  await clock.advance(1);
+  assert.equal(waits.mock.callCount(), 1);
+  await clock.advance(500);
+  assert.equal((await result)?.state, "pending");
 });

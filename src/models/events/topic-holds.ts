@@ -104,7 +104,7 @@ export class TopicHolds implements RowUnits {
     tx.onApplied(() => {
       for (const { partitions } of this.#topics)
         for (const partition of partitions) partition.dueTally = undefined;
-      model.results.waiters.wakeAll();
+      model.results.waiters.wakeTopics(this.#topics);
     });
   }
 

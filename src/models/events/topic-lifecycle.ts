@@ -211,7 +211,7 @@ export class TopicLifecycle {
     const { alarm, groups, consumers, schedules, history, results } = this.#parts;
     schedules.forgetTopic(topic.id);
     history.watchers.end(topic);
-    results.waiters.wakeAll();
+    results.waiters.wakeTopics([topic]);
     for (const partition of topic.partitions) alarm.cancel(partition);
     for (const group of groups.of(topic).values()) {
       for (const at of group.partitions.values()) alarm.cancel(at);

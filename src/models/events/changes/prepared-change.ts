@@ -95,7 +95,10 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
   };
   readonly open: Iterable<Delivery>;
   results(): {
-    readonly waiters: { has(partition: Partition): boolean; wakeAll(): void };
+    readonly waiters: {
+      has(partition: Partition): boolean;
+      wakeTopics(topics: Iterable<Topic>): void;
+    };
     reportsEnds(topic: Topic): boolean;
   };
   draftEnds(target: EndsToDraft): DraftedEnds | undefined;
@@ -381,7 +384,7 @@ export class ChangePreparer {
     // The partitions share one histogram, which the next request of a monitor builds again.
     if (count > 0) tx.onApplied(() => topic.partitions.forEach((it) => (it.dueTally = undefined)));
     if (written.some(({ partition }) => waiters.has(partition)))
-      tx.onApplied(() => waiters.wakeAll());
+      tx.onApplied(() => waiters.wakeTopics([topic]));
     if (change.kind === "cancel")
       tx.onDurable(() => void runInSlices(forgetIds(written, hooks), hooks.clock));
     return count;

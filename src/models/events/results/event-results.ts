@@ -232,7 +232,7 @@ export class EventResultStore {
    * background.
    */
   recheckTopic(tx: Transaction, topic: Topic, isRemoved = false): boolean {
-    tx.onApplied(() => this.waiters.wakeAll());
+    tx.onApplied(() => this.waiters.wakeTopics([topic]));
     return this.batches.maintenance.recheck(tx, topic, isRemoved);
   }
 

@@ -32,10 +32,20 @@ export class ResultWaiterRegistry {
     if (waiters !== undefined) tx.onApplied(() => waiters.forEach((wake) => wake()));
   }
 
-  /** Wakes all waiters, after a seek, the deletion of a group or topic, a rollback, or on close. */
+  /** Wakes the waiters of these topics, after a change that may have ended any of their events. */
+  wakeTopics(topics: Iterable<{ readonly id: number }>): void {
+    const ids = new Set(Array.from(topics, ({ id }) => id));
+    for (const partition of this.#waiting.keys())
+      if (ids.has(partition.topic.id)) this.#wake(partition);
+  }
+
+  /** Wakes all waiters, after a rollback or on close. */
   wakeAll(): void {
-    for (const byOffset of this.#waiting.values()) {
-      for (const waiters of byOffset.values()) waiters.forEach((wake) => wake());
-    }
+    for (const partition of this.#waiting.keys()) this.#wake(partition);
+  }
+
+  #wake(partition: Partition): void {
+    for (const waiters of this.#waiting.get(partition)?.values() ?? [])
+      waiters.forEach((wake) => wake());
   }
 }
