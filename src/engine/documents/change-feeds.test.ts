@@ -359,3 +359,33 @@ for (const [name, { total, every, count, bytes }] of Object.entries({
     assert.ok(pauses.callCount() >= 1 && pauses.callCount() <= 4, `${pauses.callCount()} pauses`);
   });
 }
+
+test("many waiting feeds are woken in slices, and each gets every change once", async () => {
+  const { engine, documents, session, insert } = await documentsDatabase();
+  await insert({ _id: 0 });
+  const feeds = Array.from({ length: 1000 }, () =>
+    documents.watch(session.context, { bucket: "b" }),
+  );
+  await waitForIdle();
+  let inTurn = 0;
+  let inTurnMax = 0;
+  const read = async (feed: ChangeFeed): Promise<unknown[]> => {
+    const ids = [];
+    while (ids.length < 2) {
+      const changes = await feed.next(10, 60_000);
+      if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
+      inTurnMax = Math.max(inTurnMax, inTurn);
+      ids.push(...changes.map(({ id }) => id));
+    }
+    return ids;
+  };
+  const closed = assert.rejects(read(feeds[999] as ChangeFeed), { code: "CLOSED" });
+  const reads = Promise.all(feeds.slice(0, 999).map(read));
+  feeds[999]?.close();
+  await insert({ _id: 1 });
+  await insert({ _id: 2 });
+  for (const ids of await reads) assert.deepEqual(ids, [1, 2]);
+  assert.ok(inTurnMax < 600, `${inTurnMax} feeds have read in one turn`);
+  await closed;
+  await engine.close();
+});

@@ -25,6 +25,7 @@ import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
+import type { ChangeFeedNotifier } from "./change-feed-notifier.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type {
   BucketDefinitionChange,
@@ -71,34 +72,6 @@ export interface FeedRequest extends WatchRequest {
 }
 
 type WantedChange = NumberedChange & { readonly kind: DocumentChange["kind"] };
-
-/** Wakes the feeds that are waiting for changes. */
-export class ChangeFeedNotifier {
-  readonly #waiting = new Set<() => void>();
-  #isClosed = false;
-
-  readonly wake = (): void => {
-    const waiting = [...this.#waiting];
-    this.#waiting.clear();
-    for (const each of waiting) each();
-  };
-
-  get isClosed(): boolean {
-    return this.#isClosed;
-  }
-
-  /** Signals that no more changes will arrive. */
-  close(): void {
-    this.#isClosed = true;
-    this.wake();
-  }
-
-  /** Calls `run` once, at the next change. Returns a function that cancels the call. */
-  next(run: () => void): () => void {
-    this.#waiting.add(run);
-    return () => this.#waiting.delete(run);
-  }
-}
 
 /**
  * Returns a resume token: the change number as 12 hexadecimal digits, followed by "00", or by "01"

@@ -36,7 +36,8 @@ import type { Session, TransactionControl } from "../sessions/session.ts";
 import { readInSlices } from "../sessions/sliced-read.ts";
 import { BucketDefinitionService } from "./bucket-definition-service.ts";
 import { BucketManager } from "./bucket-manager.ts";
-import { BucketChangeFeed, ChangeFeedNotifier } from "./change-feeds.ts";
+import { ChangeFeedNotifier } from "./change-feed-notifier.ts";
+import { BucketChangeFeed } from "./change-feeds.ts";
 import type {
   AtomicCallback,
   SlicedAtomicCallback,
@@ -127,7 +128,7 @@ export class DocumentService extends BucketDefinitionService {
   readonly #maintenance: DocumentMaintenance;
 
   constructor(given: DocumentServiceDependencies) {
-    const signal = new ChangeFeedNotifier();
+    const signal = new ChangeFeedNotifier(given.clock);
     const onStored = (): void => {
       signal.wake();
       this.#maintenance.changesStored();

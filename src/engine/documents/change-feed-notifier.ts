@@ -1,0 +1,75 @@
+/**
+ * Wakes the feeds that are waiting for changes. Each of them then reads all new changes of its log,
+ * so many feeds are woken in time slices. One that waits for its turn reads several commits at once.
+ */
+import type { Clock } from "../../ports/clock.ts";
+import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
+
+/** A feed reads for up to about a millisecond before it pauses by itself. */
+const FEEDS_PER_STEP = 4;
+/** This ends a slice under a clock that stands still. */
+const SLICE_STEPS_MAX = 64;
+
+export class ChangeFeedNotifier {
+  readonly #clock: Clock;
+  readonly #waiting = new Set<() => void>();
+  /** The feeds that have changes to read, in the order of their turns. */
+  readonly #due = new Set<() => void>();
+  #isWaking = false;
+  #isClosed = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  wake(): void {
+    for (const each of this.#waiting) this.#due.add(each);
+    this.#waiting.clear();
+    if (this.#isClosed) this.#wakeNext(Number.POSITIVE_INFINITY);
+    if (this.#isWaking) return;
+    if (this.#due.size > FEEDS_PER_STEP) void this.#wakeInSlices();
+    else this.#wakeNext(FEEDS_PER_STEP);
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Signals that no more changes will arrive. */
+  close(): void {
+    this.#isClosed = true;
+    this.wake();
+  }
+
+  /** Calls `run` once, after the next change. Returns a function that cancels the call. */
+  next(run: () => void): () => void {
+    this.#waiting.add(run);
+    return () => this.#waiting.delete(run) || this.#due.delete(run);
+  }
+
+  async #wakeInSlices(): Promise<void> {
+    const clock = this.#clock;
+    this.#isWaking = true;
+    do {
+      const end = clock.monotonic() + TIME_SLICE_MS;
+      for (let steps = 0; steps < SLICE_STEPS_MAX && this.#due.size > 0; steps++) {
+        this.#wakeNext(FEEDS_PER_STEP);
+        // The feeds read in their own promises, which must count toward the slice.
+        await new Promise<void>((resolve) => clock.afterPromises(resolve));
+        if (clock.monotonic() >= end) break;
+      }
+      // Each slice counts as a request's first, so that changes overtake long queries.
+      if (this.#due.size > 0) await schedulerOf(clock).join()();
+    } while (this.#due.size > 0);
+    this.#isWaking = false;
+  }
+
+  #wakeNext(count: number): void {
+    let left = count;
+    for (const each of this.#due) {
+      if (left-- === 0) return;
+      this.#due.delete(each);
+      each();
+    }
+  }
+}
