@@ -342,3 +342,26 @@ for (const [kind, count, groups] of [
     assert.equal(partition?.pending, kind === "cancel" ? 0 : count);
   });
 }
+
+for (const kind of ["cancel", "reschedule"] as const) {
+  test(`a sliced ${kind} visits each group once in a partition that its commit has added`, async (t) => {
+    const lives = await CrashableDatabase.start(t);
+    const { db } = lives;
+    const groups = ["g0", "g1", "g2"];
+    for (const group of groups) await settled(lives, db.events.createGroup(group, "t"));
+    const commits = sliceCommits(t);
+    void commits.afterSlice(1.2 * COUNT, () => void lives.die());
+    const selector = { topic: "t", prefix: "e" };
+    const at = lives.node.clock.now() + HOUR_MS;
+    const committed = db.transactAsync(async (tx) => {
+      for (const id of [...ids, "kept"])
+        await tx.events.publish({ ...event(id), in: 0, priority: 1 });
+      await (kind === "cancel" ? tx.events.cancel(selector) : tx.events.reschedule(selector, at));
+    });
+    await settled(lives, committed);
+    assert.deepEqual([commits.attempts, commits.adopted], [1, 1]);
+    const { partitions } = must(db.shardParts.topics.model.catalog.find("t"));
+    const waiting = partitions.flatMap(({ positions }) => [...positions].map((it) => it.waiting));
+    assert.deepEqual(waiting.filter(Boolean), [1, 1, 1]);
+  });
+}

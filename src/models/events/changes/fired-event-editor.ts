@@ -263,9 +263,12 @@ export class FiredEventEditor {
   *#cancel(partition: Partition, changes: readonly KnownFiredEvent[]): Steps<void> {
     const revoked: Delivery[] = [];
     const offsets: number[] = [];
+    // A pause removes the positions that this operation has added, and adds them again. An iterator
+    // over the set would then visit them twice.
+    const groups = [...partition.positions];
     for (let from = 0; from < changes.length; from += CHECKED_EVENTS_PER_STEP) {
       const some = changes.slice(from, from + CHECKED_EVENTS_PER_STEP);
-      for (const group of partition.positions) {
+      for (const group of groups) {
         revoked.push(...this.#leaveGroup(group, some));
         if (this.#countChecks(some.length)) yield;
       }
