@@ -94,6 +94,23 @@ test("a move survives a restart of its target while that reads the retries", asy
   await assertRetriedOnce(world);
 });
 
+test("the meta shard stops reading a moved topic when it closes", async (t) => {
+  const world = await startWithRetries(t);
+  await world.move("t", 1);
+  const closing = new Promise<void>((resolve) => {
+    longestBurst(t, [RetryQueue.prototype, "added"], () => resolve(world.all.shards(0).close()));
+  });
+  const loads = t.mock.method(ParkedEventQueue.prototype, "load");
+  world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 0 });
+  await world.done(closing);
+  await world.done(world.all.engine(0).close());
+  await world.pass(1000);
+  assert.equal(loads.mock.callCount(), 0, "The parked events are read after the retries");
+  await world.all.restart(0);
+  await world.move("t", 0);
+  await assertRetriedOnce(world);
+});
+
 test("parked events and the usage of their keys are read in steps, and the limit holds", async (t) => {
   const world = await TopicShards.start(t);
   const { events } = world;

@@ -263,8 +263,9 @@ export class TopicCopier {
   async #preload(topicId: number): Promise<void> {
     const discards = this.#discards;
     const check = (): void => {
-      if (this.#discards !== discards || this.#topic(topicId).away === undefined)
-        throw interrupted();
+      // The meta shard has no link to itself whose loss would interrupt the move when it closes.
+      if (this.#discards !== discards || this.#deps.links.isClosed) throw interrupted();
+      if (this.#topic(topicId).away === undefined) throw interrupted();
     };
     check();
     const preloaded = await preloadTopic(this.#deps, topicId, check);
