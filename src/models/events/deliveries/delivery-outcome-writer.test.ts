@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import { EngineFixture, waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
+import { CronosError } from "../../../base/errors.ts";
 import { readDeadLetters } from "../groups/dead-letters.ts";
 import type { TopicSettings } from "../topics/topic.ts";
 
@@ -77,4 +78,26 @@ test("a failed event is retried with a doubling backoff, and then becomes a dead
   assert.deepEqual(shown, [[0, 3, "hurt 3"]]);
   await pass(1_000_000);
   assert.equal(group.deadLetters, 2);
+});
+
+test("cancelled events that are skipped while writes are refused are finished later", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.events.createGroup("g", "t");
+  await db.publishRange(0, 3);
+  const inbox = await db.subscribe({ credits: 1, handlers: 1 });
+  await db.events.cancel({ topic: "t", ids: ["e1", "e2"] });
+  const { shard } = db.engine.shardParts;
+  const acknowledged = inbox.ackAll();
+  await new Promise<void>((resolve) => db.clock.soon(resolve));
+  const refusal = t.mock.method(shard, "run", () => {
+    throw new CronosError("OVERLOADED", "The log is too far behind");
+  });
+  await acknowledged;
+  await db.advance(3000);
+  assert.ok(refusal.mock.callCount() > 0);
+  refusal.mock.restore();
+  await db.advance(3000);
+  const { groups, catalog } = db.engine.shardParts.topics.model;
+  const at = groups.get(catalog.get("t"), "g").partitions.get(0);
+  assert.deepEqual([at?.lag, at?.committedOffset, inbox.ids], [0, 3, []]);
 });

@@ -40,6 +40,8 @@ const OPERATION_BYTES = 4 * 1024 * 1024;
  * position in a partition.
  */
 const LIMIT_BYTES = 1024;
+/** The delay before a delivery that only skips cancelled events is stored again after a refusal. */
+const SKIP_AGAIN_MS = 1000;
 
 /**
  * A consumer's response to a delivery: success, or failure with an error message. The `also`
@@ -298,6 +300,7 @@ export class DeliveryOutcomeWriter {
   #notStored(delivery: Delivery): void {
     delivery.resetSettlement();
     if (delivery.member === undefined) this.#dispatcher.giveBack(delivery);
+    else if (delivery.events.length === 0) this.#dispatcher.extend(delivery, SKIP_AGAIN_MS);
     // Restart the timeout. It may have expired in the meantime, and nothing else ends the delivery.
     else if (delivery.startedAt !== undefined) {
       this.#dispatcher.extend(delivery, delivery.ackTimeoutMs);

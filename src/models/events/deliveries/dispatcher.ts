@@ -613,6 +613,8 @@ export class DeliveryDispatcher {
       this.#listener.stopped(delivery);
       return this.giveBack(delivery);
     }
+    // No consumer responds to a delivery that only skips cancelled events.
+    if (member !== undefined && delivery.events.length === 0) return this.#listener.done(delivery);
     if (member !== undefined) this.#makeWatchOnly(member);
     if (member?.isWatching === true) return;
     if (member !== undefined && member.respondedAt <= (delivery.startedAt ?? 0)) {
