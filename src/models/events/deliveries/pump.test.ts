@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
+import { openLibrary } from "../../../../test/support/library-database.ts";
 import { must } from "../../../base/assert.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
+import { DELIVERIES_PER_TURN } from "./pump-turns.ts";
 
 test("the pump continues in later ticks, and serves the highest priority first", async (t) => {
   const db = await EngineFixture.start(t);
@@ -67,3 +69,26 @@ for (const limit of [{ concurrency: 1 }, { ordered: true }]) {
     assert.deepEqual(inbox.ids, ["a", "b", "b"]);
   });
 }
+
+test("many groups share a turn's deliveries, and another topic overtakes them", async (t) => {
+  const { events, clock } = await openLibrary(t);
+  const handled = { news: 0, inTurn: 0, inTurnMax: 0, beforePayment: 0 };
+  for (let n = 0; n < 200; n++) {
+    events.work({ topic: "news", group: `g${n}`, concurrency: 50 }, () => {
+      if (handled.inTurn++ === 0) setImmediate(() => (handled.inTurn = 0));
+      handled.inTurnMax = Math.max(handled.inTurnMax, handled.inTurn);
+      handled.news++;
+    });
+  }
+  events.work({ topic: "pay" }, () => void (handled.beforePayment = handled.news));
+  await clock.advance(1);
+  const event = (topic: string, n: number) => ({ topic, id: `e${n}`, payload: "x", in: 0 });
+  await events.publishBatch([
+    ...Array.from({ length: 50 }, (_, n) => event("news", n)),
+    event("pay", 0),
+  ]);
+  await clock.advance(1000);
+  assert.equal(handled.news, 200 * 50);
+  assert.ok(handled.inTurnMax < 3 * DELIVERIES_PER_TURN, JSON.stringify(handled));
+  assert.ok(handled.beforePayment < 4 * DELIVERIES_PER_TURN, JSON.stringify(handled));
+});

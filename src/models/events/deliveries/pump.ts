@@ -25,6 +25,7 @@ import {
   lowerPriorityPrefetches,
   urgentEventAllowances,
 } from "./priority-overtaking.ts";
+import { PumpTurns } from "./pump-turns.ts";
 import { deferSendUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
 import type { DeliverySender } from "./start-records.ts";
 import { dueTimeLimit } from "../topics/delayed-changes.ts";
@@ -65,6 +66,7 @@ export class DeliveryPump {
   readonly #alarm: Alarm;
   readonly #deliveries: DispatcherForPump;
   readonly #balancer: DeliveryBalancer;
+  readonly #turns: PumpTurns;
   #closed = false;
 
   constructor({ shard, clock, alarm }: DeliveryPumpDependencies, deliveries: DispatcherForPump) {
@@ -73,6 +75,7 @@ export class DeliveryPump {
     this.#alarm = alarm;
     this.#deliveries = deliveries;
     this.#balancer = new DeliveryBalancer(clock, deliveries);
+    this.#turns = new PumpTurns(clock);
   }
 
   close(): void {
@@ -100,8 +103,19 @@ export class DeliveryPump {
 
   #runScheduled(group: Group): void {
     if (group.pumpPause !== undefined) return;
+    if (this.#turns.isFull) return this.#waitForTurn(group);
     group.pumpScheduled = false;
     if (!this.#closed) this.#run(group);
+  }
+
+  #waitForTurn(group: Group): void {
+    group.pumpPause = new Promise((resolve) => {
+      this.#turns.wait(group.topic.id, () => {
+        group.pumpPause = undefined;
+        resolve();
+        this.#runScheduled(group);
+      });
+    });
   }
 
   #run(group: Group): void {
@@ -191,6 +205,7 @@ export class DeliveryPump {
   }
 
   #handOut(member: GroupMember, draft: EventsToDeliverOrPark): void {
+    this.#turns.countDelivery(draft.events.length);
     const delivery = this.#deliveries.assign(member, draft);
     if (!deferSendUntilStartStored(delivery, member)) this.#deliveries.send(delivery, member);
   }

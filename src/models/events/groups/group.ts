@@ -415,7 +415,7 @@ export class Group {
   postponedKeys: PostponedKeyTracker;
   /** Whether `DeliveryPump` is already scheduled to deliver this group's queued events. */
   pumpScheduled = false;
-  /** Set while the scheduled run waits for a time slice. It resolves after that run. */
+  /** Set while the scheduled run waits for a time slice or a later turn. It resolves after that run. */
   pumpPause: Promise<void> | undefined;
   /**
    * The deliveries that are sent only once the write that counts them toward the group's limits is
