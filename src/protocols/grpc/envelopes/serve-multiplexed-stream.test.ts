@@ -13,7 +13,7 @@ import { EventsService } from "../../../engine/events/events-service.ts";
 import { GroupAdmin } from "../../../engine/events/group-admin.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
 import { messageCodecByName } from "../messages/proto-file.ts";
-import { FLOW_WINDOW_BYTES } from "./call-flow.ts";
+import { CallFlowControl, FLOW_WINDOW_BYTES } from "./call-flow.ts";
 
 const publish = "EventService/Publish";
 
@@ -113,9 +113,9 @@ test("malformed bytes or a duplicate call number end the exchange", async (t) =>
 });
 
 test("a call that sends beyond its window is ended", async (t) => {
-  // A read that yields by time would let the call take its messages as they arrive.
-  const clock = Object.assign(new RealClock(), { monotonic: () => 0 });
-  const exchange = openExchange(t, (await serveDatabase(t, { clock })).address);
+  const exchange = openExchange(t, (await serveDatabase(t)).address);
+  // One turn reads less than a window, so a call that keeps up would stay within it.
+  t.mock.method(CallFlowControl.prototype, "want", () => {});
   const request = { operation: "begin".padEnd(1000) };
   const bytes = messageCodecByName("DataRequest").serialize(request);
   const length = (2 * FLOW_WINDOW_BYTES) / 1000;
