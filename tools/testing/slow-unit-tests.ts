@@ -100,6 +100,7 @@ export const slowUnitTests: readonly string[] = [
   "src/models/events/deliveries/crash-recovery.test.ts",
   "src/models/events/groups/group-partition.fuzz.test.ts",
   "src/models/events/groups/ready-keys.test.ts",
+  "src/models/series/points/overlap-parts.fuzz.test.ts",
   "src/models/events/schedules/cron.fuzz.test.ts",
   "src/models/events/schedules/schedule-runner.fuzz.test.ts",
   "src/models/keys/salvage/check-collection.test.ts",
