@@ -74,7 +74,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/log/jetstream/nats-message-feed.ts": "the same file in test/contracts/, real servers",
   "src/log/jetstream/nats-shard-stream.ts": "test/contracts/jetstream-log.test.ts, real servers",
   "src/log/segments/": "one machine; log-contract.ts and segment-log.fuzz.test.ts in test/",
-  "src/models/events/groups/delivery-batch-builder.ts": "dispatcher.test.ts",
   "src/models/events/dedup/find-event.ts": "engine/events/event-lookup-and-change.test.ts",
   "src/models/events/changes/pending-event-editor.ts": "test/simulation/events-model.fuzz.test.ts",
   "src/models/events/changes/pending-list.ts": "engine/events/event-lookup-and-change.test.ts",

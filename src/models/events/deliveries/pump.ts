@@ -255,7 +255,7 @@ export class DeliveryPump {
     for (const groupPartition of groupPartitions) {
       this.#readRetries(groupPartition, now);
       draft.addRetry(groupPartition);
-      draft.addParked(groupPartition);
+      draft.addParked(groupPartition, groupPartitions);
       if (!draft.hasCapacity) return;
       groupPartition.fill(this.#shard.durable);
     }

@@ -9,6 +9,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { eventSortsBefore } from "./event-order-heap.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DeliveryContent, DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
@@ -91,23 +92,19 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
 
   /**
    * If the delivery is still empty, adds an event that was set aside (parked) and whose key is
-   * below its limit again.
+   * below its limit again. `first` chooses the key, and the event is that key's earliest in `peers`,
+   * which must include `first`.
    */
-  addParked(at: GroupPartition): void {
+  addParked(first: GroupPartition, peers: readonly GroupPartition[]): void {
     const limiter = this.#limiter;
     if (limiter === undefined) return;
-    // After a change of the limit's tag, this loop takes a thousand events of one key.
-    let last: { readonly key: string; readonly retry: RetryRowRef } | undefined;
     while (this.isEmpty && this.#canPark) {
-      const key = at.parked.nextKey(limiter);
+      const key = first.parked.nextKey(limiter);
       if (key === undefined) return;
-      const retry = at.parked.take(
-        this.#shard.tip,
-        key,
-        last?.key === key ? last.retry.key : undefined,
-      );
-      if (retry === undefined) return;
-      last = { key, retry };
+      const earliest = this.#earliestParked(peers, key);
+      if (earliest === undefined) return;
+      const { at, event } = earliest;
+      const retry = at.parked.takeRow(event.row);
       if (this.#followsQueued(at, retry)) {
         at.parked.giveBack(retry);
         // A requeued event precedes the one that was set aside (parked), so deliver it first. Take
@@ -131,6 +128,17 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       if (span === undefined) return;
       if (this.#addEvents(at, span)) this.spans.push({ at, span });
     }
+  }
+
+  #earliestParked(groupPartitions: readonly GroupPartition[], key: string) {
+    let earliest;
+    for (const at of groupPartitions) {
+      const event = at.parked.first(this.#shard.tip, key);
+      if (event === undefined) continue;
+      if (earliest === undefined || eventSortsBefore(event, earliest.event))
+        earliest = { at, event };
+    }
+    return earliest;
   }
 
   get #canPark(): boolean {

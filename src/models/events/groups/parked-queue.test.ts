@@ -16,11 +16,15 @@ function newQueue() {
     queue.added(row);
     return row;
   };
-  return { store, queue, put };
+  const take = (key: string) => {
+    const event = queue.first(store, key);
+    return event === undefined ? undefined : queue.takeRow(event.row);
+  };
+  return { store, queue, put, take };
 }
 
-test("take() returns the oldest undelivered event of a key", () => {
-  const { store, queue, put } = newQueue();
+test("first() returns the oldest undelivered event of a key", () => {
+  const { queue, put, take } = newQueue();
   for (const [key, offset] of [
     ["a", 7],
     ["b", 1],
@@ -31,15 +35,30 @@ test("take() returns the oldest undelivered event of a key", () => {
     put(key, offset);
   }
   assert.equal(queue.waiting, 5);
-  const first = queue.take(store, "a");
+  const first = take("a");
   assert.equal(first?.offset, 7);
-  assert.equal(queue.take(store, "a")?.offset, 300);
-  assert.equal(queue.take(store, "a"), undefined);
-  assert.equal(queue.take(store, "c"), undefined);
-  assert.equal(queue.take(store, "")?.offset, 5);
+  assert.equal(take("a")?.offset, 300);
+  assert.equal(take("a"), undefined);
+  assert.equal(take("c"), undefined);
+  assert.equal(take("")?.offset, 5);
   assert.deepEqual([queue.waiting, queue.out], [2, 3]);
   if (first !== undefined) queue.giveBack(first);
-  assert.equal(queue.take(store, "a")?.offset, 7);
+  assert.equal(take("a")?.offset, 7);
+});
+
+test("first() notices rows that are added, returned or removed before its last result", () => {
+  const { store, queue, put, take } = newQueue();
+  const firstOffset = () => queue.first(store, "a")?.offset;
+  put("a", 5);
+  assert.equal(firstOffset(), 5);
+  const row = put("a", 2);
+  const taken = take("a");
+  assert.deepEqual([taken?.offset, firstOffset()], [2, 5]);
+  if (taken !== undefined) queue.giveBack(taken);
+  assert.equal(firstOffset(), 2);
+  store.run((tx) => tx.delete(row));
+  queue.removed(row);
+  assert.equal(firstOffset(), 5);
 });
 
 test("an event is found by its offset, and forgotten with its row", () => {
@@ -60,9 +79,9 @@ test("an event is found by its offset, and forgotten with its row", () => {
 });
 
 test("reset() rebuilds the counts from the rows", () => {
-  const { store, queue, put } = newQueue();
+  const { store, queue, put, take } = newQueue();
   for (let offset = 0; offset < 10; offset++) put(`k${offset % 3}`, offset);
-  queue.take(store, "k0");
+  take("k0");
   queue.reset(store);
   const keys = ["k0", "k1", "k2", "k3"].filter((key) => queue.hasKey(key));
   assert.deepEqual([queue.waiting, queue.out, keys], [10, 0, ["k0", "k1", "k2"]]);

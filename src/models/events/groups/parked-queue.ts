@@ -10,6 +10,8 @@ import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
+import type { EventSortKey } from "./event-order-heap.ts";
+import { decodeFailedEvent } from "./retry.ts";
 import { OffsetMap } from "./offset-map.ts";
 import type { RetryRowRef, RetryOrParkedQueue } from "./retry-queue.ts";
 import { parkedEventsPrefix, prefixUpperBound } from "../topics/rows.ts";
@@ -19,6 +21,19 @@ import type { GroupDeliveryLimiter } from "./limiter.ts";
 
 type KeyAdmission = Pick<GroupDeliveryLimiter, "admits">;
 
+export interface WaitingParkedEvent extends EventSortKey {
+  readonly row: Key;
+}
+
+/** No earlier row of the key is waiting, so the next search starts at `row`. */
+interface KeyCursor {
+  readonly row: Key;
+  /** The row's event, or undefined once it has stopped waiting. */
+  event: WaitingParkedEvent | undefined;
+}
+
+const CURSORS_MAX = 1024;
+
 export class ParkedEventQueue implements RetryOrParkedQueue {
   /**
    * The group whose per-key ordering index (`order`) is notified when rows change. The owning
@@ -27,6 +42,9 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
   group: GroupWithRowWatcher = {};
   readonly #prefix: Key;
   readonly #end: Key;
+  readonly #partition: number;
+  /** The recent results of first(), by key. Each delivery asks all partitions that have its key. */
+  readonly #cursors = new Map<string, KeyCursor>();
   /** The number of undelivered events for each key. */
   readonly #waiting = new Map<string, number>();
   #rows = 0;
@@ -45,6 +63,7 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
 
   constructor(topicId: number, groupId: number, partition: number) {
     this.#prefix = parkedEventsPrefix(topicId, groupId, partition);
+    this.#partition = partition;
     this.#end = prefixUpperBound(this.#prefix);
   }
 
@@ -91,7 +110,7 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     return count;
   }
 
-  /** Returns the key to take() next. Events that wait for the group's rate are the newest. */
+  /** Returns the key to deliver next. Events that wait for the group's rate are the newest. */
   nextKey(limiter: GroupDeliveryLimiter): string | undefined {
     if (this.#waiting.size === 0) return undefined;
     for (const key of this.#readyWakeUpKeys) {
@@ -128,6 +147,7 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     this.#inFlight.clear();
     this.#rowsByOffset.clear();
     this.#rows = 0;
+    this.#cursors.clear();
     finishSteps(this.load(new SteppedRowReader(() => view)));
   }
 
@@ -141,12 +161,19 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     return this.#prefix + encodeKeyText(key) + encodeKeyU48(offset);
   }
 
-  /** Takes the key's oldest undelivered event. All its rows before `from` must have been taken. */
-  take(view: ReadView, key: string, from?: Key): RetryRowRef | undefined {
+  /** Returns the key's oldest undelivered event. */
+  first(view: ReadView, key: string): WaitingParkedEvent | undefined {
     if (!this.#waiting.has(key)) return undefined;
+    const cursor = this.#cursors.get(key);
+    if (cursor?.event !== undefined) return cursor.event;
     const prefix = this.#prefix + encodeKeyText(key);
-    for (const [row] of view.range(from ?? prefix, prefixUpperBound(prefix))) {
-      if (!this.#inFlight.has(row)) return this.takeRow(row);
+    for (const [row, value] of view.range(cursor?.row ?? prefix, prefixUpperBound(prefix))) {
+      if (this.#inFlight.has(row)) continue;
+      const { due, rank } = decodeFailedEvent(value);
+      const event = { row, due, rank, partition: this.#partition, offset: offsetOf(row) };
+      if (cursor === undefined && this.#cursors.size >= CURSORS_MAX) this.#cursors.clear();
+      this.#cursors.set(key, { row, event });
+      return event;
     }
     return undefined;
   }
@@ -224,9 +251,15 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
 
   #count(row: Key, change: number): void {
     const key = this.#keyOf(row);
+    const cursor = this.#cursors.get(key);
+    if (cursor?.row === row) cursor.event = undefined;
+    else if (cursor !== undefined && row < cursor.row) this.#cursors.delete(key);
     const waiting = (this.#waiting.get(key) ?? 0) + change;
     if (waiting > 0) this.#waiting.set(key, waiting);
-    else this.#waiting.delete(key);
+    else {
+      this.#waiting.delete(key);
+      this.#cursors.delete(key);
+    }
     const own = wakeUpKeyIn(key);
     if (own === undefined) return;
     if (waiting > 0) this.#wakeUpKeys.add(own);

@@ -1,0 +1,38 @@
+/** The order of parked events in a group that is not `ordered`. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CrashableDatabase } from "../../../../test/support/crashable-database.ts";
+
+const keys = Array.from({ length: 20 }, (_, n) => `k${n}`);
+const rounds = [1, 2, 3, 4, 5, 6];
+
+for (const restarts of [false, true]) {
+  test(`a key's parked events start by due time across partitions (restart: ${restarts})`, async (t) => {
+    const lives = await CrashableDatabase.start(t);
+    const topic = "spread";
+    const limit = (events: number) =>
+      lives.db.events.limitGroup("g", topic, {
+        perKey: { tag: "k", rate: { events, perMs: 3_600_000 } },
+      });
+    await limit(1);
+    await lives.work(() => {}, { topic, concurrency: 5 });
+    for (const round of rounds) {
+      await lives.db.events.publishBatch(
+        keys.map((k) => ({ topic, id: `${round}-${k}`, payload: "x", in: 0, meta: { k } })),
+      );
+      await lives.advance(10);
+    }
+    lives.take();
+    if (restarts) {
+      await lives.close();
+      await lives.open();
+      await lives.work(() => {}, { topic, concurrency: 5 });
+    }
+    for (const round of rounds.slice(1)) {
+      await limit(round);
+      await lives.advance(10);
+      const expected = keys.map((k) => `${round}-${k}@1`);
+      assert.deepEqual(lives.take().split(" ").toSorted(), expected.toSorted());
+    }
+  });
+}
