@@ -85,6 +85,8 @@ export class PartitionFixture {
     const nothing = (): void => {};
     this.partition.positions.add({
       offer: nothing,
+      groupId: 1,
+      cancelledCount: undefined,
       settledSequence: sequence,
       waiting: 0,
       ephemeral,

@@ -42,6 +42,6 @@ export function rewindConsumerGroups(tx: Transaction, lost: Key): void {
     const position = decodeGroupPosition(value);
     if (position.sequence <= end) continue;
     const gaps = position.gaps.filter(({ sequence, count }) => sequence + count <= end);
-    tx.put(key, encodeGroupPosition({ ...position, sequence: end, gaps }));
+    tx.put(key, encodeGroupPosition({ ...position, sequence: end, gaps, cancelled: 0 }));
   }
 }

@@ -16,6 +16,7 @@ import { ParkedEventQueue } from "./parked-queue.ts";
 import { EventOffsetsToSkip } from "./offsets-to-skip.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type {
+  CancelledEventCount,
   GroupPartitionState,
   FiredEventLocation,
   GroupEventState,
@@ -91,8 +92,14 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
    * on, events are delivered whatever their due time.
    */
   #dueMinEnd = Number.POSITIVE_INFINITY;
-  /** The number of queued events that were cancelled, and will be skipped when they are reached. */
+  /**
+   * The number of queued events that were cancelled, and will be skipped when they are reached. It
+   * is stored with the position, and in the partition's checkpoint. It may be too low, as after a seek.
+   */
   #cancelled = 0;
+  /** The number of settled events in the stored position. Only a seek reduces it. */
+  #storedSettled = 0;
+  readonly #group: { readonly moves?: number };
   /**
    * The sequence number after the last event that was finished, moved to a retry row, or set aside
    * (parked) for its key's limit.
@@ -105,12 +112,17 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   readonly #blocks: GroupBlockCache;
 
   constructor(
-    group: GroupWithRowWatcher & { readonly id: number; readonly ephemeral: boolean },
+    group: GroupWithRowWatcher & {
+      readonly id: number;
+      readonly ephemeral: boolean;
+      readonly moves?: number;
+    },
     partition: Partition,
     { onWork, blocks, queues }: GroupPartitionHooks,
   ) {
     const topicId = partition.topic.id;
     this.topicId = topicId;
+    this.#group = group;
     this.groupId = group.id;
     this.ephemeral = group.ephemeral;
     this.partition = partition;
@@ -148,7 +160,8 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.#offsetMin = position.offsetMin;
     this.#dueMin = position.dueMin;
     this.#dueMinEnd = position.dueMinEnd ?? Number.POSITIVE_INFINITY;
-    this.#cancelled = 0;
+    this.#cancelled = position.cancelled ?? 0;
+    this.#storedSettled = gaps.reduce((rest, gap) => rest - gap.count, position.sequence);
     this.#finishedEnd = position.sequence;
     for (const [i, gap] of gaps.entries()) {
       const end = gap.sequence + gap.count;
@@ -157,6 +170,17 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     }
     this.#dropBlock();
     this.partition.onChanged();
+  }
+
+  get cancelledCount(): CancelledEventCount | undefined {
+    if (this.#cancelled === 0 || this.ephemeral) return undefined;
+    return [this.#group.moves ?? 0, this.#storedSettled, this.#cancelled];
+  }
+
+  /** Adopts the count from the partition's checkpoint, unless the position was stored after it. */
+  restoreCancelled([seeks, settled, cancelled]: CancelledEventCount): void {
+    if (seeks !== this.#group.moves || settled !== this.#storedSettled) return;
+    this.#cancelled = cancelled;
   }
 
   /**
@@ -350,8 +374,13 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
       for (const row of retries) this.retries.removed(row);
       for (const row of parked) this.parked.removed(row);
     };
+    if (queued > 0) {
+      // Count them at once, because the operation stores the count.
+      const count = (): void => void (this.#cancelled += queued);
+      count();
+      tx.onUndone(() => (this.#cancelled -= queued), count);
+    }
     tx.onApplied(() => {
-      this.#cancelled += queued;
       const { order } = this.parked.group;
       if (order === undefined) forgetRows();
       else order.cancelling(forgetRows);
@@ -420,12 +449,17 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   markSettled(tx: Transaction, span: GroupEventRange): void {
-    this.#spans.markSettled(span);
+    const before = this.#storedSettled;
+    const mark = (): void => {
+      this.#spans.markSettled(span);
+      this.#storedSettled = this.#spans.sequence + this.#spans.settledEvents;
+    };
+    mark();
     this.#finishedEnd = Math.max(this.#finishedEnd, span.sequence + span.count);
-    tx.onUndone(
-      () => this.#spans.unmarkSettled(span),
-      () => this.#spans.markSettled(span),
-    );
+    tx.onUndone(() => {
+      this.#spans.unmarkSettled(span);
+      this.#storedSettled = before;
+    }, mark);
     this.#leftOut.remove(tx, span.offset, span.count);
   }
 
@@ -436,7 +470,8 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   position(): StoredGroupPosition {
     const dueMinEnd = Number.isFinite(this.#dueMinEnd) ? { dueMinEnd: this.#dueMinEnd } : {};
     const start = { offsetMin: this.#offsetMin, dueMin: this.#dueMin, ...dueMinEnd };
-    return { ...this.#spans.position(), ...start };
+    const position = { ...this.#spans.position(), ...start };
+    return this.#cancelled > 0 ? { ...position, cancelled: this.#cancelled } : position;
   }
 
   /**

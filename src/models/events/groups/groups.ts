@@ -37,6 +37,7 @@ import {
   retriesPrefix,
   webhookRowKey,
 } from "../topics/rows.ts";
+import { readCancelledEventCounts } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { topicMovedError } from "../topics/topic.ts";
@@ -341,6 +342,7 @@ export class GroupRegistry {
       else group.postponedKeys = loaded.postponedKeys;
       this.#loadPositions(view, group, loaded);
     }
+    if (groups.size > 0) restoreCancelledCounts(view, topic, [...groups.values()]);
     this.#updateOrderedFlag(topic);
     for (const removedGroup of known.values()) {
       for (const at of removedGroup.partitions.values()) at.partition.positions.delete(at);
@@ -399,6 +401,16 @@ export class GroupRegistry {
   #store(tx: Transaction, at: GroupPartition, position: StoredGroupPosition): void {
     tx.put(at.key, encodeGroupPosition(position));
     at.moveTo(position, tx);
+  }
+}
+
+function restoreCancelledCounts(view: ReadView, topic: Topic, groups: readonly Group[]): void {
+  for (const partition of topic.partitions) {
+    const counts = readCancelledEventCounts(view, partition);
+    for (const { id, partitions } of groups) {
+      const count = counts[id];
+      if (count !== undefined) partitions.get(partition.number)?.restoreCancelled(count);
+    }
   }
 }
 

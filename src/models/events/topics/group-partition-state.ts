@@ -22,6 +22,9 @@ export interface GroupPartitionState {
   settledSequenceIn(view: ReadView): number | undefined;
   /** The number of fired events that wait for a delivery or a retry. */
   readonly waiting: number;
+  readonly groupId: number;
+  /** What the partition's checkpoint must store, or undefined if no queued event is cancelled. */
+  readonly cancelledCount: CancelledEventCount | undefined;
   /** Whether the group ends with its subscription. Retention does not wait for such a group. */
   readonly ephemeral: boolean;
   /** Returns the state of a fired event in this group. */
@@ -51,6 +54,12 @@ export interface GroupPartitionState {
    */
   waitingEvent(view: ReadView, offset: number): WaitingEvent | undefined;
 }
+
+/**
+ * The number of cancelled events in a group's queue. It applies only to the stored position that
+ * has this number of settled events, after this number of seeks.
+ */
+export type CancelledEventCount = readonly [seeks: number, settled: number, cancelled: number];
 
 export interface WaitingEvent {
   readonly event: Uint8Array;

@@ -7,6 +7,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { EventBlock } from "./block.ts";
 import { firedRowEndSequence } from "./fired-log.ts";
+import type { CancelledEventCount } from "./group-partition-state.ts";
 import type { Partition } from "./partition.ts";
 import {
   firstOffsetFromBlockKey,
@@ -26,7 +27,18 @@ interface PartitionRow {
   readonly fired: number;
   readonly cancelled: number;
   readonly bytes: number;
+  /**
+   * A cancel stores these counts here and not in the groups' positions, because a prepared
+   * transaction would lock those rows against acknowledgements.
+   */
+  readonly groups?: CancelledEventCounts;
 }
+
+/** The counts by group id. */
+export type CancelledEventCounts = Readonly<Record<number, CancelledEventCount>>;
+
+/** An upper bound of the size of an entry in `PartitionRow.groups`. */
+const GROUP_ENTRY_BYTES = 80;
 
 const noCheckpoint: PartitionRow = { counted: 0, fired: 0, cancelled: 0, bytes: 0 };
 
@@ -67,13 +79,28 @@ export function readPartitionEndOffset(view: ReadView, partition: Partition): nu
   return counted;
 }
 
+export function readCancelledEventCounts(
+  view: ReadView,
+  partition: Partition,
+): CancelledEventCounts {
+  const value = view.get(partitionRowKey(partition.topic.id, partition.number));
+  return (value === undefined ? undefined : decodeJsonRowValue<PartitionRow>(value).groups) ?? {};
+}
+
 /** Writes a checkpoint. Call it after the operation has made all its changes to the counters. */
 export function putPartitionCheckpoint(tx: Transaction, partition: Partition): void {
+  const counts: [number, CancelledEventCount][] = [];
+  for (const { groupId, cancelledCount } of partition.positions) {
+    if (cancelledCount !== undefined) counts.push([groupId, cancelledCount]);
+  }
+  // The counts must not make a full disk refuse a cancel.
+  if (counts.length > 0) tx.useReserve(counts.length * GROUP_ENTRY_BYTES);
   const row: PartitionRow = {
     counted: partition.nextOffset,
     fired: partition.nextSequence,
     cancelled: partition.cancelled,
     bytes: partition.bytes,
+    ...(counts.length > 0 ? { groups: Object.fromEntries(counts) } : {}),
   };
   tx.put(partitionRowKey(partition.topic.id, partition.number), encodeJsonRowValue(row));
 }

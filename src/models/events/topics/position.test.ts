@@ -44,3 +44,16 @@ test("decodeGroupPosition() reads a view into larger bytes", () => {
   const larger = Buffer.concat([Buffer.alloc(5, 1), row, Buffer.alloc(5, 1)]);
   assert.equal(decodeGroupPosition(larger.subarray(5, 5 + row.length)).sequence, 9);
 });
+
+test("encodeGroupPosition() stores the cancelled events after the place of dueMinEnd", () => {
+  const start = { sequence: 9, offset: 8, offsetMin: 0, dueMin: 0, gaps: [] };
+  for (const each of [start, { ...start, dueMin: 4, dueMinEnd: 7 }]) {
+    const row = encodeGroupPosition({ ...each, cancelled: 3 });
+    assert.equal(row.subarray(34).toString("hex"), "030000000000");
+    assert.deepEqual(decodeGroupPosition(row), { ...each, cancelled: 3 });
+    assert.deepEqual(encodeGroupPosition({ ...each, cancelled: 0 }), encodeGroupPosition(each));
+  }
+  const withoutEnd = { ...start, dueMin: 4 };
+  const row = encodeGroupPosition({ ...withoutEnd, cancelled: 3 });
+  assert.deepEqual(decodeGroupPosition(row), withoutEnd);
+});

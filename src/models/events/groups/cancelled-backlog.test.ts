@@ -1,0 +1,133 @@
+/** Cancelled events stay in a group's queue until it skips them, but are not part of its backlog. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { CrashableDatabase, neverSettles } from "../../../../test/support/crashable-database.ts";
+import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
+
+const idsOf = (prefix: string, count: number) =>
+  Array.from({ length: count }, (_, n) => `${prefix}${n}`);
+const selector = { topic: "t", prefix: "b" };
+
+async function settled<T>(lives: CrashableDatabase, promise: Promise<T>): Promise<T> {
+  const state = { isDone: false };
+  const result = promise.finally(() => (state.isDone = true));
+  result.catch(() => {});
+  while (!state.isDone) await lives.advance(0);
+  return result;
+}
+
+/** Queues `count` events with each of the prefixes a, b and c, in this order. */
+async function withBacklog(t: TestContext, count: number): Promise<CrashableDatabase> {
+  const lives = await CrashableDatabase.start(t);
+  await lives.db.events.createGroup("g", "t");
+  for (const prefix of "abc") await settled(lives, lives.publish(...idsOf(prefix, count)));
+  await lives.advance(1);
+  return lives;
+}
+
+async function lagOf(lives: CrashableDatabase): Promise<number | undefined> {
+  return (await lives.db.events.listGroups("t"))[0]?.lag.get(0);
+}
+
+async function assertLagAcrossCrash(lives: CrashableDatabase, expected: number): Promise<void> {
+  assert.equal(await lagOf(lives), expected, "before the crash");
+  void lives.die();
+  await lives.open();
+  assert.equal(await lagOf(lives), expected, "after the crash");
+}
+
+/** Starts a worker that acknowledges `count` events, and then hangs. */
+async function acknowledge(lives: CrashableDatabase, count: number): Promise<void> {
+  let left = count;
+  await lives.work(() => (left-- > 0 ? undefined : neverSettles), { concurrency: 1 });
+  await lives.advance(10);
+}
+
+const changes: Record<string, (db: CrashableDatabase["db"]) => Promise<unknown>> = {
+  "a cancel": (db) => db.events.cancel(selector),
+  "a reschedule": (db) => db.events.reschedule(selector, 4e12),
+  "an atomic cancel": (db) =>
+    db.transactAsync(async (tx) => void (await tx.events.cancel(selector))),
+};
+
+for (const [name, change] of Object.entries(changes)) {
+  for (const count of [10, 5000]) {
+    test(`${name} of ${count} fired events reduces the lag across restarts`, async (t) => {
+      const lives = await withBacklog(t, count);
+      await settled(lives, change(lives.db));
+      await assertLagAcrossCrash(lives, 2 * count);
+      await settled(lives, lives.db.events.cancel({ topic: "t", ids: ["c0"] }));
+      await assertLagAcrossCrash(lives, 2 * count - 1);
+    });
+  }
+}
+
+for (const acknowledged of [3, 12]) {
+  test(`the lag is right after a cancel, ${acknowledged} acknowledgements and a restart`, async (t) => {
+    const lives = await withBacklog(t, 10);
+    await lives.db.events.cancel(selector);
+    await acknowledge(lives, acknowledged);
+    await assertLagAcrossCrash(lives, 20 - acknowledged);
+  });
+}
+
+test("a cancel after acknowledgements reduces the lag across a restart", async (t) => {
+  const lives = await withBacklog(t, 10);
+  await acknowledge(lives, 3);
+  await lives.db.events.cancel(selector);
+  await assertLagAcrossCrash(lives, 17);
+});
+
+for (const isAckFirst of [true, false]) {
+  test(`a transaction can cancel and acknowledge (acknowledgement first: ${isAckFirst})`, async (t) => {
+    const lives = await withBacklog(t, 10);
+    const ids: string[] = [];
+    await lives.work(({ deliveryId }) => (ids.push(deliveryId), neverSettles), { concurrency: 1 });
+    const [id = ""] = ids;
+    await lives.db.transact((tx) => {
+      if (isAckFirst) tx.events.ack(id);
+      tx.events.cancel(selector);
+      if (!isAckFirst) tx.events.ack(id);
+    });
+    await waitForIdle();
+    await assertLagAcrossCrash(lives, 19);
+  });
+}
+
+test("a cancel that is undone does not reduce the lag", async (t) => {
+  const lives = await withBacklog(t, 10);
+  const failing = async () =>
+    lives.db.transact((tx) => {
+      tx.events.cancel(selector);
+      throw new Error("undone");
+    });
+  await assert.rejects(failing, /undone/);
+  await lives.db.events.cancel({ topic: "t", ids: ["c0"] });
+  await assertLagAcrossCrash(lives, 29);
+});
+
+test("cancelled events before the target of a seek do not reduce the lag", async (t) => {
+  const lives = await withBacklog(t, 10);
+  await lives.db.events.cancel(selector);
+  await lives.db.events.seekGroup("g", "t", { position: { offset: 20 } });
+  void lives.die();
+  await lives.open();
+  await acknowledge(lives, 0);
+  assert.equal(await lagOf(lives), 10);
+});
+
+test("a full disk accepts an atomic cancel whose counts are larger than its event", async (t) => {
+  const lives = await withBacklog(t, 10);
+  const { db, node } = lives;
+  for (const group of idsOf("other", 100)) await db.events.createGroup(group, "t");
+  node.disk.setCapacity(node.disk.usedBytes + 64 * 2 ** 20);
+  const others = await node.disk.open("others", { mode: "write" });
+  await others.truncate((await node.disk.freeBytes("data")) - 6 * 2 ** 20);
+  await lives.advance(2000);
+  await settled(lives, db.keys.set("noticed", "x"));
+  await lives.advance(1000);
+  await assert.rejects(db.keys.set("k", "x"), { code: "DISK_FULL" });
+  await db.transact((tx) => void tx.events.cancel(selector));
+  await assertLagAcrossCrash(lives, 20);
+});
