@@ -47,9 +47,20 @@ export class ChangeFeedNotifier {
     return () => this.#waiting.delete(run) || this.#due.delete(run);
   }
 
-  async #wakeInSlices(): Promise<void> {
+  /**
+   * Ends the wait of `run` without a change. It queues like the others: many timers can fire in one
+   * turn, and those of feeds that are already queued would let them all read at once.
+   */
+  timeOut(run: () => void): void {
+    if (!this.#waiting.delete(run)) return;
+    this.#due.add(run);
+    if (!this.#isWaking) void this.#wakeInSlices({ pausesFirst: true });
+  }
+
+  async #wakeInSlices({ pausesFirst = false } = {}): Promise<void> {
     const clock = this.#clock;
     this.#isWaking = true;
+    if (pausesFirst) await schedulerOf(clock).join()();
     do {
       const end = clock.monotonic() + TIME_SLICE_MS;
       for (let steps = 0; steps < SLICE_STEPS_MAX && this.#due.size > 0; steps++) {

@@ -389,3 +389,31 @@ test("many waiting feeds are woken in slices, and each gets every change once", 
   await closed;
   await engine.close();
 });
+
+for (const [name, ids] of Object.entries({ "for changes": [], "for their slices": [1] })) {
+  test(`many feeds whose timeouts pass while they wait ${name} end in slices`, async (t) => {
+    const clock = new SimulatedClock();
+    const { engine, documents, session, insert } = await documentsDatabase(clock);
+    await insert({ _id: 0 });
+    const feeds = Array.from({ length: 1000 }, () =>
+      documents.watch(session.context, { bucket: "b" }),
+    );
+    await waitForIdle();
+    let ended = 0;
+    const reads = feeds.map((feed) => feed.next(10, 1_000).finally(() => ended++));
+    let allowSlices = (): void => {};
+    const allowed = new Promise<void>((resolve) => (allowSlices = resolve));
+    t.mock.method(schedulerOf(clock), "join", () => () => allowed);
+    for (const _id of ids) await insert({ _id });
+    await clock.advance(1_000);
+    const endedInFirstSlice = ended;
+    allowSlices();
+    for (const changes of await Promise.all(reads))
+      assert.deepEqual(
+        changes.map(({ id }) => id),
+        ids,
+      );
+    await engine.close();
+    assert.ok(endedInFirstSlice < 300, `${endedInFirstSlice} feeds have ended in one slice`);
+  });
+}

@@ -344,7 +344,7 @@ export class BucketChangeFeed implements ChangeFeed {
         resolve();
       };
       const stop = signal.next(end);
-      const timer = clock.after(ms, end);
+      const timer = clock.after(ms, () => signal.timeOut(end));
       this.#stopWaiting = end;
     });
   }
