@@ -16,6 +16,7 @@ export class ChangeFeedNotifier {
   /** The feeds that have changes to read, in the order of their turns. */
   readonly #due = new Set<() => void>();
   #isWaking = false;
+  #isTurnUsed = false;
   #isClosed = false;
 
   constructor(clock: Clock) {
@@ -52,7 +53,21 @@ export class ChangeFeedNotifier {
    * turn, and those of feeds that are already queued would let them all read at once.
    */
   timeOut(run: () => void): void {
-    if (!this.#waiting.delete(run)) return;
+    if (this.#waiting.delete(run)) this.#queue(run);
+  }
+
+  /**
+   * Paces the reads and replies that arrive from other processes, often hundreds at a time. The first
+   * of a turn continues at once. For the others, it returns a promise that resolves in a slice.
+   */
+  admit(): Promise<void> | undefined {
+    if (this.#isTurnUsed || this.#due.size > 0) return new Promise((run) => this.#queue(run));
+    this.#isTurnUsed = true;
+    this.#clock.soon(() => (this.#isTurnUsed = false));
+    return undefined;
+  }
+
+  #queue(run: () => void): void {
     this.#due.add(run);
     if (!this.#isWaking) void this.#wakeInSlices({ pausesFirst: true });
   }

@@ -50,9 +50,10 @@ export class ChangeFeedRouter {
         });
         return encodeWireReply(opened);
       },
-      next: (...[from, id, count, waitMs]) => {
+      next: async (...[from, id, count, waitMs]) => {
         const feed = this.#served.get(from)?.get(id);
         if (feed === undefined) throw shardDownError(links.own);
+        await host.parts.signal.admit();
         const read = feed.next(count, waitMs).catch((error: unknown) => {
           // The reader continues with this shard's next process.
           throw host.parts.signal.isClosed ? shardDownError(links.own) : error;
@@ -112,6 +113,7 @@ export class ChangeFeedRouter {
       position: decodeWireReply<FeedPosition>(opened),
       next: async (count: number, waitMs: number) => {
         const reply = await service.call(shard, "next", id, count, waitMs);
+        await this.#host.parts.signal.admit();
         const [changes, position] = decodeWireReply<[DocumentChange[], FeedPosition]>(reply);
         feed.position = position;
         return changes;
