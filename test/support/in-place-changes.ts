@@ -54,7 +54,12 @@ const changes: Record<string, readonly [readonly Command[], Command, Command]> =
   XCLAIM: [delivered, ["XCLAIM", key, "g", "d", "0", ...ids.slice(5), "JUSTID"], summary],
   XACK: [delivered, ["XACK", key, "g", ...ids.slice(5)], summary],
   XDEL: [stream, ["XDEL", key, ...ids.slice(150).toReversed(), "1-0"], `XINFO STREAM ${key}`],
-  "XGROUP DELCONSUMER": [delivered, `XGROUP DELCONSUMER ${key} g c`, summary],
+  // A consumer with all pending entries is deleted by range, which needs no pause.
+  "XGROUP DELCONSUMER": [
+    [...delivered, `XCLAIM ${key} g d 0 1-5`],
+    `XGROUP DELCONSUMER ${key} g c`,
+    summary,
+  ],
 };
 
 /** Defines the tests of every `stride`th command. The seed chooses the first. */
