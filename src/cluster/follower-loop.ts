@@ -75,7 +75,7 @@ export class FollowerLoop {
           // records later. It must already include this record, or a flush could write data that
           // the saved history does not cover.
           assert(record.index <= (history.newest?.index ?? 0), "Rows must not pass their history");
-          follower.apply(record);
+          await follower.applyInSlices(record);
           gate.applied();
           onEpoch(record.epoch);
         }

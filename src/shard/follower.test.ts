@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, hasCode, openTestShard, formatRows } from "../../test/support/test-shard.ts";
+import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { MemoryLog } from "../log/memory/memory-log.ts";
+import { nextSlice } from "../ports/scheduler.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { requestCompaction } from "./compaction-requests.ts";
@@ -129,4 +131,59 @@ test("FollowerLogApplier flushes early under memory pressure", async () => {
     await follower.close();
   }
   await shard.close();
+});
+
+test("a large record is applied in slices, and neither readers nor a flush see a part of it", async () => {
+  const { shard, log } = await openTestShard({}, { clock });
+  const storage = new MemoryTreeStorage();
+  const replica = newReplica(storage);
+  const follower = new FollowerLogApplier({ replica, clock });
+  await shard.execute((tx) => tx.put("old", bytes("1")));
+  await catchUp(follower, log);
+  await shard.execute((tx) => {
+    tx.deleteRange("o", "p");
+    for (let row = 0; row < 50_000; row++) tx.put(`k${row}`, bytes("2"));
+  });
+  const records = [];
+  for await (const record of log.read(logIndex(2))) records.push(record);
+  const applied = follower.applyInSlices(must(records[0]));
+  let flushed: Promise<void> | undefined;
+  let pauses = 0;
+  const look = async (): Promise<void> => {
+    for (; follower.index === 1; await nextSlice(clock)) {
+      if (replica.store.tip.get("k0") === undefined) continue;
+      pauses++;
+      flushed ??= follower.flush();
+      const snapshot = follower.snapshot();
+      assert.deepEqual([formatRows(follower.view), formatRows(snapshot)], ["old=1", "old=1"]);
+      snapshot.release();
+      assert.equal(replica.store.frozenCount, 0);
+    }
+  };
+  await Promise.all([look(), clock.advance(1)]);
+  await Promise.all([applied, flushed]);
+  assert.ok(pauses >= 4, `${pauses} pauses`);
+  assert.equal(formatRows(follower.view), formatRows(shard.durable));
+  assert.equal(formatRows(openMemoryTree(storage)), formatRows(shard.durable));
+  await follower.close();
+});
+
+test("a backlog of small records pauses after each time slice", async (t) => {
+  const { shard, log } = await openTestShard({}, { clock });
+  for (let n = 0; n < 20; n++) await shard.execute((tx) => tx.put("k", bytes(String(n))));
+  const slowClock = new SimulatedClock();
+  const replica = openReplica(openMemoryTree(new MemoryTreeStorage()), 1e6);
+  const follower = new FollowerLogApplier({ replica, clock: slowClock });
+  // Each record takes a millisecond.
+  let now = 0;
+  t.mock.method(slowClock, "monotonic", () => now);
+  t.mock.method(replica.store, "put", () => void now++);
+  const pausedAt: number[] = [];
+  for await (const record of log.read(logIndex(1))) {
+    const pause = follower.backpressure();
+    if (pause !== undefined) pausedAt.push(follower.index);
+    await Promise.all([pause, slowClock.advance(0)]);
+    assert.equal(follower.applyInSlices(record), undefined);
+  }
+  assert.deepEqual(pausedAt, [4, 8, 12, 16]);
 });

@@ -2,17 +2,23 @@
  * Continuously applies the leader's log records to a replica, so that this node can take over at
  * once. Mutations set absolute values, so no models or derived state are needed. Memtables are
  * flushed to the base tree as in a shard, but a follower never trims the log.
+ *
+ * A follower also forwards the connections of workers, so it applies large records in slices.
+ * Readers see the state before such a record until it is complete.
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { LogRecord } from "../log/log.ts";
-import { decodeMutations } from "../log/mutation-codec.ts";
+import { decodeMutations, decodeMutationsInSteps } from "../log/mutation-codec.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
+import { runSlice } from "../ports/run-slice.ts";
+import { nextUpkeepSlice, TIME_SLICE_MS } from "../ports/scheduler.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import { StoreCompactor } from "../store/store-compactor.ts";
+import type { StoreSavepoint } from "../store/store.ts";
 import { countCompactionRequests } from "./compaction-requests.ts";
 import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import type { DiskSpaceProbe } from "./disk-reserve.ts";
@@ -24,6 +30,8 @@ import { SnapshotTracker } from "./snapshot-tracker.ts";
 const FROZEN_MAX = 2;
 /** The polling interval while memory is full and flushes are failing. */
 const CAPACITY_POLL_MS = 250;
+/** A smaller record is applied within a few milliseconds. */
+const SLICED_RECORD_BYTES = 64 * 1024;
 
 export interface FollowerLogApplierOptions {
   readonly replica: Replica;
@@ -47,6 +55,12 @@ export class FollowerLogApplier {
   readonly #costListeners = new Set<(grownBytes: number) => void>();
   #compactionRequests: number;
   #time = 0;
+  /** The state before the record that is being applied in slices, if any. */
+  #beforeRecord: StoreSavepoint | undefined;
+  /** Settles when that record is complete. */
+  #applying: Promise<void> | undefined;
+  /** The time spent on records since the last pause. */
+  #busyMs = 0;
   #isClosed = false;
 
   constructor(options: FollowerLogApplierOptions) {
@@ -87,13 +101,14 @@ export class FollowerLogApplier {
    * The state after the newest applied record. It is only stable within one tick of the event loop.
    */
   get view(): ReadView {
-    return this.#options.replica.store.tip;
+    const { store } = this.#options.replica;
+    return this.#beforeRecord === undefined ? store.tip : store.view(this.#beforeRecord);
   }
 
   /** Returns a snapshot of `view`, which the caller must release. */
   snapshot(): Snapshot {
     const { store } = this.#options.replica;
-    return this.#snapshots.hold(store.snapshot(store.mark()));
+    return this.#snapshots.hold(store.snapshot(this.#beforeRecord ?? store.mark()));
   }
 
   /** Works like Shard.onSnapshotCost(), and returns a function that removes the listener. */
@@ -102,18 +117,51 @@ export class FollowerLogApplier {
     return () => void this.#costListeners.delete(listener);
   }
 
-  /** Applies the next record. The caller must wait for backpressure() first. */
+  /** Applies the next record in one step. The caller must wait for backpressure() first. */
   apply(record: LogRecord): void {
+    decodeMutations(this.#bodyOf(record), this.#options.replica.store);
+    this.#applied(record);
+  }
+
+  /** Works like apply(), but returns a promise if the record is large enough to need pauses. */
+  applyInSlices(record: LogRecord): Promise<void> | undefined {
+    const { clock } = this.#options;
+    if (record.body.length >= SLICED_RECORD_BYTES) return (this.#applying = this.#slice(record));
+    const since = clock.monotonic();
+    this.apply(record);
+    this.#busyMs += clock.monotonic() - since;
+    return undefined;
+  }
+
+  async #slice(record: LogRecord): Promise<void> {
+    const { clock, replica } = this.#options;
+    const steps = decodeMutationsInSteps(this.#bodyOf(record), replica.store);
+    this.#beforeRecord = replica.store.mark();
+    try {
+      do await this.#pause();
+      while (runSlice(steps, clock).done !== true);
+    } finally {
+      this.#beforeRecord = this.#applying = undefined;
+    }
+    this.#applied(record);
+  }
+
+  #pause(): Promise<void> {
+    this.#busyMs = 0;
+    return nextUpkeepSlice(this.#options.clock, "applying the leader's log");
+  }
+
+  /** Returns a copy, because the rows point into it, and the record's buffer is reused. */
+  #bodyOf({ index, body }: LogRecord): Buffer {
+    assert(!this.#isClosed, "A closed follower must not be given records");
+    assert(this.#applying === undefined, "The previous record must be complete");
+    assert(index === this.index + 1, () => `Record ${index} must be the one after ${this.index}`);
+    return Buffer.from(body);
+  }
+
+  #applied(record: LogRecord): void {
     const { replica } = this.#options;
     const { store, freezeRule } = replica;
-    assert(!this.#isClosed, "A closed follower must not be given records");
-    assert(
-      record.index === replica.index + 1,
-      () => `Record ${record.index} must be the one after ${replica.index}`,
-    );
-    // Copy the record's body, because the decoded rows point into it and its buffer is reused after
-    // this call.
-    decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
     this.#time = record.time;
     this.#compactIfRequested();
@@ -122,14 +170,20 @@ export class FollowerLogApplier {
     this.#flusher.start();
   }
 
-  /** Returns a promise to await before the next record if flushing cannot keep up. */
+  /**
+   * Returns a promise to await before the next record if flushing cannot keep up, or if the
+   * previous records have used up a time slice.
+   */
   backpressure(): Promise<void> | undefined {
-    return this.#hasCapacity ? undefined : this.#waitForCapacity();
+    if (!this.#hasCapacity) return this.#waitForCapacity();
+    return this.#busyMs >= TIME_SLICE_MS ? this.#pause() : undefined;
   }
 
   /** Writes all rows to the base tree. Throws if that fails, in which case no rows are lost. */
   async flush(): Promise<void> {
     const { replica } = this.#options;
+    // A memtable may be frozen only between two records.
+    while (this.#applying !== undefined) await this.#applying;
     replica.store.freeze(logIndex(replica.index));
     replica.freezeRule.restart();
     await this.#flusher.flush();
