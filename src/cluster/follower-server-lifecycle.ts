@@ -17,6 +17,7 @@ export const emptyFollowerRows: FollowerSnapshotSource = {
   index: logIndex(0),
   isEmpty: true,
   snapshot: () => ({ get: () => undefined, range: () => [], release: () => {} }),
+  onWrite: () => () => {},
 };
 
 export class FollowerServerLifecycle {

@@ -192,13 +192,15 @@ export class Engine implements SliceableDatabase, StatsSource {
   }
 
   /**
-   * Advances a follower's view to its newest replicated state. This is cheap for keys and users.
-   * The state of events and time series is rebuilt completely, so ask for "all" only when needed.
+   * Advances a follower's view to its newest replicated state. For keys and users, that is done at
+   * once. "all" includes events and time series, and returns a promise if they need several slices.
    */
-  refresh(what: FollowerRefreshScope = "all"): void {
-    for (const shard of [this.#services.keysShard, what === "all" ? this.#shard : undefined]) {
-      if (shard instanceof FollowerShard) shard.refresh(what === "logins");
-    }
+  refresh(what: FollowerRefreshScope = "all"): Promise<void> | undefined {
+    const { keysShard } = this.#services;
+    if (keysShard instanceof FollowerShard) void keysShard.refresh(what === "logins");
+    return what === "all" && this.#shard instanceof FollowerShard
+      ? this.#shard.refresh()
+      : undefined;
   }
 
   /** True if this engine is a read-only follower opened by follow(). */

@@ -42,5 +42,5 @@ export interface LeaderConnector {
   /**
    * Makes this node's newest replicated state visible. Call it before a read; see Engine.refresh().
    */
-  refresh(what?: FollowerRefreshScope): void;
+  refresh(what?: FollowerRefreshScope): Promise<void> | undefined;
 }

@@ -264,8 +264,13 @@ export class ClusterServer {
       return this.#storedShardCount > 1;
     };
     const showAll = async (): Promise<boolean> => {
-      refresh("all");
-      return !isEmpty && (!isPartial() || (await copy?.show()) === true);
+      try {
+        await refresh("all");
+        return !isEmpty && (!isPartial() || (await copy?.show()) === true);
+      } catch {
+        // The leader can answer what this node cannot read.
+        return false;
+      }
     };
     const server = await Server.start(config, {
       ...parts,

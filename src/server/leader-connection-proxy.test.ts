@@ -22,7 +22,7 @@ test("LeaderConnectionProxy waits for a leader, but not for ever", async () => {
     waitMs: leaderWaitTimeoutMs(),
     refusal: () => own.refusal,
   });
-  const reading = { refresh: () => {}, refreshAllShards: async () => true, hasRows: true };
+  const reading = { refresh: () => undefined, refreshAllShards: async () => true, hasRows: true };
   const route = routes.to("http", reading, () => false);
   const refused = assert.rejects(route.connect({}), /currently has no leader/);
   await clock.advance(16_000);
@@ -55,7 +55,7 @@ test("requests that wait for a slow takeover are refused before their server dro
     waitMs: leaderWaitTimeoutMs(),
     refusal: () => undefined,
   });
-  const reading = { refresh: () => {}, refreshAllShards: async () => true, hasRows: true };
+  const reading = { refresh: () => undefined, refreshAllShards: async () => true, hasRows: true };
   const refused: string[] = [];
   const connect = (name: string) => {
     const route = routes.to("grpc", reading, () => false);

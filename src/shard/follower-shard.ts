@@ -4,21 +4,27 @@
  * state. Reads call it, and so does the shard itself when its snapshot makes the data file grow.
  *
  *   Follower applies records ──> rows ──refresh()──> snapshot, used until the next refresh
+ *
+ * Large state is rebuilt in slices. New reads wait for the end of a refresh, and those in progress
+ * always see rows that match the state in memory. See DerivedState.
  */
 import { CronosError } from "../base/errors.ts";
 import { epoch, logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
-import type { Key } from "../base/key.ts";
+import type { Steps } from "../base/steps.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
 import { MemoryLog } from "../log/memory/memory-log.ts";
 import type { LogStats } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { RangeScanOptions, ReadView, Row, Snapshot } from "../store/base-tree.ts";
+import { runSlice } from "../ports/run-slice.ts";
+import { nextUpkeepSlice } from "../ports/scheduler.ts";
+import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
 import { OperationTransaction } from "./operation.ts";
 import { openReplica } from "./replica.ts";
-import type { DerivedState } from "./shard-options.ts";
+import type { DerivedState, KeepOldRows, Rebuild, WriteListener } from "./shard-options.ts";
 import { Shard } from "./shard.ts";
+import { mixSnapshots, SharedSnapshot } from "./shared-snapshot.ts";
 import type { Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
@@ -43,6 +49,8 @@ export interface FollowerSnapshotSource {
   readonly isEmpty?: boolean;
   /** Returns a snapshot of the follower's data as of log record `index`. */
   snapshot(): Snapshot;
+  /** See FollowerLogApplier.onWrite(). */
+  onWrite(listener: WriteListener): () => void;
   /** See FollowerLogApplier.onSnapshotCost(). Absent if the data is never flushed. */
   onSnapshotCost?(listener: (grownBytes: number) => void): () => void;
 }
@@ -61,11 +69,17 @@ export class FollowerShard extends Shard {
   #state: SharedSnapshot;
   #index: LogIndex;
   #refreshNotBefore = 0;
+  /** The refresh that is running in slices, if any. */
+  #refreshing: Promise<void> | undefined;
+  /** The time that the current refresh has used so far. */
+  #refreshMs = 0;
+  #mustRefresh = false;
   /** The growth of the space that snapshots pin, since the last refresh. */
   #pinnedBytes = 0;
   #isClosed = false;
   readonly #costListeners: ((grownBytes: number) => void)[] = [];
   readonly #ignoreCosts: (() => void) | undefined;
+  readonly #ignoreWrites: (() => void)[] = [];
 
   private constructor(rows: FollowerSnapshotSource, clock: Clock) {
     const base = openMemoryTree(new MemoryTreeStorage());
@@ -81,7 +95,7 @@ export class FollowerShard extends Shard {
       for (const listener of this.#costListeners) listener(grownBytes);
       this.#pinnedBytes += grownBytes;
       // The store must not be read during this call.
-      if (this.#pinnedBytes >= REFRESH_PINNED_BYTES) clock.soon(() => this.#refreshUnasked());
+      if (this.#pinnedBytes >= REFRESH_PINNED_BYTES) clock.soon(() => void this.#refreshUnasked());
     });
   }
 
@@ -89,27 +103,80 @@ export class FollowerShard extends Shard {
     return new FollowerShard(rows, clock);
   }
 
-  /** Advances to the newest applied record. Refreshes are rate-limited unless `isUrgent` is set. */
-  refresh(isUrgent = false): void {
-    const now = this.#time.monotonic();
-    if (this.#index === this.#rows.index || (now < this.#refreshNotBefore && !isUrgent)) return;
-    const before = this.#state;
-    this.#state = new SharedSnapshot(this.#rows.snapshot());
-    this.#index = this.#rows.index;
-    this.#pinnedBytes = 0;
-    before.release();
-    for (const model of this.#models) model.rebuild(this.#view);
-    const tookMs = this.#time.monotonic() - now;
-    const pauseMs = Math.min(tookMs * REFRESH_COST_FACTOR, REFRESH_MS_MAX);
-    this.#refreshNotBefore = now + tookMs + Math.max(REFRESH_MS_MIN, pauseMs);
+  /**
+   * Advances to the newest applied record. Refreshes are rate-limited unless `isUrgent` is set.
+   * Returns a promise if that needs several slices, which models that have only rebuild() never do.
+   */
+  refresh(isUrgent = false): Promise<void> | undefined {
+    if (this.#refreshing !== undefined) return this.#refreshing;
+    if (this.#index === this.#rows.index && !this.#mustRefresh) return undefined;
+    if (this.#time.monotonic() < this.#refreshNotBefore && !isUrgent) return undefined;
+    this.#refreshMs = 0;
+    const steps = this.#refreshInSteps();
+    if (!this.#runRefreshSlice(steps)) this.#refreshing = this.#finishRefresh(steps);
+    return this.#refreshing;
   }
 
-  #refreshUnasked(): void {
+  async #finishRefresh(steps: Steps<void>): Promise<void> {
     try {
-      if (!this.#isClosed && this.#pinnedBytes >= REFRESH_PINNED_BYTES) this.refresh();
+      do await nextUpkeepSlice(this.#time, "refreshing the state for stale reads");
+      while (!this.#isClosed && !this.#runRefreshSlice(steps));
+    } finally {
+      this.#refreshing = undefined;
+      steps.return();
+    }
+  }
+
+  /** Returns whether the refresh is complete. */
+  #runRefreshSlice(steps: Steps<void>): boolean {
+    const since = this.#time.monotonic();
+    const { done } = runSlice(steps, this.#time);
+    const now = this.#time.monotonic();
+    this.#refreshMs += now - since;
+    const pauseMs = Math.min(this.#refreshMs * REFRESH_COST_FACTOR, REFRESH_MS_MAX);
+    this.#refreshNotBefore = now + Math.max(REFRESH_MS_MIN, pauseMs);
+    return done === true;
+  }
+
+  *#refreshInSteps(): Steps<void> {
+    const { index } = this.#rows;
+    const next = new SharedSnapshot(this.#rows.snapshot());
+    const previous = this.#state.retain();
+    this.#pinnedBytes = 0;
+    // If a step fails, the next read must refresh again, even if no record arrives.
+    this.#mustRefresh = true;
+    try {
+      const rebuilds = new Map<DerivedState, Rebuild>();
+      for (const model of this.#models)
+        if (model.prepareRebuild) rebuilds.set(model, yield* model.prepareRebuild(next));
+      this.#show(next.retain());
+      this.#index = index;
+      const keepOldRows: KeepOldRows = (isOld) => this.#show(mixSnapshots(previous, next, isOld));
+      let rest: Steps<void> | undefined;
+      for (const model of this.#models) {
+        if (model.rebuildGradually) rest = model.rebuildGradually(next, index, keepOldRows);
+        else (rebuilds.get(model) ?? model.rebuild.bind(model))(this.#view);
+      }
+      yield* rest ?? [];
+      this.#show(next.retain());
+      this.#mustRefresh = false;
+    } finally {
+      previous.release();
+      next.release();
+    }
+  }
+
+  #show(state: SharedSnapshot): void {
+    const before = this.#state;
+    this.#state = state;
+    before.release();
+  }
+
+  async #refreshUnasked(): Promise<void> {
+    try {
+      if (!this.#isClosed && this.#pinnedBytes >= REFRESH_PINNED_BYTES) await this.refresh();
     } catch {
       // The next read refreshes again, and its client gets the error.
-      this.#index = logIndex(0);
     }
   }
 
@@ -119,6 +186,7 @@ export class FollowerShard extends Shard {
 
   override attach(derived: DerivedState): void {
     this.#models.push(derived);
+    if (derived.onWrite !== undefined) this.#ignoreWrites.push(this.#rows.onWrite(derived.onWrite));
   }
 
   override get durable(): ReadView {
@@ -200,6 +268,8 @@ export class FollowerShard extends Shard {
   override async close(): Promise<void> {
     this.#isClosed = true;
     this.#ignoreCosts?.();
+    for (const ignore of this.#ignoreWrites) ignore();
+    await this.#refreshing?.catch(() => undefined);
     await super.close();
     this.#state.release();
   }
@@ -216,41 +286,6 @@ export class FollowerPlaceholderLog extends MemoryLog {
 
   override async stats(): Promise<LogStats> {
     return { ...(await super.stats()), headIndex: this.#rows.index };
-  }
-}
-
-/** A reference-counted snapshot. */
-class SharedSnapshot implements ReadView {
-  readonly #snapshot: Snapshot;
-  #holders = 1;
-
-  constructor(snapshot: Snapshot) {
-    this.#snapshot = snapshot;
-  }
-
-  get(key: Key): Uint8Array | undefined {
-    return this.#snapshot.get(key);
-  }
-
-  range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row> {
-    return this.#snapshot.range(start, end, options);
-  }
-
-  release(): void {
-    if (--this.#holders === 0) this.#snapshot.release();
-  }
-
-  share(): Snapshot {
-    this.#holders++;
-    let isHeld = true;
-    return {
-      get: (key) => this.get(key),
-      range: (start, end, options) => this.range(start, end, options),
-      release: () => {
-        if (isHeld) this.release();
-        isHeld = false;
-      },
-    };
   }
 }
 

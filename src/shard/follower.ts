@@ -10,20 +10,23 @@ import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
+import type { Key } from "../base/key.ts";
 import type { LogRecord } from "../log/log.ts";
 import { decodeMutations, decodeMutationsInSteps } from "../log/mutation-codec.ts";
+import type { MutationVisitor } from "../log/mutation-codec.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import { runSlice } from "../ports/run-slice.ts";
 import { nextUpkeepSlice, TIME_SLICE_MS } from "../ports/scheduler.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import { StoreCompactor } from "../store/store-compactor.ts";
-import type { StoreSavepoint } from "../store/store.ts";
+import type { Store, StoreSavepoint } from "../store/store.ts";
 import { countCompactionRequests } from "./compaction-requests.ts";
 import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import type { DiskSpaceProbe } from "./disk-reserve.ts";
 import { MemtableFlusher } from "./flusher.ts";
 import type { Replica } from "./replica.ts";
+import type { WriteListener } from "./shard-options.ts";
 import { SnapshotTracker } from "./snapshot-tracker.ts";
 
 /** Records are not applied while this many frozen memtables are waiting to be flushed. */
@@ -53,6 +56,12 @@ export class FollowerLogApplier {
   readonly #compactor: StoreCompactor;
   readonly #snapshots: SnapshotTracker;
   readonly #costListeners = new Set<(grownBytes: number) => void>();
+  readonly #writeListeners = new Set<WriteListener>();
+  readonly #sink: MutationVisitor = {
+    put: (key, value) => this.#storeFor(key, key).put(key, value),
+    delete: (key) => this.#storeFor(key, key).delete(key),
+    deleteRange: (start, end) => this.#storeFor(start, end).deleteRange(start, end),
+  };
   #compactionRequests: number;
   #time = 0;
   /** The state before the record that is being applied in slices, if any. */
@@ -117,9 +126,17 @@ export class FollowerLogApplier {
     return () => void this.#costListeners.delete(listener);
   }
 
+  /** Reports every write after the current `view`, and returns a function that ends that. */
+  onWrite(listener: WriteListener): () => void {
+    // The first writes of an incomplete record are no longer known.
+    if (this.#applying !== undefined) listener("", undefined, logIndex(this.index + 1));
+    this.#writeListeners.add(listener);
+    return () => void this.#writeListeners.delete(listener);
+  }
+
   /** Applies the next record in one step. The caller must wait for backpressure() first. */
   apply(record: LogRecord): void {
-    decodeMutations(this.#bodyOf(record), this.#options.replica.store);
+    decodeMutations(this.#bodyOf(record), this.#sink);
     this.#applied(record);
   }
 
@@ -135,7 +152,7 @@ export class FollowerLogApplier {
 
   async #slice(record: LogRecord): Promise<void> {
     const { clock, replica } = this.#options;
-    const steps = decodeMutationsInSteps(this.#bodyOf(record), replica.store);
+    const steps = decodeMutationsInSteps(this.#bodyOf(record), this.#sink);
     this.#beforeRecord = replica.store.mark();
     try {
       do await this.#pause();
@@ -157,6 +174,13 @@ export class FollowerLogApplier {
     assert(this.#applying === undefined, "The previous record must be complete");
     assert(index === this.index + 1, () => `Record ${index} must be the one after ${this.index}`);
     return Buffer.from(body);
+  }
+
+  /** Reports a write to the listeners, and returns the store that receives it. */
+  #storeFor(start: Key, end: Key | undefined): Store {
+    const { store, index } = this.#options.replica;
+    for (const listener of this.#writeListeners) listener(start, end, logIndex(index + 1));
+    return store;
   }
 
   #applied(record: LogRecord): void {

@@ -2,6 +2,8 @@
 import type { ClusterCapabilities } from "../base/capabilities.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { Epoch, LogIndex } from "../base/ids.ts";
+import type { Key } from "../base/key.ts";
+import type { Steps } from "../base/steps.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
@@ -94,12 +96,35 @@ export interface ShardStats {
   readonly snapshotPinnedBytes: number;
 }
 
+export type Rebuild = (view: ReadView) => void;
+
+/**
+ * Makes readers get some rows from the previous snapshot, until the next call. A range is judged by
+ * its start. The answers of `isOld` must not change.
+ */
+export type KeepOldRows = (isOld: (key: Key) => boolean) => void;
+
+/** Receives the range of keys that a write of a record changes. For one row, both are its key. */
+export type WriteListener = (start: Key, end: Key | undefined, index: LogIndex) => void;
+
 /** In-memory state that a data model (see models/) computes from the stored rows. */
 export interface DerivedState {
   /**
    * Rebuilds the state from the rows. It is called after a failed append has rolled writes back.
    */
   rebuild(view: ReadView): void;
+  /**
+   * Replaces rebuild() on a follower if the state can be large. The steps read the next snapshot,
+   * and change nothing. The returned function then rebuilds the state quickly.
+   */
+  prepareRebuild?(snapshot: ReadView): Steps<Rebuild>;
+  /**
+   * Replaces rebuild() on a follower if the state has independent parts, which the steps rebuild
+   * from a snapshot as of record `index`. Only one model may have this.
+   */
+  rebuildGradually?(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void>;
+  /** Called on a follower for each write that it applies. See FollowerLogApplier.onWrite(). */
+  readonly onWrite?: WriteListener;
   /** Called when the shard has become read-only, for example because the disk is full. */
   onReadOnly?(): void;
 }

@@ -57,7 +57,7 @@ function routeTo(port: number) {
     isPartial: false,
     refreshAllShards: async () => false,
     catchUp: async () => true,
-    refresh: () => {},
+    refresh: () => undefined,
   };
 }
 

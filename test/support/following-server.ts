@@ -31,6 +31,8 @@ export async function startLeaderAndFollower(t: TestContext) {
   const state = {
     leads: true,
     refreshed: 0,
+    /** Stands for the refresh of events and time series, which can take several slices. */
+    refreshEvents: (): Promise<void> | undefined => undefined,
     /** Whether new connections to the leader are closed immediately. */
     breaks: false,
     catchUp: async () => true,
@@ -53,7 +55,10 @@ export async function startLeaderAndFollower(t: TestContext) {
         hasRows: true,
         isPartial: false,
         catchUp: () => state.catchUp(),
-        refresh: () => void state.refreshed++,
+        refresh: (what = "all") => {
+          state.refreshed++;
+          return what === "all" ? state.refreshEvents() : undefined;
+        },
         refreshAllShards: async () => ++state.refreshed > 0,
         address: undefined,
         connect: async () => {

@@ -15,6 +15,7 @@ import { commandTable as table } from "../../src/protocols/resp/commands.ts";
 import { listenResp } from "../../src/protocols/resp/listen.ts";
 import type { RespServerOptions } from "../../src/protocols/resp/resp-server.ts";
 import { ReplicaReadHandler } from "../../src/protocols/resp/routing/stale-reads.ts";
+import type { WriteListener } from "../../src/shard/shard-options.ts";
 import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 import { PipeClient } from "./pipe-client.ts";
 import type { SimulatedShards } from "./simulated-shards.ts";
@@ -98,7 +99,12 @@ function leader(all: SimulatedShards, own: number): Pick<Copy, "engine" | "catch
 function follower(all: SimulatedShards, own: number): Pick<Copy, "engine" | "catchUp"> {
   const { shard } = all.engine(own).shardParts;
   let state = shard.snapshot();
+  const listeners: WriteListener[] = [];
   const rows = {
+    onWrite: (listener: WriteListener) => {
+      listeners.push(listener);
+      return () => {};
+    },
     index: shard.durableIndex,
     snapshot: () => {
       const get = state.get.bind(state);
@@ -118,6 +124,7 @@ function follower(all: SimulatedShards, own: number): Pick<Copy, "engine" | "cat
     catchUp: () => {
       state = shard.snapshot();
       rows.index = shard.durableIndex;
+      for (const listener of listeners) listener("", undefined, rows.index);
     },
   };
 }

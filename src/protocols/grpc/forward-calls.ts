@@ -90,7 +90,7 @@ export class LeaderCallForwarder {
   ): Promise<void> {
     const { leader } = this.#options;
     const isNodeLocal = localServicePattern.test(headers[":path"] ?? "");
-    if (isNodeLocal) leader.refresh();
+    if (isNodeLocal) leader.refresh("keys");
     const isHere =
       isNodeLocal || (headers[staleHeader] === "true" && (await leader.refreshAllShards()));
     const upstream = isHere ? upstreams.here : upstreams.leader;

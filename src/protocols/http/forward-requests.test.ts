@@ -104,3 +104,15 @@ test("stripStaleReadParameter() removes only the stale parameter", () => {
   };
   for (const [url, rest] of Object.entries(urls)) assert.equal(stripStaleReadParameter(url), rest);
 });
+
+test("the metrics of a follower wait for the state of events, and health checks do not", async (t) => {
+  const { http, old, state } = await startLeaderAndFollower(t);
+  let refreshes = 0;
+  state.refreshEvents = async () => {
+    await old.events.publish({ id: `e${++refreshes}`, topic: "t", payload: "x", in: 3_600_000 });
+  };
+  for (const path of ["/health", "/health/live", "/health/ready", "/ping", "/api/v1/cluster"])
+    assert.ok((await fetch(`${http}${path}`)).ok, path);
+  assert.equal(refreshes, 0);
+  assert.match(await (await fetch(`${http}/metrics`)).text(), /^cronosdb_events_pending 1$/m);
+});

@@ -9,10 +9,11 @@ import type { IncomingMessage, Server } from "node:http";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { WebSettings } from "./console/web-settings.ts";
 import { proxyRequests } from "./proxy-requests.ts";
-import { createPlaceLookup } from "./route-places.ts";
+import { createPlaceLookup, urlPatternOf } from "./route-places.ts";
 import type { PlacedRoutes } from "./route-places.ts";
 
 const consolePaths = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
+const metricsPath = urlPatternOf("/metrics");
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 /** Removes the `stale` parameter, which only affects routing on a follower, from a URL. */
 export function stripStaleReadParameter(url: string): string {
@@ -49,8 +50,9 @@ export function forwardRequestsToLeader(
     const place = placeOf(url);
     const isOwn = place === "replica" ? leader.hasRows : place === "process" || place === "node";
     if (isPage || isOwn) {
-      leader.refresh(isPage ? "keys" : "all");
-      return answer();
+      // Only the metrics need the state of events, and a health check must not wait for it.
+      const refreshed = leader.refresh(metricsPath.test(url) ? "all" : "keys");
+      return refreshed === undefined ? answer() : void refreshed.then(answer, answer);
     }
     if (place === "leader" || !isStaleRead(url, request)) return pass();
     return void leader.refreshAllShards().then((isShown) => (isShown ? answer() : pass()));

@@ -175,7 +175,8 @@ export class RespServerConnection implements ClientConnection {
         served: this.#served,
         parser: this.#parser,
         reply: this.#reply,
-        wait: (promise) => this.#wait(promise),
+        wait: (promise, next) => this.#wait(promise, next),
+        run: (request) => this.#runWhenAllowed(request),
         onReply: (start) => this.#replied(start),
         isClosed: () => this.#isClosed,
       });

@@ -18,8 +18,10 @@ export interface LeaderForwarderDependencies {
   readonly served: SuspendableSocket;
   readonly parser: RequestParser;
   readonly reply: ReplyWriter;
-  /** Suspends the connection's commands until the promise settles. */
-  readonly wait: (promise: Promise<void>) => void;
+  /** Suspends the connection's commands until the promise settles, and then calls `next`. */
+  readonly wait: (promise: Promise<void>, next?: () => void) => void;
+  /** Runs a request on this node. */
+  readonly run: (request: RespRequest) => void;
   /** Called with the start offset of each reply that the forwarder has written. */
   readonly onReply: (start: number) => void;
   readonly isClosed: () => boolean;
@@ -29,23 +31,36 @@ export class LeaderForwarder {
   /** Whether the whole connection is being forwarded, so that this server must not close it. */
   ownsConnection = false;
   readonly #relay: LeaderRelay;
+  readonly #leader: LeaderConnector;
   readonly #deps: LeaderForwarderDependencies;
 
   constructor(leader: LeaderConnector, deps: LeaderForwarderDependencies) {
     this.#relay = new LeaderRelay(leader);
+    this.#leader = leader;
     this.#deps = deps;
   }
 
-  /** Forwards or redirects a request that needs the leader. Returns false if it runs locally. */
+  /** Forwards or redirects a request that needs the leader. Returns false if it runs locally at once. */
   intercept(request: RespRequest): boolean {
     const { client, wait } = this.#deps;
     try {
       const isAlone = this.#relay.isForwardedAlone(request.spec, client);
-      if (!isAlone && this.#relay.runsLocally(request.spec, request.args, client)) return false;
+      if (!isAlone && this.#relay.runsLocally(request.spec, request.args, client))
+        return request.spec?.group === "event" && this.#waitsForEvents(request);
       wait(isAlone ? this.#forwardRequest(request) : this.#forwardConnection(request));
     } catch (error) {
       this.#replyWithError(error);
     }
+    return true;
+  }
+
+  /** Refreshes the state of events. Returns true if that takes slices, and runs the request then. */
+  #waitsForEvents(request: RespRequest): boolean {
+    const refreshed = this.#leader.refresh("all");
+    if (refreshed === undefined) return false;
+    let next = (): void => this.#deps.run(request);
+    const fail = (error: unknown): void => void (next = () => this.#replyWithError(error));
+    this.#deps.wait(refreshed.catch(fail), () => next());
     return true;
   }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
+import { CronosError } from "../../base/errors.ts";
 
 test("a connection is forwarded to the leader with its settings", async (t) => {
   const { connect, led, old } = await startLeaderAndFollower(t);
@@ -86,4 +87,17 @@ test("a transaction whose first command cannot reach the leader ends its connect
     await client.expect("-TRYAGAIN No node leads\r\n");
     await client.expectEnd();
   }
+});
+
+test("a stale read of events waits for a long refresh, and gets its error", async (t) => {
+  const { connect, old, state } = await startLeaderAndFollower(t);
+  state.refreshEvents = async () => {
+    await old.events.publish({ id: "a", topic: "fresh", payload: "x", in: 3_600_000 });
+  };
+  const client = await connect();
+  client.ask("READONLY", "EVENT.GET fresh a", "PING");
+  await client.match(/^\+OK\r\n\*[^]*fresh[^]*\+PONG\r\n$/);
+  state.refreshEvents = () => Promise.reject(new CronosError("CORRUPTION", "A row is damaged"));
+  client.ask("EVENT.GET fresh a", "PING");
+  await client.match(/^-[^\r]*A row is damaged\r\n\+PONG\r\n$/);
 });

@@ -56,7 +56,7 @@ export class LeaderRelay {
     const isNodeLocal = spec.runsOnFollower === true && !(isPartial && spec.name === "cluster");
     if (isRead || !client.authenticated || isNodeLocal) {
       // Refresh even for commands without data, because user accounts may have changed.
-      this.#leader.refresh(spec.group === "event" ? "all" : "keys");
+      this.#leader.refresh("keys");
       return true;
     }
     const [key] = commandKeys(spec, args);

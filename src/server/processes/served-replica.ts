@@ -47,7 +47,7 @@ export function createStaleReadServerFactory(
       config,
       configNow: () => config,
     });
-    const refresh = (): void => engine.refresh("keys");
+    const refresh = (): void => void engine.refresh("keys");
     const staleReads = new ReplicaReadHandler(copies, { ...resp, table: commandTable }, refresh);
     // Close the previous listener before starting the next, because closing removes the socket
     // file.

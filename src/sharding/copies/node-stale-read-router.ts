@@ -44,7 +44,7 @@ interface Calls {
    * Refreshes the replica, and returns whether it has the data for this slot map version and these
    * topics.
    */
-  show(version: number, topics: readonly TopicPartitions[]): boolean;
+  show(version: number, topics: readonly TopicPartitions[]): Promise<boolean>;
 }
 
 export class NodeStaleReadRouter {
@@ -79,8 +79,8 @@ export class NodeStaleReadRouter {
     this.#topics = new ReplicaTopicReader({ ...own, ...topics, links, isCopy: true });
     const points = servePointShardCalls({ ...own, ...series, links, isCopy: true });
     this.#service = links.offer<Calls>("copy", {
-      show: (_from, version, shares) => {
-        engine.refresh();
+      show: async (_from, version, shares) => {
+        await engine.refresh();
         const hasData =
           isSlotMigrationComplete(series.shard.durable, version) && this.#topics.has(shares);
         return hasData && this.keys.map.version === version;
@@ -103,7 +103,7 @@ export class NodeStaleReadRouter {
    * within twice the timeout.
    */
   async refreshAll(timeoutMs = defaultClusterTimeouts.timeoutMs): Promise<boolean> {
-    this.#engine.refresh();
+    await this.#engine.refresh();
     const { version, shards } = this.keys.map;
     const shares = this.#topics.shares;
     const shown = shards.map((shard) => {

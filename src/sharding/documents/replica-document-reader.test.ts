@@ -22,7 +22,13 @@ test("a follower reads documents from the replicas on its node, and refuses writ
 
   await db.run({ insert: "b", documents: keyedDocuments(1, 12) });
   const connect = () => Promise.reject(new CronosError("UNAVAILABLE", "It was passed on"));
-  const route = { connect, address: undefined, hasRows: true, isPartial: true, refresh: () => {} };
+  const route = {
+    connect,
+    address: undefined,
+    hasRows: true,
+    isPartial: true,
+    refresh: () => undefined,
+  };
   const leader = { ...route, catchUp: async () => true, refreshAllShards: async () => true };
   const client = await node.connect(0, { leader });
   assert.deepEqual(await db.all.until(client.pipeline("READONLY", "BUCKET.COUNT b")), ["OK", "12"]);

@@ -42,7 +42,13 @@ test("transactions, and reads after a write of the client, go to the leaders", a
 test("a replica with a different slot map leaves the read to the leader", async (t) => {
   const { all, keys, node, client, gets } = await behind(t);
   const connect = () => Promise.reject(new CronosError("UNAVAILABLE", "It was passed on"));
-  const route = { connect, address: undefined, hasRows: true, isPartial: true, refresh: () => {} };
+  const route = {
+    connect,
+    address: undefined,
+    hasRows: true,
+    isPartial: true,
+    refresh: () => undefined,
+  };
   const leader = { ...route, catchUp: async () => true, refreshAllShards: async () => true };
   const follower = await node.connect(0, { leader });
   assert.deepEqual(await follower.pipeline("READONLY", ...gets), ["OK", "old", "new", "old"]);
