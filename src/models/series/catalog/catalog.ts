@@ -7,27 +7,27 @@
  * rows (SeriesIndex.removeMeasurement) and the stored points in the same operation.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { DerivedState } from "../../../shard/shard-options.ts";
+import type { DerivedState, Rebuild } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { deleteMeasurementRows } from "./delete-measurement-rows.ts";
-import { readKeyU16, readKeyU32 } from "../../../base/key.ts";
-import type { CatalogIdCounters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { CatalogIdCounters, DatabaseRow, MeasurementRow } from "./catalog-rows.ts";
 import {
   catalogIdCountersKey,
   databaseKey,
   databasePrefix,
   fieldKey,
-  fieldPrefix,
   measurementFieldsPrefix,
   encodeJsonBytes,
   measurementKey,
-  measurementPrefix,
   prefixUpperBound,
   decodeJsonBytes,
 } from "./catalog-rows.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import type { UnitAndDescription, Field, PendingMeasurementChange } from "./measurement.ts";
 import { Measurement } from "./measurement.ts";
+import { readMeasurements } from "./read-measurements.ts";
 import type { PolicySpec, RetentionPolicy } from "./retention-policy.ts";
 import {
   applyPolicyAlteration,
@@ -486,7 +486,7 @@ export class Catalog implements DerivedState {
   }
 
   /** Reloads the in-memory catalog from its rows. */
-  rebuild(view: ReadView): void {
+  rebuild(view: ReadView, measurements = finishSteps(readMeasurements(view))): void {
     this.#generation++;
     this.#hasGroups = hasShardGroups(view);
     this.#databases.clear();
@@ -499,19 +499,12 @@ export class Catalog implements DerivedState {
     }
     databases.sort((a, b) => a.id - b.id);
     for (const database of databases) this.#databases.set(database.name, database);
-    for (const [key, value] of view.range(measurementPrefix, prefixUpperBound(measurementPrefix))) {
-      const { id, name, pending, ...about } = decodeJsonBytes<MeasurementRow>(value);
-      const databaseId = readKeyU32(key, measurementPrefix.length);
-      const measurement = new Measurement({ id, databaseId, name }, about);
-      measurement.pending = pending;
-      this.#remember(measurement);
-    }
-    for (const [key, value] of view.range(fieldPrefix, prefixUpperBound(fieldPrefix))) {
-      const row = decodeJsonBytes<FieldRow>(value);
-      const measurement = this.#measurementsById.get(readKeyU32(key, fieldPrefix.length));
-      const id = readKeyU16(key, fieldPrefix.length + 4);
-      measurement?.setField({ ...row, id, type: row.type as FieldType });
-    }
+    for (const measurement of measurements.values()) this.#remember(measurement);
+  }
+
+  *prepareRebuild(snapshot: ReadView): Steps<Rebuild> {
+    const measurements = yield* readMeasurements(snapshot);
+    return (view) => this.rebuild(view, measurements);
   }
 
   #checkSamePolicy(database: SeriesDatabase, spec: PolicySpec): void {

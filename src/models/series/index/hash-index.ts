@@ -23,6 +23,8 @@ import {
 import type { Key } from "../../../base/key.ts";
 import { readKeyU32 } from "../../../base/key.ts";
 import { mixBits } from "../../../base/mix-bits.ts";
+import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { BYTES_PER_HASH_ENTRY, WORDS_PER_HASH_ENTRY, SeriesHashTable } from "./hash-table.ts";
@@ -106,32 +108,14 @@ export class SeriesHashIndex {
   }
 
   /** Reloads the in-memory state from the rows. */
-  rebuild(view: ReadView): void {
-    this.#table = new SeriesHashTable();
-    this.#sequence = 1;
+  rebuild(view: ReadView, unmerged = finishSteps(readUnmergedHashes(view))): void {
+    this.#table = unmerged.table;
+    this.#sequence = unmerged.sequence;
     this.#filter = undefined;
     this.#merging = undefined;
     this.#layout = readLayout(view);
-    this.#begunEntries = 0;
-    this.#dead = 0;
-    for (const [key, bytes] of view.range(
-      unmergedHashesPrefix,
-      prefixUpperBound(unmergedHashesPrefix),
-    )) {
-      const sequence = readKeyU32(key, unmergedHashesPrefix.length);
-      const words = readUint32Array(bytes);
-      for (let at = 0; at < words.length; at += WORDS_PER_HASH_ENTRY) {
-        const [hash = 0, measurementId = 0, seriesId = 0] = words.subarray(
-          at,
-          at + WORDS_PER_HASH_ENTRY,
-        );
-        this.#table.add({ hash, measurementId, seriesId });
-        if (measurementId >= DELETED_FLAG && sequence >= this.#layout.until) this.#dead += 2;
-      }
-      if (sequence < this.#layout.until) this.#begunEntries = this.#table.count;
-      this.#sequence = sequence + 1;
-    }
-    this.#sequence = Math.max(this.#sequence, this.#layout.until);
+    this.#begunEntries = unmerged.begunEntries;
+    this.#dead = unmerged.dead;
     this.#written = this.#table.count;
   }
 
@@ -398,6 +382,37 @@ function splitBucket(entries: Uint32Array, bits: number, nextBits: number): read
     lengths[position] = to + WORDS_PER_HASH_ENTRY;
   }
   return parts;
+}
+
+/** The hashes that are not in the buckets yet, and the counters that follow from their rows. */
+export interface UnmergedHashes {
+  readonly table: SeriesHashTable;
+  readonly sequence: number;
+  readonly begunEntries: number;
+  readonly dead: number;
+}
+
+export function* readUnmergedHashes(view: ReadView): Steps<UnmergedHashes> {
+  const { until } = readLayout(view);
+  const table = new SeriesHashTable();
+  let [next, begunEntries, dead] = [1, 0, 0];
+  const rows = view.range(unmergedHashesPrefix, prefixUpperBound(unmergedHashesPrefix));
+  yield* forEachInSteps(rows, ([key, bytes]) => {
+    const sequence = readKeyU32(key, unmergedHashesPrefix.length);
+    const words = readUint32Array(bytes);
+    for (let at = 0; at < words.length; at += WORDS_PER_HASH_ENTRY) {
+      const [hash = 0, measurementId = 0, seriesId = 0] = words.subarray(
+        at,
+        at + WORDS_PER_HASH_ENTRY,
+      );
+      table.add({ hash, measurementId, seriesId });
+      if (measurementId >= DELETED_FLAG && sequence >= until) dead += 2;
+    }
+    if (sequence < until) begunEntries = table.count;
+    next = sequence + 1;
+    return bytes.length;
+  });
+  return { table, sequence: Math.max(next, until), begunEntries, dead };
 }
 
 function readLayout(view: ReadView): Layout {

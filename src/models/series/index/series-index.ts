@@ -16,7 +16,7 @@
 import { assert, must } from "../../../base/assert.ts";
 import { readKeyU32 } from "../../../base/key.ts";
 import type { Steps } from "../../../base/steps.ts";
-import type { DerivedState } from "../../../shard/shard-options.ts";
+import type { DerivedState, Rebuild } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { deleteMeasurementRows } from "../catalog/delete-measurement-rows.ts";
@@ -28,7 +28,8 @@ import {
   readSeriesTombstonesInSteps,
 } from "./series-tombstones.ts";
 import type { LiveAndDeletedSeriesCounts } from "./series-tombstones.ts";
-import { SeriesHashIndex } from "./hash-index.ts";
+import { readUnmergedHashes, SeriesHashIndex } from "./hash-index.ts";
+import type { UnmergedHashes } from "./hash-index.ts";
 import {
   indexCountersKey,
   segmentPrefix,
@@ -432,7 +433,12 @@ export class SeriesIndex implements DerivedState {
   }
 
   /** Reloads the in-memory state from the rows. */
-  rebuild(view: ReadView): void {
+  *prepareRebuild(snapshot: ReadView): Steps<Rebuild> {
+    const hashes = yield* readUnmergedHashes(snapshot);
+    return (view) => this.rebuild(view, hashes);
+  }
+
+  rebuild(view: ReadView, hashes?: UnmergedHashes): void {
     this.#before = undefined;
     this.#forgetIds();
     for (const observer of this.observers) observer.onRebuilt();
@@ -442,7 +448,7 @@ export class SeriesIndex implements DerivedState {
     for (const [key, value] of view.range(seriesCountPrefix, prefixUpperBound(seriesCountPrefix))) {
       this.#counts.set(readKeyU32(key, seriesCountPrefix.length), readSeriesCounts(value));
     }
-    this.#hashes.rebuild(view);
+    this.#hashes.rebuild(view, hashes);
     this.#renamed.rebuild(view);
   }
 

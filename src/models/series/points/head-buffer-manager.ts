@@ -5,6 +5,8 @@
 import { assert } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
+import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -110,16 +112,7 @@ export class HeadBufferManager {
   }
 
   /** Rebuilds the heads from chunk rows. `drops` must have been loaded from the same view. */
-  load(view: ReadView, drops: DropMarkerRegistry): void {
-    const heads: HeadBuffer[] = [];
-    const { start, end } = prefixKeyRange(pointChunkRowPrefix);
-    for (const [key, bytes] of view.range(start, end)) {
-      const { head: sequence } = decodePointChunkRowKey(key);
-      let head = heads.at(-1);
-      if (head?.sequence !== sequence) heads.push((head = new HeadBuffer(sequence)));
-      head.append(decodeChunk(bytes));
-      head.durableRows = head.rowCount;
-    }
+  load(view: ReadView, drops: DropMarkerRegistry, heads = finishSteps(readHeads(view))): void {
     const newest = heads.at(-1)?.sequence ?? 0;
     // A head accepts no writes once it is being sealed or a drop marker applies to it.
     const isFrozen =
@@ -171,4 +164,19 @@ export class HeadBufferManager {
     this.#isStalled = false;
     this.#wakeWriters();
   }
+}
+
+/** Decodes the stored heads, oldest first. */
+export function* readHeads(view: ReadView): Steps<HeadBuffer[]> {
+  const heads: HeadBuffer[] = [];
+  const { start, end } = prefixKeyRange(pointChunkRowPrefix);
+  yield* forEachInSteps(view.range(start, end), ([key, bytes]) => {
+    const { head: sequence } = decodePointChunkRowKey(key);
+    let head = heads.at(-1);
+    if (head?.sequence !== sequence) heads.push((head = new HeadBuffer(sequence)));
+    head.append(decodeChunk(bytes));
+    head.durableRows = head.rowCount;
+    return bytes.length;
+  });
+  return heads;
 }

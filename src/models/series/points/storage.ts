@@ -13,7 +13,8 @@
 import { afterCommittedSteps } from "../../../base/outcome.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { DerivedState } from "../../../shard/shard-options.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { DerivedState, Rebuild } from "../../../shard/shard-options.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -21,7 +22,8 @@ import { StorageMaintenance } from "./storage-maintenance.ts";
 import { PointDeleter } from "./deleter.ts";
 import type { DeleteCondition, WindowDeleteRequest } from "./deleter.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
-import { HeadBufferManager } from "./head-buffer-manager.ts";
+import type { HeadBuffer } from "./head-buffer.ts";
+import { HeadBufferManager, readHeads } from "./head-buffer-manager.ts";
 import { pointsToCacheNewest } from "./newest-point.ts";
 import {
   windowRowsKeyRange,
@@ -109,10 +111,15 @@ export class SeriesStorage implements DerivedState {
     this.#background.start();
   }
 
-  rebuild(view: ReadView): void {
+  rebuild(view: ReadView, heads?: HeadBuffer[]): void {
     this.written.invalidate();
     this.#drops.load(view);
-    this.#heads.load(view, this.#drops);
+    this.#heads.load(view, this.#drops, heads);
+  }
+
+  *prepareRebuild(snapshot: ReadView): Steps<Rebuild> {
+    const heads = yield* readHeads(snapshot);
+    return (view) => this.rebuild(view, heads);
   }
 
   /** The memory of the points that are not sealed yet. */
