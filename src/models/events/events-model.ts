@@ -8,6 +8,8 @@
  * delivery-outcome-writer.ts; schedules in schedule-runner.ts; the loading and moving of topics in
  * topic-lifecycle.ts.
  */
+import type { LogIndex } from "../../base/ids.ts";
+import type { Steps } from "../../base/steps.ts";
 import { assert } from "../../base/assert.ts";
 import { allCapabilities } from "../../base/capabilities.ts";
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
@@ -16,7 +18,7 @@ import { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import type { DerivedState } from "../../shard/shard-options.ts";
+import type { DerivedState, KeepOldRows, WriteListener } from "../../shard/shard-options.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -67,6 +69,7 @@ import { topicRefNamespaceId } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { EventHistory } from "./history/event-history.ts";
+import { FollowerTopicLoader } from "./follower-topic-loader.ts";
 import { TopicLifecycle } from "./topic-lifecycle.ts";
 import { WorkflowRuns } from "./runs/workflow-runs.ts";
 import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
@@ -177,6 +180,7 @@ export class EventsModel implements DerivedState {
   readonly #unanswered: CleanupQueue;
   readonly #successors: WaitingReplacementTracker;
   readonly #unflushedBytesMax: number | undefined;
+  readonly #following: FollowerTopicLoader;
 
   constructor(options: EventsModelOptions) {
     this.capabilities = options.capabilities ?? allCapabilities;
@@ -275,6 +279,8 @@ export class EventsModel implements DerivedState {
       settler: this.#outcomeWriter,
       successors: this.#successors,
     });
+    const onRemoved = (topic: Topic): void => this.#topicRemoved(topic);
+    this.#following = new FollowerTopicLoader({ ...this, clock, onRemoved });
     shard.attach(this);
   }
 
@@ -462,6 +468,12 @@ export class EventsModel implements DerivedState {
       this.dispatcher.applyLimits(group);
       this.dispatcher.requestPump(group);
     }
+  }
+
+  readonly onWrite: WriteListener = (...write) => this.#following.changes.add(...write);
+
+  rebuildGradually(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
+    return this.#following.begin(snapshot, index, keepOldRows);
   }
 
   close(): void {

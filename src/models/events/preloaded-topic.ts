@@ -1,6 +1,7 @@
 /**
  * Reads the rows of a closed topic in slices, so that opening it after a move between shards is a
- * short step however many retries, parked events, dead letters and schedules it has.
+ * short step however many retries, parked events, dead letters and schedules it has. A follower
+ * reads its changed topics in the same way.
  *
  * The result is valid only while those rows do not change. Groups and partitions that it lacks are
  * read when the topic opens.
@@ -46,6 +47,14 @@ export async function preloadTopic(
 }
 
 function* readTopic(topicId: number, context: GroupPreloadContext): Steps<PreloadedTopic> {
+  const groups = yield* preloadGroups(topicId, context);
+  return { groups, scheduleRuns: yield* preloadScheduleRuns(topicId, context) };
+}
+
+export function* preloadGroups(
+  topicId: number,
+  context: GroupPreloadContext,
+): Steps<PreloadedTopic["groups"]> {
   const { reader } = context;
   const groups = new Map<number, PreloadedGroup>();
   yield* reader.forEach(groupsPrefix(topicId), ([, value]) => {
@@ -53,10 +62,17 @@ function* readTopic(topicId: number, context: GroupPreloadContext): Steps<Preloa
     groups.set(row.id, new PreloadedGroup(topicId, row));
   });
   for (const group of groups.values()) yield* group.load(context);
+  return groups;
+}
+
+export function* preloadScheduleRuns(
+  topicId: number,
+  { reader }: GroupPreloadContext,
+): Steps<NextScheduleRun[]> {
   const scheduleRuns: NextScheduleRun[] = [];
   yield* reader.forEach(schedulesPrefix(topicId), (row) => {
     const nextRun = readNextScheduleRun(row);
     if (nextRun !== undefined) scheduleRuns.push(nextRun);
   });
-  return { groups, scheduleRuns };
+  return scheduleRuns;
 }

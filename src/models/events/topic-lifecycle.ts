@@ -167,7 +167,7 @@ export class TopicLifecycle {
   }
 
   /** Builds the in-memory state of a topic's partitions and groups from their rows. */
-  loadTopic(view: ReadView, topic: Topic, preloaded?: PreloadedTopic): void {
+  loadTopic(view: ReadView, topic: Topic, preloaded?: Pick<PreloadedTopic, "groups">): void {
     const { groups, successors, consumers } = this.#parts;
     this.connectPartitions(topic);
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);

@@ -173,11 +173,19 @@ function readWords(view: ReadView, key: Key, count: number): Uint32Array {
  * Returns all completely written segments in id order, with their Bloom filters and page indexes
  * loaded.
  */
-export function loadDedupSegments(view: ReadView): DedupSegment[] {
+export function loadDedupSegments(
+  view: ReadView,
+  known: readonly DedupSegment[] = [],
+): DedupSegment[] {
   const segments: DedupSegment[] = [];
   for (const [key, row] of view.range(dedupSegmentPrefix, prefixUpperBound(dedupSegmentPrefix))) {
     const meta = readMeta(readKeyU32(key, dedupSegmentPrefix.length), row);
-    segments.push(new DedupSegment(meta, readSummary(view, meta)));
+    // A segment never changes, so a follower reads its filter only once.
+    const same = known.find(
+      ({ id, entries, newest }) =>
+        id === meta.id && entries === meta.entries && newest === meta.newest,
+    );
+    segments.push(same ?? new DedupSegment(meta, readSummary(view, meta)));
   }
   return segments;
 }

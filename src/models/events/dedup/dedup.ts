@@ -140,7 +140,7 @@ export class DedupIndex {
   load(view: ReadView): void {
     this.#flush = undefined;
     this.#merge = undefined;
-    this.#setSegments(loadDedupSegments(view));
+    this.#setSegments(loadDedupSegments(view, this.#segments));
     this.#hasStrayPages = true;
   }
 

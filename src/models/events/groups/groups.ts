@@ -359,13 +359,12 @@ export class GroupRegistry {
     const { topic } = group;
     for (const partition of topic.partitions) {
       const value = view.get(groupPositionKey(topic.id, group.id, partition.number));
+      const queues = preloaded?.queues.get(partition.number);
       const known = group.partitions.get(partition.number);
-      if (value === undefined) {
-        if (known !== undefined) this.#removePosition(group, known);
-        continue;
-      }
-      const queues = known === undefined ? preloaded?.queues.get(partition.number) : undefined;
-      const at = known ?? this.#addPosition(group, partition, queues);
+      const kept = value !== undefined && queues === undefined ? known : undefined;
+      if (known !== undefined && kept === undefined) this.#removePosition(group, known);
+      if (value === undefined) continue;
+      const at = kept ?? this.#addPosition(group, partition, queues);
       if (queues === undefined) at.moveTo(decodeGroupPosition(value), view);
       else at.startAt(decodeGroupPosition(value), view);
     }

@@ -1,6 +1,6 @@
 /**
  * The part of a group's in-memory state that grows with its rows. It is read in steps while the
- * topic is closed for a move between shards, and used once, when the topic opens.
+ * topic is closed for a move between shards, or from a follower's snapshot, and used once.
  */
 import type { Key } from "../../../base/key.ts";
 import { readKeyU16 } from "../../../base/key.ts";

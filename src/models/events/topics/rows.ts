@@ -152,6 +152,7 @@ export const perTopicPrefixes: readonly Key[] = [
   workflowRowPrefix,
   childBacklogRowPrefix,
 ];
+const perTopicKinds: ReadonlySet<Key> = new Set(perTopicPrefixes);
 
 /** The per-topic rows that define consumers. They count towards storage quotas. */
 export const consumerRowPrefixes: readonly Key[] = [groupPrefix, webhookPrefix];
@@ -196,6 +197,16 @@ export const GROUP_KEY_PREFIX_BYTES = 2 + 4 + 4;
 /** Returns the smallest key that sorts after every key with this prefix. */
 export function prefixUpperBound(prefix: Key): Key {
   return keyAfterPrefix(prefix) as Key;
+}
+
+/**
+ * Returns the id of the topic that a row belongs to, or undefined for a row of another kind. The
+ * prefix of a kind alone counts as the first possible id.
+ */
+export function topicIdOfRow(key: Key): number | undefined {
+  const kind = key.slice(0, catalogCountersKey.length);
+  if (!perTopicKinds.has(kind)) return undefined;
+  return readKeyU32(key.padEnd(kind.length + 4, "\0"), kind.length);
 }
 
 export function topicRowKey(topic: TopicRef): Key {

@@ -1,0 +1,101 @@
+/**
+ * Brings the topics of a follower up to a newer snapshot. It loads only those that have changed, one
+ * at a time. Until a topic's turn, its rows are still read from the previous snapshot, so that they
+ * match its state in memory.
+ */
+import type { LogIndex } from "../../base/ids.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { Clock } from "../../ports/clock.ts";
+import type { KeepOldRows } from "../../shard/shard-options.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { ChangedTopicTracker } from "./changed-topic-tracker.ts";
+import type { DedupIndexMaintainer } from "./dedup/dedup-index-maintainer.ts";
+import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
+import type { GroupRegistry } from "./groups/groups.ts";
+import { preloadGroups, preloadScheduleRuns } from "./preloaded-topic.ts";
+import type { EventResultStore } from "./results/event-results.ts";
+import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
+import type { TopicLifecycle } from "./topic-lifecycle.ts";
+import type { TopicCatalog } from "./topics/catalog.ts";
+import { topicIdOfRow } from "./topics/rows.ts";
+import { SteppedRowReader } from "./topics/stepped-row-reader.ts";
+import type { Topic } from "./topics/topic.ts";
+
+interface FollowerTopicLoaderDependencies {
+  readonly clock: Clock;
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
+  readonly lifecycle: TopicLifecycle;
+  readonly dispatcher: DeliveryDispatcher;
+  readonly schedules: ScheduleRunner;
+  readonly dedup: DedupIndexMaintainer;
+  readonly results: EventResultStore;
+  readonly onRemoved: (topic: Topic) => void;
+}
+
+export class FollowerTopicLoader {
+  readonly changes = new ChangedTopicTracker();
+  readonly #deps: FollowerTopicLoaderDependencies;
+
+  constructor(deps: FollowerTopicLoaderDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Loads the catalog as of record `index`, and returns the steps that load the changed topics. */
+  begin(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
+    const { catalog, dedup } = this.#deps;
+    if (this.changes.hasCatalog) this.#loadCatalog(snapshot, index);
+    dedup.rolledBack(snapshot);
+    const changed = this.changes.isAll
+      ? Array.from(catalog.topics())
+      : this.changes.topicIds().flatMap((id) => catalog.byId(id) ?? []);
+    const topics = changed.filter(({ away }) => away === undefined);
+    const positions = new Map<number | undefined, number>(topics.map(({ id }, at) => [id, at]));
+    const showNew = (count: number): void =>
+      keepOldRows((key) => (positions.get(topicIdOfRow(key)) ?? -1) >= count);
+    showNew(0);
+    return this.#load(topics, { snapshot, index, showNew });
+  }
+
+  #loadCatalog(snapshot: ReadView, index: LogIndex): void {
+    const { catalog, onRemoved } = this.#deps;
+    const removed = new Set(catalog.topics());
+    catalog.load(snapshot);
+    // A topic that has moved is a new object, even if none of its other rows has changed.
+    for (const topic of catalog.topics())
+      if (!removed.delete(topic)) this.changes.addTopic(topic.id, index);
+    for (const topic of removed) onRemoved(topic);
+  }
+
+  /** `showNew` makes readers see the new rows of the first `count` topics. */
+  *#load(
+    topics: readonly Topic[],
+    {
+      snapshot,
+      index,
+      showNew,
+    }: { snapshot: ReadView; index: LogIndex; showNew(count: number): void },
+  ): Steps<void> {
+    const { clock, groups, lifecycle, dispatcher, schedules, results } = this.#deps;
+    const context = {
+      reader: new SteppedRowReader(() => snapshot),
+      time: { now: clock.monotonic(), wall: clock.now() },
+      onExpired: () => {},
+    };
+    for (const [at, topic] of topics.entries()) {
+      const preloaded = { groups: yield* preloadGroups(topic.id, context) };
+      const hasSchedules = this.changes.hasSchedulesOf(topic.id);
+      const runs = hasSchedules ? yield* preloadScheduleRuns(topic.id, context) : undefined;
+      showNew(at + 1);
+      lifecycle.loadTopic(snapshot, topic, preloaded);
+      for (const group of groups.of(topic).values()) dispatcher.applyLimits(group);
+      if (runs !== undefined) {
+        schedules.forgetTopic(topic.id);
+        schedules.add(runs);
+      }
+      if (at + 1 < topics.length) yield;
+    }
+    results.waiters.wakeAll();
+    this.changes.forget(index);
+  }
+}
