@@ -4,6 +4,7 @@ import { finishSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { ValueSearch } from "../../../store/value-search.ts";
 import { CollectionKeyHandle } from "../collection.ts";
 import { keyTypeCodes } from "../header.ts";
 import { copyRemainder } from "../hidden-collections.ts";
@@ -234,7 +235,13 @@ export function* removeElements(
   const search = { value, rank: count < 0 ? -1 : 1, count: Math.abs(count), comparedMax: 0 };
   const spans: { from: number; to: number }[] = [];
   const limit = new ResultSizeLimiter();
+  const gapsMax = tx.hide === undefined ? Number.POSITIVE_INFINITY : GAPS_MAX;
+  const matched = { from: list.length, to: 0 };
   const removed = yield* forEachMatch(list, search, (index) => {
+    matched.from = Math.min(matched.from, index);
+    matched.to = Math.max(matched.to, index + 1);
+    // A copy needs no spans, which could exceed the memory limit.
+    if (spans.length > gapsMax) return;
     const last = spans.at(-1);
     if (last?.to === index) last.to++;
     else if (last?.from === index + 1) last.from--;
@@ -244,16 +251,16 @@ export function* removeElements(
     }
   });
   if (removed === 0) return 0;
-  if (count < 0) spans.reverse();
-  if (spans.length > GAPS_MAX && tx.hide !== undefined) {
+  if (spans.length > gapsMax) {
     const rest = new List(tx, collection.successor(tx));
-    yield* copyRemainder(tx, fillList(tx, rest, valuesOutside(list, spans)));
+    yield* copyRemainder(tx, fillList(tx, rest, valuesExcept(list, value, matched)));
     collection.clear(tx);
     rest.save(tx, "lrem");
     return removed;
   }
   // Remove from right to left, so that the remaining indexes stay valid.
-  for (const [done, span] of spans.toReversed().entries()) {
+  if (count >= 0) spans.reverse();
+  for (const [done, span] of spans.entries()) {
     yield* list.removeInSteps(tx, span);
     if ((done + 1) % STEP_GAPS === 0) yield* list.saveOrderAndPause(tx);
   }
@@ -262,14 +269,18 @@ export function* removeElements(
   return removed;
 }
 
-/** Yields the elements that are in none of the spans, which must be in ascending order. */
-function* valuesOutside(list: List, spans: readonly ListIndexRange[]): Generator<Uint8Array> {
-  let from = 0;
-  for (const span of spans) {
-    yield* list.values({ from, to: span.from }, false);
-    from = span.to;
+/** Yields all elements, but undefined for those within the span that equal `value`. */
+function* valuesExcept(
+  list: List,
+  value: Uint8Array,
+  { from, to }: ListIndexRange,
+): Generator<Uint8Array | undefined> {
+  const search = new ValueSearch(value);
+  let index = 0;
+  for (const element of list.values({ from: 0, to: list.length }, false)) {
+    yield index >= from && index < to && search.matches(element) ? undefined : element;
+    index++;
   }
-  yield* list.values({ from, to: list.length }, false);
 }
 
 /** Implements LTRIM. Keeps only the range. */
@@ -290,22 +301,26 @@ export function* trimListInSteps(
   list.save(tx, "ltrim");
 }
 
-/** Appends values to a list. The caller saves it. */
-export function fillList(tx: Transaction, list: List, values: Iterable<Uint8Array>): Steps<void> {
+/** Appends values to a list. The caller saves it. Undefined only counts toward a step. */
+export function fillList(
+  tx: Transaction,
+  list: List,
+  values: Iterable<Uint8Array | undefined>,
+): Steps<void> {
   return inBatches(values, (batch) => list.insert(tx, list.length, batch));
 }
 
 /** Passes the values of each step to `store`. */
 function* inBatches(
-  values: Iterable<Uint8Array>,
+  values: Iterable<Uint8Array | undefined>,
   store: (batch: Uint8Array[]) => void,
 ): Steps<void> {
   const meter = new StepMeter();
   const batch: Uint8Array[] = [];
   for (const value of values) {
-    batch.push(value);
-    if (!meter.add(value.length)) continue;
-    store(batch.splice(0));
+    if (value !== undefined) batch.push(value);
+    if (!meter.add(value?.length ?? 0)) continue;
+    if (batch.length > 0) store(batch.splice(0));
     yield;
   }
   if (batch.length > 0) store(batch);
