@@ -10,6 +10,11 @@ export interface SlicedKeyWrite<T> {
   readonly keys: Iterable<Key> & { readonly length: number };
   /** Whether the write also uses keys that are not known in advance. It then needs a transaction. */
   readonly usesOtherKeys?: boolean;
+  /**
+   * Whether the write only removes elements of its single key. If its deletions do not fit into one
+   * operation, it then runs on a copy of the key (remove-on-copy.ts).
+   */
+  readonly isRemoval?: boolean | undefined;
   /** Whether later reads by the library wait for the write too, for a caller without a gate. */
   readonly delaysReads?: boolean;
   /** Returns a second keyspace in which the write uses the same names. */

@@ -9,6 +9,7 @@
  * Other writers can avoid causing that by waiting for their turn (key-turns.ts). Those that cannot,
  * such as the commits of transactions, wait for the further attempts (attempt-priority.ts).
  */
+import { must } from "../../base/assert.ts";
 import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
@@ -16,6 +17,7 @@ import { SerialQueue } from "../../base/serial-queue.ts";
 import { finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
+import { removeOnCopy } from "../../models/keys/remove-on-copy.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runInSlices, runSlice } from "../../ports/run-slice.ts";
 import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
@@ -30,7 +32,7 @@ import type { Place, WritePlace } from "./key-turns.ts";
 import type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute } from "./sliced-key-write.ts";
 import { SlicedTransaction } from "./sliced-transaction.ts";
 import { abandonSteps, keysAtFixedTime, writeInTransaction } from "./transaction-write.ts";
-import type { TransactionWrite } from "./transaction-write.ts";
+import type { TransactionWrite, TransactionWriteOutcome } from "./transaction-write.ts";
 
 export type { SlicedKeyWrite, SlicedWriteCaller, SlicedWriteRoute };
 
@@ -67,7 +69,7 @@ interface PausedAttempt<T> {
 
 interface Running<T> {
   readonly caller: SlicedWriteCaller;
-  readonly write: SlicedKeyWrite<T>;
+  write: SlicedKeyWrite<T>;
   /** The attempt that the next slice continues, unless its keys have changed. */
   paused?: PausedAttempt<T> | undefined;
   attempts: number;
@@ -174,7 +176,7 @@ export class SlicedKeyWriter {
       for (;;) {
         await this.#beforeSlice(running, nextSlice);
         const result = await (running.transaction === "needed"
-          ? this.#inTransaction(running, { shard, clock, caller, write, nextSlice, whenWritable })
+          ? this.#inTransaction(running, { shard, clock, caller, nextSlice, whenWritable })
           : whenWritable(slice));
         if (result !== undefined) return result.value;
       }
@@ -231,12 +233,21 @@ export class SlicedKeyWriter {
     void priority.ended.then(() => this.#delayingExpiry.delete(priority));
   }
 
-  async #inTransaction<T>(running: Running<T>, request: TransactionWrite<T>): Promise<Result<T>> {
-    const outcome = await this.#transactions.run(async () => {
-      await request.nextSlice();
-      await this.#protect(running);
-      return writeInTransaction({ ...request, priority: running.priority });
-    });
+  async #inTransaction<T>(
+    running: Running<T>,
+    request: Omit<TransactionWrite<T>, "write">,
+  ): Promise<Result<T>> {
+    let outcome: TransactionWriteOutcome<T>;
+    try {
+      outcome = await this.#transactions.run(async () => {
+        await request.nextSlice();
+        await this.#protect(running);
+        return writeInTransaction({ ...request, write: running.write, priority: running.priority });
+      });
+    } catch (error) {
+      if (this.#restartsOnCopy(running, error)) return undefined;
+      throw error;
+    }
     this.#endAttempt(running);
     if (outcome !== "unsuitable" && "value" in outcome) return outcome;
     if (outcome !== "unsuitable") running.conflictedRows = outcome.conflict;
@@ -278,6 +289,7 @@ export class SlicedKeyWriter {
         running.transaction = "needed";
         return undefined;
       }
+      if (this.#restartsOnCopy(running, error)) return undefined;
       if (!isSliced || !lacksSpace(error)) throw error;
       // The old value and the hidden one need space at the same time. In a transaction or a single
       // operation, only their difference counts.
@@ -300,6 +312,22 @@ export class SlicedKeyWriter {
       running.attempts++;
     }
     return undefined;
+  }
+
+  /** Replaces a removal that was too large by one on a copy of its key. Returns whether it did. */
+  #restartsOnCopy<T>(running: Running<T>, error: unknown): boolean {
+    const { write } = running;
+    if (write.isRemoval !== true || !isCronosError(error, "TOO_LARGE")) return false;
+    const [key] = write.keys;
+    this.#endAttempt(running);
+    running.transaction = "possible";
+    running.write = {
+      ...write,
+      isRemoval: false,
+      steps: (tx, keys) =>
+        removeOnCopy(tx, keys, { key: must(key), start: () => write.steps(tx, keys) }),
+    };
+    return true;
   }
 
   #endAttempt<T>(running: Running<T>): void {

@@ -15,6 +15,8 @@ const noBytes = new Uint8Array(0);
 export class SlicedTransaction extends ResumableView implements SteppedTransaction {
   /** The row prefix of the hidden collection, once there is one. */
   hidden: Key | undefined;
+  hide: ((prefix: Key) => void) | undefined = this.#hide;
+  #substitute: { readonly name: Key; readonly header: Uint8Array } | undefined;
   readonly #capabilities: ClusterCapabilities;
   #tx: Transaction;
   #isMarked = false;
@@ -58,13 +60,19 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
 
   /** Notes the expiry here, because reading a header again would copy all of a large string. */
   override get(key: Key): Uint8Array | undefined {
+    if (key === this.#substitute?.name) return this.#substitute.header;
     const row = super.get(key);
     const expiry = row !== undefined && key.startsWith(headerRowPrefix) ? expiryFromHeader(row) : 0;
     if (expiry > this.#startedAt) this.#firstExpiry = Math.min(this.#firstExpiry, expiry);
     return row;
   }
 
-  hide(prefix: Key): void {
+  substituteHeader(name: Key, header: Uint8Array): void {
+    this.#substitute = { name, header };
+    this.hide = undefined;
+  }
+
+  #hide(prefix: Key): void {
     assert(this.hidden === undefined, "A sliced write must have at most one hidden collection");
     this.hidden = prefix;
   }
@@ -149,6 +157,7 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
   }
 
   #writing(key: Key): Transaction {
+    if (key === this.#substitute?.name) this.#substitute = undefined;
     if (this.hidden === undefined || !key.startsWith(this.hidden)) this.#hasVisibleWrites = true;
     return this.#tx;
   }

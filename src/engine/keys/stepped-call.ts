@@ -17,6 +17,8 @@ export type SteppedKeyCall<T> = { readonly key: Bytes } & (
   | { readonly read: (view: ReadView, keys: KeyOperationContext) => Steps<T> }
   | {
       readonly names: readonly Key[];
+      /** See SlicedKeyWrite.isRemoval. */
+      readonly isRemoval?: boolean;
       readonly write: (tx: SteppedTransaction, keys: KeyOperationContext) => Steps<T>;
     }
 );

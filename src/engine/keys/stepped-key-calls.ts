@@ -64,14 +64,14 @@ const calls: Readonly<Record<string, CallBuilder>> = {
 export const callsWithMany = {
   delete: (keys) => deleteCall(keys as Bytes[]),
   exists: (keys) => existsCall(keys as Bytes[]),
-  "hash.delete": membersCall((tx, keys, { key, members }) => {
+  "hash.delete": removalCall((tx, keys, { key, members }) => {
     return deleteHashFieldsInSteps(tx, keys, { key, names: members });
   }),
   "list.push": ([key, ...values]) => listPushCall(key as Bytes, "right", values),
   "list.unshift": ([key, ...values]) => listPushCall(key as Bytes, "left", values.toReversed()),
   "sets.add": membersCall(addManyToSet),
-  "sets.delete": membersCall(removeManyFromSet),
-  "sorted.delete": membersCall(removeManyFromSortedSet),
+  "sets.delete": removalCall(removeManyFromSet),
+  "sorted.delete": removalCall(removeManyFromSortedSet),
 } satisfies Record<string, CallWithMany>;
 const callsWithManyByName: Readonly<Record<string, CallWithMany>> = callsWithMany;
 
@@ -169,12 +169,17 @@ function listTrimCall(key: Bytes, start: number, stop: number): SteppedKeyCall<v
   return { key, names: [range.key], write: (tx, keys) => trimListInSteps(tx, keys, range) };
 }
 
-function membersCall(change: typeof addManyToSet) {
+function removalCall(remove: typeof addManyToSet): CallWithMany {
+  return membersCall(remove, { isRemoval: true });
+}
+
+function membersCall(change: typeof addManyToSet, { isRemoval = false } = {}) {
   return ([key, ...given]: readonly Value[]): SteppedKeyCall<number> => {
     const name = toBinaryKey(key as Bytes);
     return {
       key: key as Bytes,
       names: [name],
+      isRemoval,
       *write(tx, keys) {
         return yield* change(tx, keys, { key: name, members: yield* mapInSteps(given, memberOf) });
       },

@@ -57,7 +57,9 @@ export async function writeInTransaction<T>(
   } catch (error) {
     if (isCronosError(error, "CONFLICT")) return { conflict: transaction?.failed?.dependencies };
     // The command has refused by itself. The limit of a transaction would have ended it.
-    if (!isCommitting && isCronosError(error, "TOO_LARGE")) throw error;
+    // A removal has a better alternative than one long operation.
+    const isFinal = !isCommitting || request.write.isRemoval === true;
+    if (isFinal && isCronosError(error, "TOO_LARGE")) throw error;
     if (isLimitOfTransactions(error)) return "unsuitable";
     throw error;
   } finally {

@@ -38,6 +38,7 @@ export function callKeyOnShard<T>(session: Session, call: SteppedKeyCall<T>): T 
 function slicedWriteOf<T>(call: Extract<SteppedKeyCall<T>, { write: unknown }>): SlicedKeyWrite<T> {
   return {
     keys: call.names,
+    isRemoval: call.isRemoval,
     steps: (tx, keys) => translateKeyErrorsInSteps(call.key, call.write(tx, keys)),
   };
 }

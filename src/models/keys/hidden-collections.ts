@@ -19,7 +19,12 @@ import { elementRowPrefix, hiddenMarkerPrefix } from "./rows.ts";
  */
 export interface SteppedTransaction extends Transaction {
   /** Declares the prefix of the hidden collection. It may be called once. */
-  hide?(prefix: Key): void;
+  readonly hide?: ((prefix: Key) => void) | undefined;
+  /**
+   * Makes get() return `header` for the row `name` until that row is written, and removes hide().
+   * See remove-on-copy.ts.
+   */
+  substituteHeader?(name: Key, header: Uint8Array): void;
   /** Runs writes that change nothing for a reader, such as the removal of an expired key. */
   unnoticed?(run: () => void): void;
   /** Whether a hash may be stored under an id, which nodes of earlier releases cannot read. */

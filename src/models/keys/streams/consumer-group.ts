@@ -5,9 +5,10 @@
 import { CronosError } from "../../../base/errors.ts";
 import { keyAfterPrefix, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { mapInSteps, forEachInSteps } from "../../../base/steps.ts";
+import { mapInSteps, forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { copyRemainder } from "../hidden-collections.ts";
 import { shortenLongName } from "../rows.ts";
 import { fullStreamIdRange } from "./stream-id.ts";
 import type { StreamIdRange, StreamId } from "./stream-id.ts";
@@ -31,6 +32,11 @@ const noBytes = new Uint8Array(0);
  * allowed on a full disk, because entries must be delivered before they can be trimmed.
  */
 const DELIVERY_BYTES = 160;
+/** The approximate size of the deletion of a pending entry's row. */
+const PENDING_ROW_BYTES = 48;
+/** A range delete slows down all reads until the next flush, so it must replace many deletions. */
+const POINT_DELETES_MAX = 1_000;
+const REWRITTEN_ROWS_MAX = 200_000;
 
 export class ConsumerGroup {
   readonly stream: Stream;
@@ -100,10 +106,16 @@ export class ConsumerGroup {
     if (consumer === undefined) return 0;
     const owned = this.#ownedBy(consumer);
     const count = consumer.pending;
-    if (count > 0 && count === this.state.pending) {
+    const kept = yield* this.#fewPendingOfOthers(consumer);
+    if (kept !== undefined) {
       // A consumer that never acknowledges can have more entries than one operation may delete.
       const all = this.#pendingRow("");
       tx.deleteRange(all, keyAfterPrefix(all));
+      const restoring = forEachInSteps(kept, (entry) => {
+        tx.put(this.#pendingRow(entry.id), encodePendingEntry(entry));
+        return entry.consumer.length;
+      });
+      if (kept.length > 0) yield* copyRemainder(tx, restoring);
     } else {
       yield* forEachInSteps(scanRowsInIdRange(tx, owned, fullStreamIdRange), (row) => {
         if (row !== undefined) tx.delete(this.#pendingRow(row[0]));
@@ -175,6 +187,27 @@ export class ConsumerGroup {
       tx.consume(this.#reserveBytes + DELIVERY_BYTES + 2 * this.state.name.length);
     this.#reserveBytes = 0;
     this.stream.save(tx, event);
+  }
+
+  /**
+   * Returns the pending entries of all other consumers, if writing them again costs less than
+   * deleting those of `consumer` singly.
+   */
+  *#fewPendingOfOthers({ name, pending }: Consumer): Steps<PendingEntry[] | undefined> {
+    const others = this.state.pending - pending;
+    if (pending > 0 && others === 0) return [];
+    let bytesLeft = (pending - others) * PENDING_ROW_BYTES;
+    if (pending <= POINT_DELETES_MAX || bytesLeft <= 0) return undefined;
+    const meter = new StepMeter();
+    const kept: PendingEntry[] = [];
+    for (const entry of this.pendingIn(fullStreamIdRange)) {
+      if (meter.add(entry?.consumer.length ?? 0)) yield;
+      if (entry === undefined || entry.consumer === name) continue;
+      bytesLeft -= PENDING_ROW_BYTES + entry.consumer.length;
+      if (bytesLeft <= 0 || kept.length === REWRITTEN_ROWS_MAX) return undefined;
+      if (kept.push(entry) === others) break;
+    }
+    return kept;
   }
 
   #count(tx: Transaction, entry: PendingEntry, step: 1 | -1): void {

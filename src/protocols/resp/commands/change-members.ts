@@ -16,7 +16,15 @@ type Change<T> = (
   request: { readonly key: Key; readonly members: readonly Key[] },
 ) => T;
 
-export function changeMembers(few: Change<number>, many: Change<Steps<number>>): CommandHandler {
+export function removeMembers(few: Change<number>, many: Change<Steps<number>>): CommandHandler {
+  return changeMembers(few, many, { isRemoval: true });
+}
+
+export function changeMembers(
+  few: Change<number>,
+  many: Change<Steps<number>>,
+  { isRemoval = false } = {},
+): CommandHandler {
   return (client, args, reply) => {
     const key = keyArgumentAt(args, 0);
     if (args.length - 1 <= FEW_ITEMS_MAX) {
@@ -26,6 +34,7 @@ export function changeMembers(few: Change<number>, many: Change<Steps<number>>):
     }
     return writeAndReplyInSlices(client, reply, {
       keys: [key],
+      isRemoval,
       *steps(tx, keys) {
         const members = yield* mapInSteps(args.slice(1), keyFromBytes);
         const count = yield* many(tx, keys, { key, members });

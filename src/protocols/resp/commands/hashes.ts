@@ -37,7 +37,7 @@ import {
   fastRemoveFlags,
   fastWriteFlags,
 } from "./arguments.ts";
-import { changeMembers } from "./change-members.ts";
+import { removeMembers } from "./change-members.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "./member-arguments.ts";
 import { handleHscanCommand } from "./scan.ts";
 import { bulksReply, readInSlices, writeInSlices, slicedReadHandler } from "../sliced-commands.ts";
@@ -134,7 +134,7 @@ export const hashCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "2.0.0",
       summary: "Removes fields, and the key with the last one",
-      run: changeMembers(
+      run: removeMembers(
         (tx, keys, { key, members }) => deleteHashFields(tx, keys, { key, names: members }),
         (tx, keys, { key, members }) => deleteHashFieldsInSteps(tx, keys, { key, names: members }),
       ),

@@ -34,7 +34,7 @@ import {
   fastWriteFlags,
   slowWriteFlags,
 } from "./arguments.ts";
-import { changeMembers } from "./change-members.ts";
+import { changeMembers, removeMembers } from "./change-members.ts";
 import {
   validateRandomMemberCount,
   parseCardinalityLimit,
@@ -73,7 +73,7 @@ export const setCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Removes members and returns how many of them existed",
-      run: changeMembers(removeFromSet, removeManyFromSet),
+      run: removeMembers(removeFromSet, removeManyFromSet),
     },
     scard: {
       arity: 2,

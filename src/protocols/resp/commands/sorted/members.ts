@@ -39,7 +39,7 @@ import {
   fastRemoveFlags,
   fastWriteFlags,
 } from "../arguments.ts";
-import { changeMembers } from "../change-members.ts";
+import { removeMembers } from "../change-members.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "../member-arguments.ts";
 import {
   collectElementsIfAllSmall,
@@ -71,7 +71,7 @@ export const sortedSetMemberCommands = defineCommands(
       flags: fastRemoveFlags,
       since: "1.2.0",
       summary: "Removes members and returns how many of them existed",
-      run: changeMembers(removeFromSortedSet, removeManyFromSortedSet),
+      run: removeMembers(removeFromSortedSet, removeManyFromSortedSet),
     },
     zcard: {
       arity: 2,

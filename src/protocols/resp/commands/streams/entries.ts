@@ -44,6 +44,7 @@ import {
   throwInvalidStreamId,
   readStream,
   writeStreamEntriesInSteps,
+  streamRemoval,
   streamWrite,
 } from "./stream-arguments.ts";
 import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
@@ -204,7 +205,7 @@ function listing({ reverse }: { readonly reverse: boolean }): CommandHandler {
 }
 
 function xdel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const write = streamWrite(args, deleteListed, args.length);
+  const write = streamRemoval(args, deleteListed, args.length);
   return writeInSlices(client, write, (deleted) => reply.integer(deleted));
 }
 

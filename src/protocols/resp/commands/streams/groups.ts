@@ -22,7 +22,7 @@ import {
   requireGroup,
   parseStreamIdAt,
   parseStreamIdOrMinMax,
-  streamWrite,
+  streamRemoval,
 } from "./stream-arguments.ts";
 
 const keys = { first: 2, last: 2, step: 1 };
@@ -66,7 +66,7 @@ const subcommands: SubcommandDefinitions = {
     keys,
     summary: "Removes a consumer and its pending entries",
     run: (client, args, reply) => {
-      const write = streamWrite(args, (tx, stream = noKey()) =>
+      const write = streamRemoval(args, (tx, stream = noKey()) =>
         requireGroup(stream, args).deleteConsumer(tx, keyArgumentAt(args, 2)),
       );
       return writeInSlices(client, write, (deleted) => reply.integer(deleted));

@@ -54,6 +54,7 @@ import {
   requireStreamAndGroup,
   parseStreamIdAt,
   parseStreamIdsFrom,
+  streamRemoval,
   streamWrite,
 } from "./stream-arguments.ts";
 
@@ -88,7 +89,7 @@ export const streamPendingCommands = defineCommands(
 );
 
 function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const write = streamWrite(args, acknowledge, args.length);
+  const write = streamRemoval(args, acknowledge, args.length);
   return writeInSlices(client, write, (count) => reply.integer(count));
 }
 

@@ -94,6 +94,13 @@ export function streamWrite<T>(
   };
 }
 
+/** Works like streamWrite(), for a command that only removes entries or pending entries. */
+export function streamRemoval<T>(...write: Parameters<typeof streamWrite<T>>): CommandWrite<T> {
+  const removal = streamWrite(...write);
+  // Most acknowledgements are short, and are spared the second object.
+  return removal.isShort === true ? removal : { ...removal, isRemoval: true };
+}
+
 /** Returns the consumer group for the arguments `key group …`, or throws NOGROUP. */
 export function requireStreamAndGroup(
   stream: Stream | undefined,
