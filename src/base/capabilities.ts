@@ -53,6 +53,8 @@ export const announcedCapabilities = [
   "keyCaches",
   /** Batches of jobs are published, cancelled and deleted in steps, and RESP has EVENT.BATCH. */
   "largeBatches",
+  /** A shard stores the rows of a renamed key ahead of the transaction, a hash's under an id. */
+  "largeRenames",
   /** A transaction begins on a shard when it first uses that shard. */
   "lazyTransactions",
   /** A long commit extends its timeout on the other shards. */

@@ -210,12 +210,14 @@ export class ShardingRuntime implements CrossShardServices {
     const { prepared, branches, snapshots, outcomes } = (this.#host = createTransactionsHost(own, {
       run,
       maps,
+      storeAhead: (branch, elements) => arriving.add(branch, elements),
       fetch: (namespaceId, keys) => mover.fetch(namespaceId, keys),
       finishers: documents.finishers,
       onRecovered: () => documents.rowsChanged(),
       documentShardsOf: createNamespaceShardLookup(buckets, shard.tip),
     }));
-    const mover: KeyMover = new KeyMover(this.#host, new MovingKeyElementStager(own));
+    const arriving: MovingKeyElementStager = new MovingKeyElementStager(own);
+    const mover: KeyMover = new KeyMover(this.#host, arriving);
     this.#own = own;
     this.links = links;
     this.routes = routes;

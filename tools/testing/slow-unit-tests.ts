@@ -180,6 +180,7 @@ export const slowUnitTests: readonly string[] = [
   "src/shard/disk-reserve.fuzz.test.ts",
   "src/shard/interactive.fuzz.test.ts",
   "src/shard/transaction-reads.test.ts",
+  "src/sharding/keys/rename-large-key.test.ts",
   "src/sharding/shard-plan-executor.test.ts",
   "src/sharding/documents/",
   "src/sharding/keys/cross-shard-key-runner.test.ts",

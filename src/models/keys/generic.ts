@@ -137,21 +137,31 @@ export function expiryOfKey(view: ReadView, keys: KeyOperationContext, key: Key)
   return expiry === 0 ? -1 : expiry;
 }
 
+export interface RenameKeyRequest {
+  readonly from: Key;
+  readonly to: Key;
+  readonly onlyIfAbsent: boolean;
+  /** The collection id under which the caller has already stored a copy of the key's rows. */
+  readonly copyId?: Key | undefined;
+}
+
 /**
  * Implements RENAME and RENAMENX. Returns whether the key was renamed. Throws if it does not exist.
  */
 export function* renameKey(
   tx: SteppedTransaction,
   keys: KeyOperationContext,
-  names: { readonly from: Key; readonly to: Key; readonly onlyIfAbsent: boolean },
+  { from, to, onlyIfAbsent, copyId }: RenameKeyRequest,
 ): Steps<boolean> {
-  const { from, to, onlyIfAbsent } = names;
   const row = findHeaderForWrite(tx, keys, from);
   if (row === undefined) throw new KeyCommandError(noSuchKeyMessage);
   if (from === to) return !onlyIfAbsent;
   if (onlyIfAbsent && findHeaderForWrite(tx, keys, to) !== undefined) return false;
   tx.consume(to.length + row.length);
-  if (keyTypeInfoOfHeader(row).rowsBy === "name") {
+  if (copyId !== undefined) {
+    copyHeaderWithId(tx, { row, id: copyId }, { keys, key: to });
+    removeKey(tx, keys, { key: from, row });
+  } else if (keyTypeInfoOfHeader(row).rowsBy === "name") {
     yield* copyTo(tx, { keys, key: from, row, isRenamed: true }, { keys, key: to });
     removeKey(tx, keys, { key: from, row });
   } else {
@@ -410,7 +420,7 @@ function* copyTo(
     if (isRenamed) tx.consume(copy.length + value.length);
     return element.length + value.length;
   };
-  const { rowsBy, size } = keyTypeInfoOfHeader(row);
+  const { rowsBy } = keyTypeInfoOfHeader(row);
   if (rowsBy === "name" && !(tx.allowsHashIds === true && isLargeHash(rows()))) {
     copyHeader(tx, { row }, to);
     const fields = to.keys.space.hashFields(to.key);
@@ -420,6 +430,16 @@ function* copyTo(
   const target = to.keys.space.elements + id;
   tx.hide?.(target);
   yield* forEachInSteps(rows(), (each) => copyRow(target, each));
+  copyHeaderWithId(tx, { row, id }, to);
+}
+
+/** Works like copyHeader(), for a copy whose rows are stored under `id`. */
+function copyHeaderWithId(
+  tx: Transaction,
+  { row, id }: { readonly row: Uint8Array; readonly id: Key },
+  to: KeyInNamespace,
+): void {
+  const { rowsBy, size } = keyTypeInfoOfHeader(row);
   const body = rowsBy === "name" ? Buffer.alloc(COLLECTION_HEADER_BYTES) : undefined;
   writeCollectionCountAndId(copyHeader(tx, { row, body }, to), size(row), id);
 }

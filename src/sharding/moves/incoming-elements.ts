@@ -1,29 +1,23 @@
 /**
- * Stores the elements of a large key that are sent ahead of the transaction that moves the key.
- * They are invisible, because the key is locked and has no header. A marker row makes sure that
- * they are deleted if the header never arrives. Its value is the prefix of the element rows;
- * earlier releases, which had only hashes, left it empty.
+ * Stores the elements of a large key that are sent ahead of the transaction that moves or renames
+ * the key. They are invisible, because the key is locked and no header refers to them. A marker row
+ * makes sure that they are deleted if the header never arrives. Its value is the prefix of the
+ * element rows; earlier releases, which had only hashes, left it empty.
  */
 import { keyAfterPrefix, encodeKeyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { ElementRow } from "../../models/keys/key-transfer.ts";
 import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import type { ArrivingElements } from "../transactions/branch-messages.ts";
 import type { TransactionBranch } from "../transactions/branch.ts";
 import { transactionAbortedError, withoutQuotas } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import { partlyMigratedKeyPrefix, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
-interface Arriving {
-  readonly name: Key;
-  readonly rows: readonly ElementRow[];
-  readonly prefix?: Key | undefined;
-}
-
 export class MovingKeyElementStager {
   readonly #own: LocalShardServices;
-  /** The key whose elements each transaction branch (branch.ts) is receiving. */
+  /** The prefix of the elements that each transaction branch (branch.ts) is receiving. */
   readonly #begun = new WeakMap<TransactionBranch, Key>();
 
   /**
@@ -42,18 +36,19 @@ export class MovingKeyElementStager {
    */
   async add(
     branch: TransactionBranch,
-    { name, rows, prefix = fieldsOf(name) }: Arriving,
+    { name, rows, prefix = fieldsOf(name), replaces = false }: ArrivingElements,
   ): Promise<void> {
     const { shard } = this.#own;
     await shard.backpressure();
     const store = (tx: Transaction): void => {
-      if (tx.get(name) !== undefined) throw transactionAbortedError("the key has arrived already");
+      if (!replaces && tx.get(name) !== undefined)
+        throw transactionAbortedError("the key has arrived already");
       tx.put(partlyMigratedKeyPrefix + name, keyToBytes(prefix));
       for (const [tail, value] of rows) tx.put(prefix + tail, value);
     };
     branch.whileLocked(() => withoutQuotas(shard, () => shard.run(store)));
-    if (this.#begun.get(branch) !== name) this.#removeIfLeft(name);
-    this.#begun.set(branch, name);
+    if (this.#begun.get(branch) !== prefix) this.#removeIfLeft(name);
+    this.#begun.set(branch, prefix);
     await shard.tipDurable();
   }
 

@@ -3,6 +3,7 @@
  * part of a transaction (branch.ts).
  */
 import type { Key } from "../../base/key.ts";
+import type { ElementRow } from "../../models/keys/key-transfer.ts";
 import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { StoredKeyRangeSet } from "../../shard/retry-priorities.ts";
 import type { PreparedUsage, UsageByShard } from "../../shard/write-usage.ts";
@@ -96,3 +97,12 @@ export interface CommitResult {
 
 /** What decides, besides its lock, for which reservations a transaction waits. */
 export type ReservationWaiter = Pick<BranchBeginRequest, "isExclusive" | "documentsOf">;
+
+/** Rows of a key that are sent ahead of its header. See moves/incoming-elements.ts. */
+export interface ArrivingElements {
+  readonly name: Key;
+  readonly rows: readonly ElementRow[];
+  readonly prefix?: Key | undefined;
+  /** Whether the key may exist. The prefix must then have a new collection id. */
+  readonly replaces?: boolean;
+}

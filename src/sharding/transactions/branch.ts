@@ -29,6 +29,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type {
+  ArrivingElements,
   BranchBeginRequest,
   PrepareResult,
   BranchCommitRequest,
@@ -78,6 +79,7 @@ export interface TransactionBranchDependencies extends CommandAdmissionDependenc
   readonly decisions: CommitDecisionStore;
   /** This shard's parts (branches) of the transactions in progress, by transaction id. */
   readonly open: Map<string, TransactionBranch>;
+  readonly storeAhead: (branch: TransactionBranch, elements: ArrivingElements) => Promise<void>;
   /** Makes all shards wait longer for the transaction with this id. See long-commits.ts. */
   readonly prolongEverywhere: (id: string) => void;
 }

@@ -17,6 +17,7 @@ import { TransactionBranch } from "./branch.ts";
 import type { TransactionBranchDependencies } from "./branch.ts";
 import type { CommandKeyUsage } from "./command-admission.ts";
 import type {
+  ArrivingElements,
   BranchBeginRequest,
   ReservationWaiter,
   PrepareResult,
@@ -71,6 +72,8 @@ export interface TransactionBranchCalls {
   keepAlive(client: number, isLong?: boolean): void;
   operate(client: number, request: KeyOperationRequest): unknown;
   resultPage(client: number, id: number, from: number): unknown[];
+  /** Stores rows of a locked key outside of the transaction. See rename-large-key.ts. */
+  sendAhead(client: number, elements: ArrivingElements): void;
   /** Returns when an entry of an ordered map has changed, or the client has disconnected. */
   watch(client: number, request: KeyWatchRequest): void;
   /**
@@ -144,6 +147,7 @@ export class TransactionBranchServer {
         operate(host, named("branch.operate", this.of(from, client)), request),
       resultPage: (...[from, client, id, start]) =>
         servePage(this.find(from, client)?.resultPages, { id, start }, host.clock),
+      sendAhead: (from, client, elements) => host.storeAhead(this.of(from, client), elements),
       watch: (from, client, request) => watch(host, this.of(from, client), request),
       assume: (from, client, namespaces) => assume(this.of(from, client), namespaces),
       prepare: (from, client, ...how) =>

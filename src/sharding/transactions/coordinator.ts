@@ -22,7 +22,12 @@ import type { ExpectedNamespaceResolution } from "../../engine/keys/expected-nam
 import { runSlice } from "../../ports/run-slice.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { TransactionBranch } from "./branch.ts";
-import type { BranchBeginRequest, CommitResult, ReservationWaiter } from "./branch-messages.ts";
+import type {
+  ArrivingElements,
+  BranchBeginRequest,
+  CommitResult,
+  ReservationWaiter,
+} from "./branch-messages.ts";
 import type { TransactionBranchCalls, TransactionBranchServer } from "./branches.ts";
 import type { CrossShardSnapshotService } from "./consistent-snapshots.ts";
 import type { CommitOutcomeService } from "./commit-outcomes.ts";
@@ -544,6 +549,17 @@ export class CrossShardCoordinator implements TransactionControl {
   async assume(namespaces: readonly ExpectedNamespaceResolution[]): Promise<void> {
     this.use(META_SHARD, true);
     await this.#service.call(META_SHARD, "assume", this.client, namespaces);
+  }
+
+  /** Whether all shards accept sendAhead(). */
+  get canSendAhead(): boolean {
+    return this.#host.links.supports("largeRenames");
+  }
+
+  /** Stores rows of a key that the open transaction has locked, ahead of the key's header. */
+  async sendAhead(shard: number, elements: ArrivingElements): Promise<void> {
+    this.use(shard, true);
+    await this.#service.call(shard, "sendAhead", this.client, elements);
   }
 
   /** Makes `shard` fetch those of the keys that are still on their former shards. */

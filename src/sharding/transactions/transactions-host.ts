@@ -12,7 +12,9 @@ import { PreparedTransactionStore } from "./prepared.ts";
 import type { PreparedTransactionCallbacks } from "./prepared.ts";
 
 interface Dependencies
-  extends PreparedTransactionCallbacks, Pick<TransactionBranchDependencies, "fetch" | "maps"> {
+  extends
+    PreparedTransactionCallbacks,
+    Pick<TransactionBranchDependencies, "fetch" | "maps" | "storeAhead"> {
   /** A random id of this run of the process, which makes its transaction ids unique. */
   readonly run: string;
   readonly documentShardsOf: CoordinatorDependencies["documentShardsOf"];

@@ -6,6 +6,7 @@
  * run their normal handler on rows fetched from the owning shards; see cross-shard-key-runner.ts.
  */
 import { must } from "../../../base/assert.ts";
+import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { mapInSteps } from "../../../base/steps.ts";
@@ -16,6 +17,8 @@ import {
   repeatAfterNamespaceChange,
 } from "../../../sharding/keys/several-keys.ts";
 import { runInCrossShardTransaction } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import type { CrossShardKeyRunner } from "../../../sharding/keys/cross-shard-key-runner.ts";
+import { renameLargeKey } from "../../../sharding/keys/rename-large-key.ts";
 import type { ShardKeyUsage } from "../../../sharding/transactions/coordinator.ts";
 import type { ParsedCommand } from "../command.ts";
 import { extraDatabasesUsedByCommand } from "../database-arguments.ts";
@@ -68,12 +71,24 @@ export async function runCrossShardCommand(
     const attempt = async () => (await plan()).atomically(() => split(routingContext, keys, args));
     return (await repeatAfterNamespaceChange(coordinator, attempt))(reply);
   }
-  const bytes = await runInCrossShardTransaction(coordinator, { plan, found }, (work) => {
-    return work.complete(keys, (runSteps) =>
-      withKeyStepRunner(client, runSteps, () => captureReply(client, handle)),
+  const inTransaction = <T>(run: (work: CrossShardKeyRunner) => Promise<T>) =>
+    runInCrossShardTransaction(coordinator, { plan, found }, run);
+  const onlyIfAbsent = spec.name === "renamenx";
+  const isPlainRename = (onlyIfAbsent || spec.name === "rename") && !coordinator.isOpen;
+  try {
+    const bytes = await inTransaction((work) =>
+      work.complete(keys, (runSteps) =>
+        withKeyStepRunner(client, runSteps, () => captureReply(client, handle)),
+      ),
     );
-  });
-  return reply.raw(bytes);
+    return reply.raw(bytes);
+  } catch (error) {
+    if (!isPlainRename || !isCronosError(error, "TOO_LARGE") || !coordinator.canSendAhead)
+      throw error;
+  }
+  const request = { from: must(keys[0]), to: must(keys[1]), onlyIfAbsent };
+  const isRenamed = await inTransaction((work) => renameLargeKey(coordinator, work, request));
+  return onlyIfAbsent ? reply.integer(isRenamed ? 1 : 0) : reply.ok();
 }
 
 export function lockPlanOfCommand(
