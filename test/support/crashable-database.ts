@@ -77,6 +77,15 @@ export class CrashableDatabase {
     await waitForIdle();
   }
 
+  /** Runs time slices, without advancing the clock, until the promise has settled. */
+  async settled<T>(promise: Promise<T>): Promise<T> {
+    const state = { isDone: false };
+    const result = promise.finally(() => (state.isDone = true));
+    result.catch(() => {});
+    while (!state.isDone) await this.advance(0);
+    return result;
+  }
+
   /** Returns the deliveries since the last call as a space-separated list of "id@attempt". */
   take(): string {
     return this.#handed.splice(0).join(" ");

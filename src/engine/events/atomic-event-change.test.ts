@@ -24,16 +24,6 @@ const byIds = {
 };
 const byPrefix = { topic: "t", prefix: "e1" };
 
-/** Runs the simulation until the promise has settled, without letting time pass. */
-async function settled<T>(lives: CrashableDatabase, promise: Promise<T>): Promise<T> {
-  let isDone = false;
-  const result = promise.finally(() => (isDone = true));
-  result.catch(() => {});
-  // oxlint-disable-next-line no-unmodified-loop-condition -- the promise sets it
-  while (!isDone) await lives.advance(0);
-  return result;
-}
-
 /** A few events are due, or due soon. The others share due times in runs of three. */
 async function openWithEvents(t: TestContext): Promise<CrashableDatabase> {
   const lives = await CrashableDatabase.start(t);
@@ -41,7 +31,7 @@ async function openWithEvents(t: TestContext): Promise<CrashableDatabase> {
     const soon = n % 100 === 0 ? 0 : 1000;
     return { topic: "t", id, payload: id, in: n % 50 === 0 ? soon : HOUR_MS + Math.floor(n / 3) };
   });
-  await settled(lives, lives.db.events.publishBatch(events));
+  await lives.settled(lives.db.events.publishBatch(events));
   return lives;
 }
 
@@ -116,19 +106,16 @@ for (const [what, [selector, delayMs]] of Object.entries(changes)) {
         const change = db.atomicEventChange({ namespaceId: 0, selector, at });
         const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
         assert.ok(change.isNeeded);
-        if (isPrepared) await settled(lives, change.prepare());
-        await settled(lives, interfere(lives));
+        if (isPrepared) await lives.settled(change.prepare());
+        await lives.settled(interfere(lives));
         const shard = db.shardParts.shard as Shard;
-        const count = await settled(
-          lives,
-          shard.execute((tx) => change.apply(tx)),
-        );
+        const count = await lives.settled(shard.execute((tx) => change.apply(tx)));
         change.release();
         assert.equal(direct.mock.callCount(), isPrepared && keepsDraft ? 0 : 1, name);
-        const state = await settled(lives, stateOf(lives));
+        const state = await lives.settled(stateOf(lives));
         void lives.die();
         await lives.open();
-        assert.deepEqual(await settled(lives, stateOf(lives)), state, name);
+        assert.deepEqual(await lives.settled(stateOf(lives)), state, name);
         outcomes.push({ count, state });
       }
       assert.deepEqual(outcomes[1], outcomes[0], name);
@@ -145,19 +132,19 @@ test("a transaction's large cancel includes its earlier publishes, and not its l
     await tx.events.cancel({ topic: "t", prefix: "" });
     await tx.events.publish(event("e1"));
   });
-  await settled(lives, committed);
+  await lives.settled(committed);
   assert.equal(direct.mock.callCount(), 0);
-  const { events } = await settled(lives, stateOf(lives));
+  const { events } = await lives.settled(stateOf(lives));
   assert.match(String(events), /^e1 \d+ 1601$/);
 });
 
 test("a kill between the preparation and the operation changes nothing", async (t) => {
   const lives = await openWithEvents(t);
-  const before = await settled(lives, stateOf(lives));
-  await settled(lives, lives.db.atomicEventChange({ namespaceId: 0, selector: byIds }).prepare());
+  const before = await lives.settled(stateOf(lives));
+  await lives.settled(lives.db.atomicEventChange({ namespaceId: 0, selector: byIds }).prepare());
   void lives.die();
   await lives.open();
-  assert.deepEqual(await settled(lives, stateOf(lives)), before);
+  assert.deepEqual(await lives.settled(stateOf(lives)), before);
 });
 
 test("a prepared cancel counts the children of a batch, and rescheduled events fire", async (t) => {
@@ -165,13 +152,13 @@ test("a prepared cancel counts the children of a batch, and rescheduled events f
   const { db } = lives;
   const batch = { id: "b", children: [event("e1c")], join: { ...event("j"), topic: "joins" } };
   const commit = (change: Parameters<typeof db.transactAsync>[0]) =>
-    settled(lives, db.transactAsync(change));
+    lives.settled(db.transactAsync(change));
   await commit((tx) => tx.events.startBatch(batch));
   await commit((tx) =>
     tx.events.reschedule({ topic: "t", ids: byIds.ids }, lives.node.clock.now() + 9000),
   );
   await commit((tx) => tx.events.cancel({ topic: "t", ids: ["e1c", ...byIds.ids.slice(3)] }));
-  assert.equal((await settled(lives, db.events.getBatch("b")))?.cancelled, 1);
+  assert.equal((await lives.settled(db.events.getBatch("b")))?.cancelled, 1);
   await lives.work(() => {});
   await lives.advance(8999);
   assert.equal(lives.take(), "");
@@ -186,43 +173,43 @@ test("a full disk accepts a prepared cancel, but no reschedule that needs space"
   const others = await node.disk.open("others", { mode: "write" });
   await others.truncate((await node.disk.freeBytes("data")) - 6 * 2 ** 20);
   await lives.advance(2000);
-  await settled(lives, db.keys.set("noticed", "x"));
+  await lives.settled(db.keys.set("noticed", "x"));
   await lives.advance(1000);
   await assert.rejects(db.keys.set("k", "x"), { code: "DISK_FULL" });
 
   const all = { topic: "t", prefix: "" };
-  const before = await settled(lives, stateOf(lives));
+  const before = await lives.settled(stateOf(lives));
   const moved = db.transactAsync(async (tx) => {
     await tx.events.reschedule(all, node.clock.now() + 9000);
     await tx.keys().set("k", "x".repeat(200_000));
   });
-  await assert.rejects(settled(lives, moved), { code: "DISK_FULL" });
-  assert.deepEqual(await settled(lives, stateOf(lives)), before);
+  await assert.rejects(lives.settled(moved), { code: "DISK_FULL" });
+  assert.deepEqual(await lives.settled(stateOf(lives)), before);
 
   const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
   const cancelled = db.transactAsync((tx) => tx.events.cancel(all));
-  await settled(lives, cancelled);
+  await lives.settled(cancelled);
   assert.equal(direct.mock.callCount(), 0);
   void lives.die();
   await lives.open();
-  assert.deepEqual((await settled(lives, stateOf(lives))).events, []);
+  assert.deepEqual((await lives.settled(stateOf(lives))).events, []);
 });
 
 test("a prepared reschedule to now keeps the publish order for an ordered group", async (t) => {
   const lives = await CrashableDatabase.start(t);
   const { db } = lives;
   const perKey = { tag: "key", ordered: true };
-  await settled(lives, db.events.limitGroup("workers", "t", { perKey }));
+  await lives.settled(db.events.limitGroup("workers", "t", { perKey }));
   const keyed = (id: string, n = 0) => ({ ...event(id), in: HOUR_MS - n, meta: { key: "k" } });
-  await settled(lives, db.events.publishBatch(ids.map(keyed)));
+  await lives.settled(db.events.publishBatch(ids.map(keyed)));
   const selector = { topic: "t", prefix: "" };
   const change = db.atomicEventChange({ namespaceId: 0, selector, at: lives.node.clock.now() });
-  await settled(lives, change.prepare());
+  await lives.settled(change.prepare());
   await lives.advance(5);
-  await settled(lives, db.events.publish(keyed("late")));
+  await lives.settled(db.events.publish(keyed("late")));
   const lookups = t.mock.method(PendingEventEditor.prototype, "add");
   const applied = (db.shardParts.shard as Shard).execute((tx) => change.apply(tx));
-  assert.equal(await settled(lives, applied), COUNT + 1);
+  assert.equal(await lives.settled(applied), COUNT + 1);
   assert.equal(lookups.mock.callCount(), 1);
 
   const order: string[] = [];
@@ -235,16 +222,16 @@ test("a prepared reschedule to now keeps that order if an id was published many 
   const lives = await CrashableDatabase.start(t);
   const { db } = lives;
   const perKey = { tag: "key", ordered: true };
-  await settled(lives, db.events.limitGroup("workers", "t", { perKey }));
+  await lives.settled(db.events.limitGroup("workers", "t", { perKey }));
   const published = ids.slice(0, 2 * INDEXED_REPEATS_PER_ID_MAX).flatMap((id) => ["often", id]);
   const events = published.map((id) => ({ ...event(id), meta: { key: "k" } }));
-  await settled(lives, db.events.publishBatch(events, { allowDuplicate: true }));
+  await lives.settled(db.events.publishBatch(events, { allowDuplicate: true }));
   const selector = { topic: "t", ids: published };
   const change = db.atomicEventChange({ namespaceId: 0, selector, at: lives.node.clock.now() });
-  await settled(lives, change.prepare());
+  await lives.settled(change.prepare());
   await lives.advance(5);
   const applied = (db.shardParts.shard as Shard).execute((tx) => change.applyPrepared(tx));
-  assert.equal(await settled(lives, applied), published.length);
+  assert.equal(await lives.settled(applied), published.length);
 
   const order: string[] = [];
   await lives.work(({ id }) => void order.push(id));
@@ -266,9 +253,9 @@ test("a cancel is drafted again if its topic gets the first batch meanwhile", as
   t.mock.method(drafts, "build", buildAndDisturb, { times: 1 });
   const direct = t.mock.method(db.shardParts.topics.model.changes, "change");
   const cancelled = db.transactAsync((tx) => tx.events.cancel({ topic: "t", prefix: "" }));
-  await settled(lives, cancelled);
+  await lives.settled(cancelled);
   assert.equal(direct.mock.callCount(), 0);
-  assert.equal((await settled(lives, db.events.getBatch("b")))?.cancelled, 1);
+  assert.equal((await lives.settled(db.events.getBatch("b")))?.cancelled, 1);
 });
 
 test("a change whose draft is too large fails without being tried again", async (t) => {
@@ -302,9 +289,9 @@ for (const [kind, count, groups] of [
       started.push(id);
       return new Promise<void>((resolve) => finish.push(resolve));
     });
-    for (let n = 1; n < groups; n++) await settled(lives, db.events.createGroup(`g${n}`, "t"));
+    for (let n = 1; n < groups; n++) await lives.settled(db.events.createGroup(`g${n}`, "t"));
     const events = Array.from({ length: count }, (_, n) => ({ ...event(`e${n}`), in: 0 }));
-    await settled(lives, db.events.publishBatch(events));
+    await lives.settled(db.events.publishBatch(events));
     await lives.advance(10);
 
     const commits = sliceCommits(t);
@@ -328,7 +315,7 @@ for (const [kind, count, groups] of [
     const committed = db.transactAsync(async (tx) => {
       await (kind === "cancel" ? tx.events.cancel(all) : tx.events.reschedule(all, at));
     });
-    await settled(lives, committed);
+    await lives.settled(committed);
     assert.equal(commits.adopted, 1);
     assert.ok(commits.slices >= 9, `${commits.slices} slices`);
     for (const [step, calls] of visits)
@@ -348,7 +335,7 @@ for (const kind of ["cancel", "reschedule"] as const) {
     const lives = await CrashableDatabase.start(t);
     const { db } = lives;
     const groups = ["g0", "g1", "g2"];
-    for (const group of groups) await settled(lives, db.events.createGroup(group, "t"));
+    for (const group of groups) await lives.settled(db.events.createGroup(group, "t"));
     const commits = sliceCommits(t);
     void commits.afterSlice(1.2 * COUNT, () => void lives.die());
     const selector = { topic: "t", prefix: "e" };
@@ -358,7 +345,7 @@ for (const kind of ["cancel", "reschedule"] as const) {
         await tx.events.publish({ ...event(id), in: 0, priority: 1 });
       await (kind === "cancel" ? tx.events.cancel(selector) : tx.events.reschedule(selector, at));
     });
-    await settled(lives, committed);
+    await lives.settled(committed);
     assert.deepEqual([commits.attempts, commits.adopted], [1, 1]);
     const { partitions } = must(db.shardParts.topics.model.catalog.find("t"));
     const waiting = partitions.flatMap(({ positions }) => [...positions].map((it) => it.waiting));

@@ -14,30 +14,17 @@ const HOUR_MS = 3_600_000;
 const ids = Array.from({ length: 1600 }, (_, n) => `e${n}`);
 const event = (id: string, delayMs = 0) => ({ topic: "t", id, payload: id, in: delayMs });
 
-/** Runs the simulation until the promise has settled, without letting time pass. */
-async function settled<T>(lives: CrashableDatabase, promise: Promise<T>): Promise<T> {
-  let isDone = false;
-  const result = promise.finally(() => (isDone = true));
-  result.catch(() => {});
-  // oxlint-disable-next-line no-unmodified-loop-condition -- the promise sets it
-  while (!isDone) await lives.advance(0);
-  return result;
-}
-
 /** The backlog has blocks of one event, the children of a batch, and a block with pending events. */
 async function openWithBacklog(t: TestContext): Promise<CrashableDatabase> {
   const lives = await CrashableDatabase.start(t);
   const { db } = lives;
-  await settled(lives, db.events.createGroup("g", "t"));
-  await settled(lives, Promise.all(ids.slice(0, 20).map((id) => db.events.publish(event(id)))));
+  await lives.settled(db.events.createGroup("g", "t"));
+  await lives.settled(Promise.all(ids.slice(0, 20).map((id) => db.events.publish(event(id)))));
   const children = ids.slice(20, 1220).map((id, n) => event(id, n < 1000 ? 0 : HOUR_MS));
   const batch = { id: "b", children, join: { ...event("j"), topic: "joins" } };
-  await settled(
-    lives,
-    db.transactAsync((tx) => tx.events.startBatch(batch)),
-  );
+  await lives.settled(db.transactAsync((tx) => tx.events.startBatch(batch)));
   const mixed = ids.slice(1220).map((id, n) => event(id, n % 3 === 1 ? HOUR_MS : 0));
-  await settled(lives, db.events.publishBatch(mixed));
+  await lives.settled(db.events.publishBatch(mixed));
   return lives;
 }
 
@@ -80,7 +67,7 @@ const changes: Record<string, [EventSelector, delayMs: number | undefined]> = {
 /** Applies the change, and returns its result with all rows and counters of the events model. */
 async function outcomeOf(lives: CrashableDatabase, apply: Parameters<Shard["execute"]>[0]) {
   const { shard, topics } = lives.db.shardParts;
-  const count = await settled(lives, (shard as Shard).execute(apply));
+  const count = await lives.settled((shard as Shard).execute(apply));
   const rows = Array.from(shard.tip.range(eventsPrefix, prefixUpperBound(eventsPrefix)), (row) =>
     [Buffer.from(row[0], "latin1"), Buffer.from(row[1])].map((it) => it.toString("hex")).join(" "),
   );
@@ -100,8 +87,8 @@ for (const [what, [selector, delayMs]] of Object.entries(changes)) {
         const at = delayMs === undefined ? undefined : lives.node.clock.now() + delayMs;
         const change = lives.db.atomicEventChange({ namespaceId: 0, selector, at });
         assert.ok(change.isNeeded);
-        if (isPrepared) await settled(lives, change.prepare());
-        await settled(lives, interfere(lives));
+        if (isPrepared) await lives.settled(change.prepare());
+        await lives.settled(interfere(lives));
         const lookups = t.mock.method(FiredEventEditor.prototype, "add");
         const children = t.mock.method(BatchCoordinator.prototype, "count");
         outcomes.push(await outcomeOf(lives, (tx) => change.apply(tx)));
@@ -124,8 +111,8 @@ test("a prepared cancel includes the events that a seek has made unfinished", as
     const lives = await openWithBacklog(t);
     await consume(lives, 5);
     const change = lives.db.atomicEventChange({ namespaceId: 0, selector });
-    await settled(lives, change.prepare());
-    await settled(lives, lives.db.events.seekGroup("g", "t", { position: "earliest" }));
+    await lives.settled(change.prepare());
+    await lives.settled(lives.db.events.seekGroup("g", "t", { position: "earliest" }));
     const { count } = await outcomeOf(lives, (tx) => change.applyPrepared(tx));
     assert.equal(count, ids.length);
   }

@@ -9,19 +9,11 @@ const idsOf = (prefix: string, count: number) =>
   Array.from({ length: count }, (_, n) => `${prefix}${n}`);
 const selector = { topic: "t", prefix: "b" };
 
-async function settled<T>(lives: CrashableDatabase, promise: Promise<T>): Promise<T> {
-  const state = { isDone: false };
-  const result = promise.finally(() => (state.isDone = true));
-  result.catch(() => {});
-  while (!state.isDone) await lives.advance(0);
-  return result;
-}
-
 /** Queues `count` events with each of the prefixes a, b and c, in this order. */
 async function withBacklog(t: TestContext, count: number): Promise<CrashableDatabase> {
   const lives = await CrashableDatabase.start(t);
   await lives.db.events.createGroup("g", "t");
-  for (const prefix of "abc") await settled(lives, lives.publish(...idsOf(prefix, count)));
+  for (const prefix of "abc") await lives.settled(lives.publish(...idsOf(prefix, count)));
   await lives.advance(1);
   return lives;
 }
@@ -55,9 +47,9 @@ for (const [name, change] of Object.entries(changes)) {
   for (const count of [10, 5000]) {
     test(`${name} of ${count} fired events reduces the lag across restarts`, async (t) => {
       const lives = await withBacklog(t, count);
-      await settled(lives, change(lives.db));
+      await lives.settled(change(lives.db));
       await assertLagAcrossCrash(lives, 2 * count);
-      await settled(lives, lives.db.events.cancel({ topic: "t", ids: ["c0"] }));
+      await lives.settled(lives.db.events.cancel({ topic: "t", ids: ["c0"] }));
       await assertLagAcrossCrash(lives, 2 * count - 1);
     });
   }
@@ -125,7 +117,7 @@ test("a full disk accepts an atomic cancel whose counts are larger than its even
   const others = await node.disk.open("others", { mode: "write" });
   await others.truncate((await node.disk.freeBytes("data")) - 6 * 2 ** 20);
   await lives.advance(2000);
-  await settled(lives, db.keys.set("noticed", "x"));
+  await lives.settled(db.keys.set("noticed", "x"));
   await lives.advance(1000);
   await assert.rejects(db.keys.set("k", "x"), { code: "DISK_FULL" });
   await db.transact((tx) => void tx.events.cancel(selector));

@@ -25,14 +25,6 @@ function longestBurst(t: TestContext, prototype: object, name: string) {
   return bursts;
 }
 
-async function settled<T>(lives: CrashableDatabase, promise: Promise<T>): Promise<T> {
-  const state = { isDone: false };
-  const result = promise.finally(() => (state.isDone = true));
-  result.catch(() => {});
-  while (!state.isDone) await lives.advance(0);
-  return result;
-}
-
 function publishRound(lives: CrashableDatabase, round: number, some = keys) {
   const event = (k: string) => ({
     topic: "t",
@@ -41,7 +33,7 @@ function publishRound(lives: CrashableDatabase, round: number, some = keys) {
     in: 0,
     meta: { k },
   });
-  return settled(lives, lives.db.events.publishBatch(some.map(event)));
+  return lives.settled(lives.db.events.publishBatch(some.map(event)));
 }
 
 /** Returns the ids that handlers get until a second passes without any. */
@@ -56,7 +48,7 @@ for (const ordered of [false, true]) {
     const lives = await CrashableDatabase.start(t);
     const limit = (events: number) => {
       const perKey = { tag: "k", ordered, rate: { events, perMs: HOUR_MS } };
-      return settled(lives, lives.db.events.limitGroup("g", "t", { perKey }));
+      return lives.settled(lives.db.events.limitGroup("g", "t", { perKey }));
     };
     await limit(1);
     await publishRound(lives, 1);
@@ -84,7 +76,7 @@ for (const ordered of [false, true]) {
 async function withFailedFirstEvents(t: TestContext, maxAttempts: number) {
   const lives = await CrashableDatabase.start(t, maxAttempts);
   const limits = { perKey: { tag: "k", ordered: true } };
-  await settled(lives, lives.db.events.limitGroup("g", "t", limits));
+  await lives.settled(lives.db.events.limitGroup("g", "t", limits));
   await publishRound(lives, 1);
   await publishRound(lives, 2);
   await lives.work(
@@ -101,7 +93,7 @@ test("an atomic cancel releases the keys of an ordered group in steps", async (t
   const cancelled = lives.db.transactAsync(async (tx) => {
     await tx.events.cancel({ topic: "t", prefix: "1-" });
   });
-  await settled(lives, cancelled);
+  await lives.settled(cancelled);
   assert.deepEqual(
     await takeIds(lives),
     keys.map((key) => `2-${key}`),
@@ -115,6 +107,6 @@ test("listBlockedKeys() builds the index of an ordered group in steps", async (t
   await lives.open();
   const pushes = longestBurst(t, EventOrderHeap.prototype, "push");
   const listed = lives.db.events.listBlockedKeys({ topic: "t", group: "g", limit: 1 });
-  assert.deepEqual((await settled(lives, listed)).items, [{ key: "k0", id: "1-k0", waiting: 1 }]);
+  assert.deepEqual((await lives.settled(listed)).items, [{ key: "k0", id: "1-k0", waiting: 1 }]);
   assert.ok(pushes.longest > 0 && pushes.longest < KEYS / 2, `${pushes.longest}`);
 });
