@@ -328,10 +328,11 @@ export class DeliveryOutcomeWriter {
     for (const taken of delivery.spans) {
       const { at, span } = taken;
       if (!outcome.ok) this.#failSpan(tx, { at, span, delivery, outcome });
-      else if (!group.ephemeral) this.#history.acknowledged(tx, delivery, taken);
-      if (outcome.ok) {
+      // An ephemeral group stores only the due time that it has reached.
+      else if (taken.isCancelled !== true || group.ephemeral) {
         const { offset, count } = span;
         const { result } = outcome;
+        if (!group.ephemeral) this.#history.acknowledged(tx, delivery, taken);
         recordFinishTime(tx, at, span);
         this.#results.acknowledged(tx, group, { partition: at.partition, offset, count, result });
       }

@@ -16,7 +16,11 @@ test("the pump continues in later ticks, and serves the highest priority first",
 
 test("the pump skips many cancelled events in several deliveries", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 1 } });
-  await db.publishRange(0, 2500);
+  // Events with different due times are separate ranges.
+  await db.events.publishBatch(
+    Array.from({ length: 2500 }, (_, n) => db.event(`e${n}`, db.now + n)),
+  );
+  await db.advance(2500);
   await db.events.cancel({ topic: "t", prefix: "e" });
   await db.publish("last", db.now);
   const assign = t.mock.method(db.engine.shardParts.topics.model.dispatcher, "assign");

@@ -4,6 +4,9 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CrashableDatabase, neverSettles } from "../../../../test/support/crashable-database.ts";
 import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import { DEDUP_GRACE_MS_MAX } from "../dedup/finish-times.ts";
+import { RecentAckBuffer } from "../history/recent-acks.ts";
+import { GroupPartition } from "./group-partition.ts";
 
 const idsOf = (prefix: string, count: number) =>
   Array.from({ length: count }, (_, n) => `${prefix}${n}`);
@@ -123,3 +126,29 @@ test("a full disk accepts an atomic cancel whose counts are larger than its even
   await db.transact((tx) => void tx.events.cancel(selector));
   await assertLagAcrossCrash(lives, 20);
 });
+
+const limitsByName = {
+  "no limits": {},
+  "a limit per key": { perKey: { tag: "k", concurrency: 1 } },
+  "an order per key": { perKey: { tag: "k", ordered: true } },
+};
+
+for (const [name, limits] of Object.entries(limitsByName)) {
+  test(`a group with ${name} skips cancelled events in ranges, and records nothing about them`, async (t) => {
+    const lives = await CrashableDatabase.start(t);
+    const { events } = lives.db;
+    await events.limitGroup("g", "t", limits);
+    await lives.settled(lives.publish(...idsOf("b", 3000), "a", ...idsOf("bb", 3000), "c"));
+    await lives.advance(1);
+    await lives.settled(events.cancel(selector));
+    await lives.advance(DEDUP_GRACE_MS_MAX + 1);
+    const ranges = t.mock.method(GroupPartition.prototype, "markSettled");
+    const acknowledgements = t.mock.method(RecentAckBuffer.prototype, "add");
+    await lives.work(() => {}, { concurrency: 1 });
+    await lives.advance(10);
+    assert.equal(lives.take(), "a@1 c@1");
+    assert.ok(ranges.mock.callCount() < 50, `${ranges.mock.callCount()} ranges`);
+    assert.equal(acknowledgements.mock.callCount(), 2);
+    await assertLagAcrossCrash(lives, 0);
+  });
+}

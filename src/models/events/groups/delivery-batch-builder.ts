@@ -21,7 +21,10 @@ import type { LocatedEventBytes } from "../messages/stored-event.ts";
 
 /** A delivery of several events has at most this many bytes. */
 const DELIVERY_BYTES = 512 * 1024;
-/** A delivery takes no more events once it has skipped this many that no longer exist. */
+/**
+ * A delivery takes no more events once it has skipped this many that no longer exist. A range of
+ * cancelled events counts as one.
+ */
 const SKIPPED_EVENTS_MAX = 1000;
 /**
  * The limits on the events that are set aside (parked) at once because their keys are at their
@@ -123,6 +126,12 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
     while (this.hasCapacity && this.#canPark) {
       const at = earliestOf(groupPartitions);
       if (at === undefined || at.isDelayed) return;
+      const cancelled = at.takeCancelled(this.#shard.tip);
+      if (cancelled !== undefined) {
+        this.spans.push({ at, span: cancelled, isCancelled: true });
+        this.#countSkipped();
+        continue;
+      }
       const wanted = this.#countMax - this.events.length;
       const span = at.take(this.#limiter?.mayPark === true ? 1 : wanted);
       if (span === undefined) return;
@@ -192,7 +201,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       // finished with it.
       if (block === undefined || at.isPassedOver(block, offset)) {
         at.passOver();
-        if (++this.#skipped >= SKIPPED_EVENTS_MAX) this.#isFull = true;
+        this.#countSkipped();
         continue;
       }
       const bytes = block.event(offset - block.firstOffset);
@@ -214,6 +223,10 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       this.#add({ bytes, partition: at.partition.number, offset, createdAt: block.createdAt });
     }
     return true;
+  }
+
+  #countSkipped(): void {
+    if (++this.#skipped >= SKIPPED_EVENTS_MAX) this.#isFull = true;
   }
 
   #parkingKeyOf(event: Uint8Array): string | undefined {

@@ -46,6 +46,8 @@ export const QUEUED_EVENTS_MAX = 4096;
  * take very long.
  */
 const READS_PER_FILL = 4;
+/** Callers limit their work by the number of ranges, so a range of cancelled events must be cheap. */
+const CANCELLED_RANGE_EVENTS_MAX = 256;
 
 export interface GroupPartitionHooks {
   /** Called when there may be events to deliver. */
@@ -322,6 +324,20 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
    */
   take(countMax: number): GroupEventRange | undefined {
     return this.#spans.take(countMax);
+  }
+
+  /** Works like take() for the cancelled events at the front of the queue, if there are any. */
+  takeCancelled(view: ReadView): GroupEventRange | undefined {
+    const first = this.#spans.firstQueued();
+    const block = first && this.block(view, first.offset);
+    if (first === undefined || block === undefined) return undefined;
+    const from = first.offset - block.firstOffset;
+    const countMax = Math.min(first.count, block.count - from, CANCELLED_RANGE_EVENTS_MAX);
+    let count = 0;
+    while (count < countMax && block.length(from + count) === 0) count++;
+    if (count === 0) return undefined;
+    this.#cancelled = Math.max(0, this.#cancelled - count);
+    return this.#spans.take(count);
   }
 
   /** Takes the event at `sequence` out of the queue, even if it is not at the front. */

@@ -468,6 +468,8 @@ export class Group {
 export interface DequeuedEventRange {
   readonly at: GroupPartition;
   readonly span: GroupEventRange;
+  /** Whether all events of the range were cancelled, so that the group only moves past them. */
+  readonly isCancelled?: boolean;
 }
 
 export interface DequeuedRetry {

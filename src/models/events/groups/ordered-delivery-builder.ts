@@ -162,6 +162,11 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
   #addQueued(queued: Queued): boolean {
     const { shard, order, own } = this.#sources;
     const { at, partition, offset } = queued;
+    const cancelled = at.takeCancelled(shard.tip);
+    if (cancelled !== undefined) {
+      this.spans.push({ at, span: cancelled, isCancelled: true });
+      return true;
+    }
     const block = at.block(shard.tip, offset);
     if (block === undefined || at.isPassedOver(block, offset)) {
       at.passOver();
