@@ -29,6 +29,7 @@ export class PumpTurns {
     return this.#deliveries >= DELIVERIES_PER_TURN;
   }
 
+  /** Skipped ranges and parked events count like the events of a batch. */
   countDelivery(events: number): void {
     this.#deliveries += 1 + Math.floor(events / EVENTS_PER_DELIVERY);
     // A few deliveries stay in the count, so that a single job does not pay for another callback.

@@ -4,6 +4,7 @@ import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { openLibrary } from "../../../../test/support/library-database.ts";
 import { must } from "../../../base/assert.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
+import { EventRangeList } from "../groups/event-range-list.ts";
 import { DELIVERIES_PER_TURN } from "./pump-turns.ts";
 
 test("the pump continues in later ticks, and serves the highest priority first", async (t) => {
@@ -96,3 +97,36 @@ test("many groups share a turn's deliveries, and another topic overtakes them", 
   assert.ok(handled.inTurnMax < 3 * DELIVERIES_PER_TURN, JSON.stringify(handled));
   assert.ok(handled.beforePayment < 4 * DELIVERIES_PER_TURN, JSON.stringify(handled));
 });
+
+for (const work of ["skip", "park"]) {
+  test(`many groups that ${work} a backlog share a turn`, async (t) => {
+    const { events, clock } = await openLibrary(t);
+    const limits = { perKey: { tag: "k", rate: { events: 1, perMs: 1000 } } };
+    const groups = Array.from({ length: 60 }, (_, n) => `g${n}`);
+    await events.configureTopic("t", { partitions: 1 });
+    await events.pauseTopic("t", true);
+    for (const group of groups) {
+      await events.limitGroup(group, "t", limits);
+      events.work({ topic: "t", group }, () => {});
+    }
+    const event = { topic: "t", payload: "x", meta: { k: "a" } };
+    await events.publishBatch(
+      Array.from({ length: 800 }, (_, n) => ({ ...event, id: `e${n}`, in: n })),
+    );
+    await clock.advance(800);
+    if (work === "skip") await events.cancel({ topic: "t", prefix: "e" });
+    const ranges = { total: 0, inTurn: 0, inTurnMax: 0 };
+    const { take } = EventRangeList.prototype;
+    t.after(() => (EventRangeList.prototype.take = take));
+    EventRangeList.prototype.take = function (this: EventRangeList, countMax) {
+      if (ranges.inTurn++ === 0) setImmediate(() => (ranges.inTurn = 0));
+      ranges.inTurnMax = Math.max(ranges.inTurnMax, ranges.inTurn);
+      ranges.total++;
+      return take.call(this, countMax);
+    };
+    await events.pauseTopic("t", false);
+    await clock.advance(1);
+    assert.equal(ranges.total, 60 * 800);
+    assert.ok(ranges.inTurnMax < 0.8 * ranges.total, JSON.stringify(ranges));
+  });
+}

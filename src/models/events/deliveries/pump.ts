@@ -205,7 +205,7 @@ export class DeliveryPump {
   }
 
   #handOut(member: GroupMember, draft: EventsToDeliverOrPark): void {
-    this.#turns.countDelivery(draft.events.length);
+    this.#turns.countDelivery(Math.max(draft.events.length, draft.spans.length));
     const delivery = this.#deliveries.assign(member, draft);
     if (!deferSendUntilStartStored(delivery, member)) this.#deliveries.send(delivery, member);
   }
@@ -296,6 +296,7 @@ export class DeliveryPump {
    * fails, schedules a later run and returns false.
    */
   #park(group: Group, { parked }: EventsToDeliverOrPark): boolean {
+    this.#turns.countDelivery(parked.spans.length + parked.retries.length);
     try {
       parkEvents(this.#shard, group, parked);
       return true;
