@@ -36,3 +36,28 @@ for (const restarts of [false, true]) {
     }
   });
 }
+
+for (const restarts of [false, true]) {
+  test(`a key's parked events start by due time within a partition (restart: ${restarts})`, async (t) => {
+    const lives = await CrashableDatabase.start(t);
+    const limit = (events: number) =>
+      lives.db.events.limitGroup("g", "t", {
+        perKey: { tag: "k", rate: { events, perMs: 3_600_000 } },
+      });
+    await limit(1);
+    await lives.work(() => {});
+    for (const delay of [1, 40, 20, 30]) {
+      const event = { topic: "t", id: `e${delay}`, payload: "x", meta: { k: "a" } };
+      await lives.db.events.publish({ ...event, in: delay });
+    }
+    await lives.advance(100);
+    if (restarts) {
+      await lives.close();
+      await lives.open();
+      await lives.work(() => {});
+    }
+    await limit(4);
+    await lives.advance(100);
+    assert.equal(lives.take(), "e1@1 e20@1 e30@1 e40@1");
+  });
+}

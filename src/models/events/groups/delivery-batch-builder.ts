@@ -14,6 +14,7 @@ import type { GroupPartition } from "./group-partition.ts";
 import type { DeliveryContent, DequeuedRetry, DequeuedEventRange } from "./group.ts";
 import type { GroupDeliveryLimiter } from "./limiter.ts";
 import type { EventsToPark, ToPark } from "./park.ts";
+import type { WaitingParkedEvent } from "./parked-queue.ts";
 import { readRetryRow } from "./retry-queue.ts";
 import type { RetryRowRef } from "./retry-queue.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
@@ -107,9 +108,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       const earliest = this.#earliestParked(peers, key);
       if (earliest === undefined) return;
       const { at, event } = earliest;
-      const retry = at.parked.takeRow(event.row);
-      if (this.#followsQueued(at, retry)) {
-        at.parked.giveBack(retry);
+      if (followsQueued(at, event)) {
         // A requeued event precedes the one that was set aside (parked), so deliver it first. Take
         // only that one, because the other queued events come after the parked event.
         const span = must(at.take(1));
@@ -117,7 +116,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
         this.#isFull = true;
         return;
       }
-      this.#addAlone(at, retry);
+      this.#addAlone(at, at.parked.takeRow(event.row));
     }
   }
 
@@ -156,15 +155,6 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       spans.length + retries.length < PARK_BATCH_EVENTS_MAX &&
       this.#parkedBytes < PARK_BATCH_BYTES_MAX
     );
-  }
-
-  /**
-   * Returns whether the queue has an event that precedes `parked`, an event set aside for its key's
-   * limit. That happens after a requeue.
-   */
-  #followsQueued(at: GroupPartition, parked: RetryRowRef): boolean {
-    if (at.nextOffset > parked.offset) return false;
-    return at.nextDue <= (readRetryRow(this.#shard.tip, parked)?.due ?? Number.NEGATIVE_INFINITY);
   }
 
   #addAlone(at: GroupPartition, retry: RetryRowRef): void {
@@ -257,4 +247,9 @@ function earliestOf(groupPartitions: readonly GroupPartition[]): GroupPartition 
     dueMin = due;
   }
   return earliest;
+}
+
+/** Returns whether the queue has an event that precedes a parked one. That happens after a requeue. */
+function followsQueued(at: GroupPartition, parked: WaitingParkedEvent): boolean {
+  return (at.nextDue - parked.due || at.nextOffset - parked.offset) <= 0;
 }

@@ -77,7 +77,7 @@ function parkOne(
 ): void {
   const { at, offset, waiting } = event;
   const key = group.limiter?.keyOf(waiting.event) ?? "";
-  const row: Key = at.parked.rowKey(event.key ?? key, offset);
+  const row: Key = at.parked.rowKey(event.key ?? key, waiting.due, offset);
   tx.put(row, encodeFailedEvent(waiting));
   tx.onApplied(() => {
     at.parked.added(row);

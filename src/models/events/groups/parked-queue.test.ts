@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
+import { encodeKeyText, encodeKeyU48 } from "../../../base/key.ts";
+import { parkedEventsPrefix } from "../topics/rows.ts";
 import { ParkedEventQueue } from "./parked-queue.ts";
 import { encodeFailedEvent } from "./retry.ts";
 
@@ -8,8 +10,7 @@ function newQueue() {
   const store = new RowStore();
   const queue = new ParkedEventQueue(1, 2, 3);
   queue.reset(store);
-  const put = (key: string, offset: number): string => {
-    const row = queue.rowKey(key, offset);
+  const put = (key: string, offset: number, row = queue.rowKey(key, 1, offset)): string => {
     const event = Buffer.from(`${key}${offset}`);
     const waiting = { due: 1, createdAt: 1, deadAt: 0, failures: 0, error: "", event };
     store.run((tx) => tx.put(row, encodeFailedEvent(waiting)));
@@ -98,4 +99,12 @@ test("nextReady() checks a key once, and only if its events are in this partitio
     admits.mock.calls.flatMap((call) => call.arguments),
     ["full", "free", "free"],
   );
+});
+
+test("rows of earlier releases, whose keys have no due time, come first", () => {
+  const { store, queue, put, take } = newQueue();
+  put("a", 2, queue.rowKey("a", Date.UTC(2030, 0), 2));
+  put("a", 9, parkedEventsPrefix(1, 2, 3) + encodeKeyText("a") + encodeKeyU48(9));
+  queue.reset(store);
+  assert.deepEqual([take("a")?.offset, take("a")?.offset, take("a")], [9, 2, undefined]);
 });

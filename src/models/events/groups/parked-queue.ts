@@ -1,7 +1,7 @@
 /**
  * Tracks a group's parked events in one partition: events that wait only for the limit of their
- * key. They are stored in separate rows, sorted by key and offset, so that other keys can proceed
- * and each key's events stay in order. The rows have the format of retries (retry.ts).
+ * key. They are stored in separate rows, sorted by key, due time and offset, so that other keys
+ * can proceed and each key's events stay in order. The rows have the format of retries (retry.ts).
  */
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
@@ -157,8 +157,9 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     for (const key of this.#wakeUpKeys) this.#readyWakeUpKeys.add(key);
   }
 
-  rowKey(key: string, offset: number): Key {
-    return this.#prefix + encodeKeyText(key) + encodeKeyU48(offset);
+  /** The rows of earlier releases have no due time in their keys, so readers must not rely on it. */
+  rowKey(key: string, due: number, offset: number): Key {
+    return this.#prefix + encodeKeyText(key) + encodeKeyU48(due) + encodeKeyU48(offset);
   }
 
   /** Returns the key's oldest undelivered event. */

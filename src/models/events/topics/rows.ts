@@ -22,7 +22,7 @@
  *   15 delivery key    —                                                    delivery-id.ts
  *   16 lease           topic id, group id, partition, offset u48            sequence (leases.ts)
  *   17 left out        topic id, group id, partition, offset u48            — (offsets-to-skip.ts)
- *   18 parked          topic id, group id, partition, key text, offset      retry (parked-queue.ts)
+ *   18 parked          topic id, group id, partition, key text, due, offset retry (parked-queue.ts)
  *   19 rate            topic id, group id, key text                         rate-window.ts
  *   20 dead time       topic id, group id, died u48, partition, offset      dead-index.ts
  *   21 note            topic id, generation u48, id text, time u48, u16     JSON (event-history-store.ts)
