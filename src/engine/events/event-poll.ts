@@ -24,6 +24,11 @@ export const POLL_BYTES_MAX = 4 * 1024 * 1024;
  * The maximum number of ticks or slices that a non-blocking request waits for a busy group to find events.
  */
 const TICKS_MAX = 100;
+/**
+ * A request that is younger than this waits longer for a group that is still parking, skipping or
+ * checking its backlog. Otherwise the client would conclude that the queue is empty.
+ */
+const BACKLOG_WAIT_MS_MAX = 5000;
 
 export interface EventPollOptions {
   readonly topic: string;
@@ -56,6 +61,7 @@ export class EventPoll implements EventPollHandle, Subscriber {
   readonly #model: EventsModel;
   readonly #clock: Clock;
   readonly #count: number;
+  readonly #startedAt: number;
   readonly #settle: (outcome: readonly Delivery[] | CronosError) => void;
   #member: GroupMember | undefined;
   #deliveries: Delivery[] = [];
@@ -82,6 +88,7 @@ export class EventPoll implements EventPollHandle, Subscriber {
     this.#model = model;
     this.#clock = clock;
     this.#count = count;
+    this.#startedAt = clock.monotonic();
     let settle: (outcome: readonly Delivery[] | CronosError) => void = () => {};
     this.taken = new Promise((resolve, reject) => {
       settle = (outcome) => (outcome instanceof CronosError ? reject(outcome) : resolve(outcome));
@@ -167,8 +174,10 @@ export class EventPoll implements EventPollHandle, Subscriber {
       else this.#end(this.#deliveries);
       return;
     }
-    const { pumpScheduled, pumpPause } = member.group;
-    const isBusy = pumpScheduled && ++this.#checks < TICKS_MAX;
+    const { pumpScheduled, pumpPause, isPumpUnfinished } = member.group;
+    const awaitsBacklog =
+      isPumpUnfinished && this.#clock.monotonic() - this.#startedAt < BACKLOG_WAIT_MS_MAX;
+    const isBusy = pumpScheduled && (awaitsBacklog || ++this.#checks < TICKS_MAX);
     if (this.#isTimeOver && !isBusy) this.#end([]);
     else if (this.#isTimeOver && pumpPause) void pumpPause.then(() => this.#scheduleCheck());
     else if (this.#isTimeOver) this.#scheduleCheck();

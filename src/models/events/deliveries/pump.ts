@@ -93,6 +93,7 @@ export class DeliveryPump {
 
   /** Schedules the next run as upkeep. A run that is already scheduled is then skipped. */
   #continueInSlice(group: Group): void {
+    group.isPumpUnfinished = true;
     if (group.pumpPause !== undefined) return;
     group.pumpScheduled = true;
     group.pumpPause = nextUpkeepSlice(this.#clock, "queueing events by key").then(() => {
@@ -104,7 +105,7 @@ export class DeliveryPump {
   #runScheduled(group: Group): void {
     if (group.pumpPause !== undefined) return;
     if (this.#turns.isFull) return this.#waitForTurn(group);
-    group.pumpScheduled = false;
+    group.pumpScheduled = group.isPumpUnfinished = false;
     if (!this.#closed) this.#run(group);
   }
 
@@ -174,6 +175,7 @@ export class DeliveryPump {
       // If a member that reads all partitions found nothing, no other member will find anything.
       if (partitions.length === group.partitions.size) break;
     }
+    group.isPumpUnfinished ||= hasMore;
     if (hasMore && group.available.size > 0) this.request(group);
     else this.#balancer.watch(group);
   }

@@ -415,6 +415,8 @@ export class Group {
   postponedKeys: PostponedKeyTracker;
   /** Whether `DeliveryPump` is already scheduled to deliver this group's queued events. */
   pumpScheduled = false;
+  /** Whether the last run of the pump stopped before it had looked at all waiting events and keys. */
+  isPumpUnfinished = false;
   /** Set while the scheduled run waits for a time slice or a later turn. It resolves after that run. */
   pumpPause: Promise<void> | undefined;
   /**

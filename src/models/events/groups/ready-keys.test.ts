@@ -110,3 +110,19 @@ test("listBlockedKeys() builds the index of an ordered group in steps", async (t
   assert.deepEqual((await lives.settled(listed)).items, [{ key: "k0", id: "1-k0", waiting: 1 }]);
   assert.ok(pushes.longest > 0 && pushes.longest < KEYS / 2, `${pushes.longest}`);
 });
+
+for (const endless of [false, true]) {
+  test(`a take that does not block waits up to 5 s for the check of keys (endless: ${endless})`, async (t) => {
+    const lives = await CrashableDatabase.start(t);
+    const { events } = lives.db;
+    await events.limitGroup("g", "t", { perKey: { tag: "k", concurrency: 1 } });
+    await publishRound(lives, 1, ["a"]);
+    await lives.advance(1);
+    // This many steps would check 300,000 parked keys.
+    const times = endless ? Number.MAX_SAFE_INTEGER : 300;
+    t.mock.method(ParkedEventQueue.prototype, "checkKeys", () => CHECKED_KEYS_PER_STEP, { times });
+    const { taken } = events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: 0 });
+    if (endless) await lives.advance(5000);
+    assert.equal((await lives.settled(taken)).length, endless ? 0 : 1);
+  });
+}
