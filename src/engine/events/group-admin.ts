@@ -1,4 +1,5 @@
 /** Implements the consumer group methods of EventsApi. */
+import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { KEY_U48_MAX } from "../../base/key.ts";
 import { correctObviousTypo } from "../../base/nearest-name.ts";
@@ -61,12 +62,17 @@ export class GroupAdmin {
     checkWellFormedUnicode("Group", name);
     checkGroupLimits(limits);
     this.refuseMistyped(name, topicName);
-    const group = await this.#shard.execute((tx) => {
+    // The caller may change its object later, and pass it again.
+    const copy = JSON.parse(JSON.stringify(limits)) as GroupLimits;
+    const { group, before } = await this.#shard.execute((tx) => {
       const found = this.#ensure(tx, name, topicName);
-      this.#model.groups.setLimits(tx, found, limits);
-      return found;
+      const stored = found.limits;
+      this.#model.groups.setLimits(tx, found, copy);
+      return { group: found, before: stored };
     });
-    this.#model.dispatcher.applyLimits(group);
+    // Every worker may declare the limits, and the group delivers nothing while it checks its keys.
+    const isApplied = [before, group.limiter?.limits].every((it) => isDeepStrictEqual(it, copy));
+    if (!isApplied) this.#model.dispatcher.applyLimits(group);
     if (group.limiter?.storesStarts === true) {
       // Store the recent delivery start times now, because under a previous rate limit with a short
       // period they were kept only in memory.

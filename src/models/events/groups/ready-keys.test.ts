@@ -111,6 +111,21 @@ test("listBlockedKeys() builds the index of an ordered group in steps", async (t
   assert.ok(pushes.longest > 0 && pushes.longest < KEYS / 2, `${pushes.longest}`);
 });
 
+test("declaring the same limits again checks no keys", async (t) => {
+  const lives = await CrashableDatabase.start(t);
+  const limit = () =>
+    lives.db.events.limitGroup("g", "t", {
+      perKey: { tag: "k", rate: { events: 1, perMs: HOUR_MS } },
+    });
+  await limit();
+  for (const round of [1, 2]) await publishRound(lives, round, ["a"]);
+  await lives.work(() => {});
+  assert.deepEqual(await takeIds(lives), ["1-a"]);
+  const checks = t.mock.method(GroupDeliveryLimiter.prototype, "admits");
+  await limit();
+  assert.deepEqual([await takeIds(lives), checks.mock.callCount()], [[], 0]);
+});
+
 for (const endless of [false, true]) {
   test(`a take that does not block waits up to 5 s for the check of keys (endless: ${endless})`, async (t) => {
     const lives = await CrashableDatabase.start(t);
@@ -126,3 +141,15 @@ for (const endless of [false, true]) {
     assert.equal((await lives.settled(taken)).length, endless ? 0 : 1);
   });
 }
+
+test("limits apply if the caller changes its object and declares it again", async (t) => {
+  const lives = await CrashableDatabase.start(t);
+  const limits = { perKey: { tag: "k", rate: { events: 1, perMs: HOUR_MS } } };
+  await lives.db.events.limitGroup("g", "t", limits);
+  for (const round of [1, 2]) await publishRound(lives, round, ["a"]);
+  await lives.work(() => {});
+  assert.deepEqual(await takeIds(lives), ["1-a"]);
+  limits.perKey.rate.events = 2;
+  await lives.db.events.limitGroup("g", "t", limits);
+  assert.deepEqual(await takeIds(lives), ["2-a"]);
+});
