@@ -127,12 +127,8 @@ export class GroupAdmin {
 
   /** Returns the group's state in every topic in which it has a position. */
   get(name: string, namespaceId: number): Promise<readonly GroupInfo[]> {
-    const { catalog, groups, reads } = this.#model;
-    const found = Array.from(catalog.topicsIn(namespaceId), (topic) => groups.of(topic).get(name));
-    return reads.map(
-      found.filter((group): group is Group => group?.ephemeral === false),
-      groupInfo,
-    );
+    const { groups, reads } = this.#model;
+    return reads.map(groups.named(namespaceId, name), groupInfo);
   }
 
   list(topic: TopicRef | undefined, namespaceId: number): Promise<readonly GroupInfo[]> {

@@ -215,6 +215,7 @@ export class TopicLifecycle {
     for (const partition of topic.partitions) alarm.cancel(partition);
     for (const group of groups.of(topic).values()) {
       for (const at of group.partitions.values()) alarm.cancel(at);
+      groups.unindex(group);
       consumers.end(group, `Topic ${topic.name} was deleted`);
     }
   }

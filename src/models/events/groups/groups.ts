@@ -1,5 +1,6 @@
 /** Creates, finds, repositions and removes the consumer groups of a shard. */
 import { CronosError } from "../../../base/errors.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -96,6 +97,11 @@ export class GroupRegistry {
   readonly #catalog: TopicCatalog;
   /** The groups of each topic by name. The map is weak, so entries disappear with their topics. */
   readonly #byTopic = new WeakMap<Topic, Map<string, Group>>();
+  /**
+   * The ids of the topics that have a named group, by namespace and name. It may contain more topics
+   * than that, because an entry is removed only once the removal of its group is applied.
+   */
+  readonly #topicIds = new Map<string, Set<number>>();
   readonly #onWork: (group: Group) => void;
   readonly #blocks: GroupBlockCache;
 
@@ -110,6 +116,23 @@ export class GroupRegistry {
     let groups = this.#byTopic.get(topic);
     if (groups === undefined) this.#byTopic.set(topic, (groups = new Map()));
     return groups;
+  }
+
+  /** Returns the groups with this name in all topics of a namespace, oldest topic first. */
+  named(namespaceId: number, name: string): Group[] {
+    const ids = [...(this.#topicIds.get(nameKey(namespaceId, name)) ?? [])].sort((a, b) => a - b);
+    const found = ids.flatMap((id) => this.#findNamed(id, name) ?? []);
+    // After a rollback, a topic of another namespace can get the id of a lost one.
+    return found.filter(({ topic }) => topic.namespaceId === namespaceId);
+  }
+
+  /** Removes a group from the index of named(), unless its topic has one with that name again. */
+  unindex({ topic, name }: Group): void {
+    const key = nameKey(topic.namespaceId, name);
+    const ids = this.#topicIds.get(key);
+    if (ids === undefined || this.#findNamed(topic.id, name) !== undefined) return;
+    ids.delete(topic.id);
+    if (ids.size === 0) this.#topicIds.delete(key);
   }
 
   /** Returns the group, or throws NOT_FOUND. */
@@ -141,7 +164,11 @@ export class GroupRegistry {
     tx.useReserve(GROUP_BYTES);
     const group = new Group(name, topic, row);
     this.of(topic).set(name, group);
-    tx.onUndone(() => this.of(topic).delete(name));
+    this.#index(group);
+    tx.onUndone(() => {
+      this.of(topic).delete(name);
+      this.unindex(group);
+    });
     return group;
   }
 
@@ -303,6 +330,7 @@ export class GroupRegistry {
       tx.deleteRange(prefix, prefixUpperBound(prefix));
     }
     this.of(topic).delete(group.name);
+    tx.onApplied(() => this.unindex(group));
     if (group.isLimited) tx.onApplied(() => this.#updateOrderedFlag(topic));
     for (const at of group.partitions.values()) {
       at.partition.positions.delete(at);
@@ -311,6 +339,7 @@ export class GroupRegistry {
     }
     tx.onUndone(() => {
       this.of(topic).set(group.name, group);
+      this.#index(group);
       for (const at of group.partitions.values()) at.partition.positions.add(at);
     });
   }
@@ -331,6 +360,7 @@ export class GroupRegistry {
       const group = before?.id === row.id ? before : new Group(name, topic, row);
       if (group === before) known.delete(name);
       groups.set(name, group);
+      this.#index(group);
       group.moves = row.moves ?? 0;
       group.isPaused = row.paused ?? false;
       group.isIndexed = row.indexed ?? false;
@@ -345,9 +375,21 @@ export class GroupRegistry {
     if (groups.size > 0) restoreCancelledCounts(view, topic, [...groups.values()]);
     this.#updateOrderedFlag(topic);
     for (const removedGroup of known.values()) {
+      this.unindex(removedGroup);
       for (const at of removedGroup.partitions.values()) at.partition.positions.delete(at);
     }
     return [...known.values()];
+  }
+
+  #index({ topic, name, ephemeral }: Group): void {
+    if (ephemeral) return;
+    getOrCreate(this.#topicIds, nameKey(topic.namespaceId, name), () => new Set()).add(topic.id);
+  }
+
+  #findNamed(topicId: number, name: string): Group | undefined {
+    const topic = this.#catalog.byId(topicId);
+    const group = topic && this.of(topic).get(name);
+    return group?.ephemeral === false ? group : undefined;
   }
 
   #updateOrderedFlag(topic: Topic): void {
@@ -401,6 +443,10 @@ export class GroupRegistry {
     tx.put(at.key, encodeGroupPosition(position));
     at.moveTo(position, tx);
   }
+}
+
+function nameKey(namespaceId: number, name: string): string {
+  return `${namespaceId} ${name}`;
 }
 
 function restoreCancelledCounts(view: ReadView, topic: Topic, groups: readonly Group[]): void {
