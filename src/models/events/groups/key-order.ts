@@ -97,7 +97,8 @@ export class PerKeyEventOrderIndex implements EventRowWatcher {
 
   /**
    * Calls `remove`, and leaves its removals to continueBuilding(). This is safe only for cancelled
-   * events, whose rows are never written again.
+   * events. A redrive of a dead letter from before a seek can write such a retry row again, which
+   * then has no entry. But that retry is due at once, and a delivery takes retries first.
    */
   cancelling(remove: () => void): void {
     // A stale index that is not being built has no entries.
