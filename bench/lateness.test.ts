@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latenessOnCronosDb, latenessOnRedis } from "./lateness.ts";
+import { latenessOnCronosDb, latenessOnFollower, latenessOnRedis } from "./lateness.ts";
 import { thisCheckout } from "./support/checkout.ts";
 import { heavyWork } from "./support/heavy-work.ts";
 import type { HeavyClient } from "./support/heavy-work.ts";
@@ -34,4 +34,13 @@ test("the lateness benchmark measures the cost of a fixed number of calls", asyn
   const [{ workMs = -1 } = {}] = await latenessOnCronosDb(work, { ...options, calls: 5 });
   assert.equal(made, 6);
   assert.ok(workMs >= 0);
+});
+
+test("the lateness benchmark measures jobs that a follower forwards", async (t) => {
+  const nats = requireServer(t, "nats-server");
+  const work = heavyWork.find(({ name }) => name === "bulkWrite");
+  if (nats === undefined) return;
+  assert.ok(work !== undefined);
+  const [{ jobs = 0, p99Ms = -1 } = {}] = await latenessOnFollower(work, options, nats);
+  assert.ok(jobs >= 10 && p99Ms >= 0, `${jobs} jobs, ${p99Ms} ms`);
 });

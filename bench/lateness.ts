@@ -12,17 +12,25 @@
  *
  * With `--payments`, each job commits a transaction on a shared counter, and is late until its end.
  *
+ * With `--follower`, the work runs on the leader of two nodes. The worker connects to the follower,
+ * whose health and metrics are read twice a second. The figures count the follower's processor time.
+ *
  * `--beside PATH [--runs 3] [--calls 12]` compares only `work` with another checkout, alternately and
  * without jobs, since a server that delays jobs also spends less time on them. Both make the same number
  * of calls, so that they warm up alike and store the same data. The first call is not counted, and
  * the background work after the last one is.
  * Release 0.2.0 accepts the large MSET only with CRONOS_COMMAND_MAX_ITEMS=0 in the environment.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { MongoClient } from "mongodb";
 import { must } from "../src/base/assert.ts";
 import { connect } from "../src/index.ts";
+import { longLeaseFlags } from "../test/support/cluster-deadlines.ts";
+import { NatsCluster } from "../test/support/nats-cluster.ts";
+import { findServer, missingServerMessage } from "../test/support/real-server.ts";
+import { ServerCluster } from "../test/support/server-cluster.ts";
 import { checkoutAt, thisCheckout } from "./support/checkout.ts";
 import { withServer } from "./support/cronosdb.ts";
 import { formatMeasurement, medianMeasurements } from "./support/figures.ts";
@@ -38,6 +46,7 @@ import { withRedisProcess } from "./support/redis.ts";
 const QUIET_PERCENT = 10;
 const QUIET_MS = 300;
 const QUIET_CHECKS_MAX = 200;
+const MONITOR_MS = 500;
 
 export interface LatenessOptions {
   readonly scale: number;
@@ -54,28 +63,57 @@ interface Target extends Omit<LatenessWorkerOptions, "queue"> {
   readonly others: Pick<HeavyClient, "mongo" | "db" | "http">;
 }
 
+type Addresses = Readonly<Partial<Record<"grpc" | "http" | "resp" | "mongo", string | null>>>;
+
 export function latenessOnCronosDb(work: HeavyWork, options: LatenessOptions) {
-  const more = ["--mongo-addr", "127.0.0.1:0"];
   return withServer(
-    async ({ pid, ready }) => {
-      const server = must(ready.grpc);
-      const db = await connect(server);
-      const mongo = await MongoClient.connect(`mongodb://${ready.mongo}`);
-      const others = { db, mongo: mongo.db("bench"), http: must(ready.http) };
-      const respPort = Number(must(ready.resp).split(":").at(-1));
-      try {
-        return await measureAll(
-          work,
-          { pid, server, respPort, others, pays: options.pays },
-          options,
-        );
-      } finally {
-        await Promise.all([db.close(), mongo.close()]);
-      }
-    },
+    ({ pid, ready }) => measureOn(work, { heavy: ready, pid, server: must(ready.grpc) }, options),
     options.checkout,
-    more,
+    ["--mongo-addr", "127.0.0.1:0"],
   );
+}
+
+export async function latenessOnFollower(work: HeavyWork, options: LatenessOptions, nats: string) {
+  const nodes = { count: 2, flags: longLeaseFlags, hasMongo: true };
+  const cluster = await ServerCluster.start(await NatsCluster.start(nats), nodes);
+  const stop = new AbortController();
+  let monitoring: Promise<void> | undefined;
+  try {
+    const leader = await cluster.settled();
+    const { pid, ready } = must(cluster.followers(leader)[0]);
+    monitoring = monitor(ready.http, stop.signal);
+    const heavy = { ...leader.ready, mongo: leader.mongoAddress };
+    return await measureOn(work, { heavy, pid, server: ready.grpc }, options);
+  } finally {
+    stop.abort();
+    await Promise.resolve(monitoring).finally(() => cluster.close());
+  }
+}
+
+/** Makes the requests of a load balancer and of Prometheus. */
+async function monitor(address: string, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    for (const path of ["health", "metrics"])
+      await (await fetch(`http://${address}/${path}`)).text();
+    await sleep(MONITOR_MS);
+  }
+}
+
+/** The heavy work uses the addresses in `heavy`, and the worker uses `server`. */
+async function measureOn(
+  work: HeavyWork,
+  { heavy, ...worker }: { readonly heavy: Addresses } & Pick<Target, "pid" | "server">,
+  options: LatenessOptions,
+): Promise<Measurements[]> {
+  const db = await connect(must(heavy.grpc));
+  const mongo = await MongoClient.connect(`mongodb://${heavy.mongo}`);
+  const others = { db, mongo: mongo.db("bench"), http: must(heavy.http) };
+  const respPort = Number(must(heavy.resp).split(":").at(-1));
+  try {
+    return await measureAll(work, { ...worker, respPort, others, pays: options.pays }, options);
+  } finally {
+    await Promise.all([db.close(), mongo.close()]);
+  }
 }
 
 export function latenessOnRedis(work: HeavyWork, options: LatenessOptions) {
@@ -206,6 +244,7 @@ async function main(): Promise<void> {
       checkout: { type: "string", default: thisCheckout },
       beside: { type: "string" },
       payments: { type: "boolean", default: false },
+      follower: { type: "boolean", default: false },
       runs: { type: "string", default: "1" },
       calls: { type: "string", default: "12" },
     },
@@ -237,6 +276,12 @@ async function main(): Promise<void> {
     for (const row of rows) printRow(name, cellsOf(row).map(String));
   };
   printRow("beside (times in ms)", Object.values(columns));
+  if (values.follower) {
+    const nats = findServer("nats-server");
+    if (nats === undefined) throw new Error(missingServerMessage("nats-server"));
+    for (const work of chosen) print(work.name, await latenessOnFollower(work, options, nats));
+    return;
+  }
   for (const work of chosen) {
     print(work.name, await latenessOnCronosDb(work, options));
     if (work.isRedis && !options.pays)
