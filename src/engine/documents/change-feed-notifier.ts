@@ -1,6 +1,6 @@
 /**
- * Wakes the feeds that are waiting for changes. Each of them then reads all new changes of its log,
- * so many feeds are woken in time slices. One that waits for its turn reads several commits at once.
+ * Wakes the feeds that are waiting for changes. Each of them then reads its new changes, so many
+ * feeds are woken in time slices. One that waits for its turn reads several commits at once.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { schedulerOf, TIME_SLICE_MS } from "../../ports/scheduler.ts";
@@ -13,7 +13,7 @@ const SLICE_STEPS_MAX = 64;
 export class ChangeFeedNotifier {
   readonly #clock: Clock;
   readonly #waiting = new Set<() => void>();
-  /** The feeds that have changes to read, in the order of their turns. */
+  /** The feeds that have changes to read and the scans of logs, in the order of their turns. */
   readonly #due = new Set<() => void>();
   #isWaking = false;
   #isTurnUsed = false;
@@ -23,13 +23,21 @@ export class ChangeFeedNotifier {
     this.#clock = clock;
   }
 
-  wake(): void {
-    for (const each of this.#waiting) this.#due.add(each);
-    this.#waiting.clear();
+  /** Wakes all feeds, for example because a log has moved. */
+  wakeAll(): void {
+    for (const each of this.#waiting) this.wake(each);
     if (this.#isClosed) this.#wakeNext(Number.POSITIVE_INFINITY);
-    if (this.#isWaking) return;
-    if (this.#due.size > FEEDS_PER_STEP) void this.#wakeInSlices();
-    else this.#wakeNext(FEEDS_PER_STEP);
+  }
+
+  /** Ends the wait of `run`, unless it has ended already. */
+  wake(run: () => void): void {
+    if (this.#waiting.delete(run)) this.runSoon(run);
+  }
+
+  /** Calls `run` at once if nothing is queued, and otherwise in its turn. */
+  runSoon(run: () => void): void {
+    this.#due.add(run);
+    if (!this.#isWaking) void this.#wakeInSlices();
   }
 
   get isClosed(): boolean {
@@ -39,10 +47,10 @@ export class ChangeFeedNotifier {
   /** Signals that no more changes will arrive. */
   close(): void {
     this.#isClosed = true;
-    this.wake();
+    this.wakeAll();
   }
 
-  /** Calls `run` once, after the next change. Returns a function that cancels the call. */
+  /** Calls `run` once, when it is woken. Returns a function that cancels the call. */
   next(run: () => void): () => void {
     this.#waiting.add(run);
     return () => this.#waiting.delete(run) || this.#due.delete(run);

@@ -340,7 +340,7 @@ for (const [name, { total, every, count, bytes }] of Object.entries({
     const { engine, documents, session, insert } = await documentsDatabase(clock);
     t.after(() => engine.close());
     documents.watch(session.context, { bucket: "busy" }).close();
-    const feed = documents.watch(session.context, { bucket: "b" });
+    let feed = documents.watch(session.context, { bucket: "b" });
     const wanted = numberedDocuments(total / every, () => ({ text: "x".repeat(bytes) }));
     const others = Array.from({ length: every - 1 }, () => encodeObject({}));
     for (const document of wanted) {
@@ -348,6 +348,8 @@ for (const [name, { total, every, count, bytes }] of Object.entries({
       await insert(document);
     }
     await session.settled();
+    // Only a feed that starts in the past reads the changes of other buckets.
+    if (every > 1) feed = documents.watch(session.context, { bucket: "b", after: feed.token });
     const pauses = t.mock.method(schedulerOf(clock), "nextSlice").mock;
     const ids: unknown[] = [];
     while (ids.length < wanted.length) {

@@ -11,7 +11,6 @@ import type { ChangeLog } from "../../models/documents/change-log.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { QualifiedBucketName, WatchedScope } from "../../models/documents/change-scope.ts";
 import {
-  readChangesFrom,
   isDefinitionChange,
   nextChangeNumber,
   firstChangeNumberSince,
@@ -26,6 +25,8 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { ChangeFeedNotifier } from "./change-feed-notifier.ts";
+import { STEP_BYTES, STEP_CHANGES } from "./change-scanner.ts";
+import type { ChangeScanner, ChangeSubscription } from "./change-scanner.ts";
 import type { QueryResourceTracker } from "./query-resource-tracker.ts";
 import type {
   BucketDefinitionChange,
@@ -37,9 +38,6 @@ import { isOfFormerNamespace } from "./former-namespaces.ts";
 import type { FeedOrigin } from "./former-namespaces.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 
-/** A feed pauses after it has seen this many changes, or this many bytes of documents. */
-const STEP_CHANGES = 500;
-const STEP_BYTES = 1024 * 1024;
 /** Starting a read and handling its result cost about as much as this many changes. */
 const READ_COST_CHANGES = 5;
 /** The interval at which an open feed extends the retention of the changes that it watches. */
@@ -54,6 +52,11 @@ export interface ChangeFeedDependencies {
   readonly namespaceId?: ((path: string) => number | undefined) | undefined;
   /** Extends the retention in place of the feed, if other shards have to take part. */
   readonly renew?: () => void;
+}
+
+interface FeedWakers {
+  readonly signal: ChangeFeedNotifier;
+  readonly scanner: ChangeScanner;
 }
 
 /** The state from which a feed continues on another shard. */
@@ -101,12 +104,13 @@ export function watchedScopeOf(context: SessionCallContext, request: WatchReques
 
 export class BucketChangeFeed implements ChangeFeed {
   readonly log: ReadableLog;
-  readonly #deps: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier };
+  readonly #deps: ChangeFeedDependencies & FeedWakers;
   readonly #context: SessionCallContext;
   readonly #request: FeedRequest;
   readonly #namespace: string;
   readonly #scope: WatchedScope;
-  /** The number of the next change to read. */
+  readonly #subscription: ChangeSubscription;
+  /** The number of the next change to read or skip. */
   #next: number;
   /**
    * The change number at which the scope's stored history began when the feed was opened. If the
@@ -124,11 +128,12 @@ export class BucketChangeFeed implements ChangeFeed {
    * buffers the changes calls again without yielding to the event loop.
    */
   #slice = { changes: 0, bytes: 0 };
-  #stopWaiting: (() => void) | undefined;
+  /** The functions that end the waits of next(). */
+  readonly #waits = new Set<() => void>();
   #isClosed = false;
 
   constructor(
-    deps: ChangeFeedDependencies & { readonly signal: ChangeFeedNotifier },
+    deps: ChangeFeedDependencies & FeedWakers,
     context: SessionCallContext,
     request: FeedRequest,
   ) {
@@ -158,6 +163,9 @@ export class BucketChangeFeed implements ChangeFeed {
     this.#token = token ?? tokenOf(this.log, this.#next - 1);
     this.#end = position?.end;
     this.#isEnded = position?.isEnded ?? false;
+    this.#subscription = deps.scanner.subscribe(this.log.rows, this.#scope, (below) => {
+      if (this.#next < below) for (const end of this.#waits) deps.signal.wake(end);
+    });
     deps.use.watches.add(this);
   }
 
@@ -194,9 +202,9 @@ export class BucketChangeFeed implements ChangeFeed {
     return this.#token;
   }
 
-  /** The number of the first change that has not been read yet. */
+  /** The number of the first change that the feed may still need. */
   get nextNumber(): number {
-    return this.#next;
+    return this.#subscription.skipFrom(this.#next);
   }
 
   get scope(): WatchedScope {
@@ -242,7 +250,8 @@ export class BucketChangeFeed implements ChangeFeed {
   close(): void {
     this.#deps.use.watches.delete(this);
     this.#isClosed = true;
-    this.#stopWaiting?.();
+    this.#subscription.close();
+    for (const end of this.#waits) end();
   }
 
   #renewRetention(): void {
@@ -273,14 +282,18 @@ export class BucketChangeFeed implements ChangeFeed {
     const view = this.#deps.shard.current;
     const { changes, shard } = this.#deps;
     const { rows, id } = this.log;
+    // These checks precede the skip. The later numbers of a log that the scope has left mean nothing
+    // in its new log, and a scan cannot see changes that were never stored.
     if (changes.histories.logOf(shard.tip, this.#scope).id !== id)
       throw historyMovedError(this.#namespace);
     const since = changes.historyIn(shard.tip, rows, this.#scope)?.since ?? Infinity;
-    if (since > Math.max(this.#since, this.#next) || this.#next < oldestChangeNumber(view, rows))
-      throw historyLost();
+    if (since > Math.max(this.#since, this.#next)) throw historyLost();
+    this.#advanceTo(this.nextNumber);
+    if (this.#next < oldestChangeNumber(view, rows)) throw historyLost();
+    this.#slice.changes += this.#subscription.scanStep(view);
     let steps = 0;
     let bytes = 0;
-    for (const change of readChangesFrom(view, this.#next, rows)) {
+    for (const change of this.#subscription.read(view, this.#next)) {
       const isWanted = this.#isWanted(change);
       const isFormer =
         isWanted &&
@@ -288,8 +301,7 @@ export class BucketChangeFeed implements ChangeFeed {
         isOfFormerNamespace(change, this.#namespace, this.#origin);
       // A client that resumes was reading the former namespace, and must learn of the gap.
       if (isFormer && this.#request.after !== undefined) throw historyLost();
-      this.#next = change.number + 1;
-      this.#token = tokenOf(this.log, change.number);
+      this.#advanceTo(change.number + 1);
       if (isWanted && !isFormer) {
         found.push(documentChange(change, this.#token));
         if (this.#endsWith(change)) break;
@@ -297,9 +309,16 @@ export class BucketChangeFeed implements ChangeFeed {
       bytes += (change.before?.length ?? 0) + (change.after?.length ?? 0);
       if (++steps === STEP_CHANGES || found.length >= count || bytes >= STEP_BYTES) break;
     }
+    if (this.#end === undefined) this.#advanceTo(this.nextNumber);
     this.#slice.changes += steps + READ_COST_CHANGES;
     this.#slice.bytes += bytes;
     return found;
+  }
+
+  #advanceTo(next: number): void {
+    if (next === this.#next) return;
+    this.#next = next;
+    this.#token = tokenOf(this.log, next - 1);
   }
 
   #isWanted(change: NumberedChange): change is WantedChange {
@@ -340,12 +359,12 @@ export class BucketChangeFeed implements ChangeFeed {
       const end = (): void => {
         stop();
         timer.cancel();
-        this.#stopWaiting = undefined;
+        this.#waits.delete(end);
         resolve();
       };
       const stop = signal.next(end);
       const timer = clock.after(ms, () => signal.timeOut(end));
-      this.#stopWaiting = end;
+      this.#waits.add(end);
     });
   }
 }

@@ -19,6 +19,7 @@ import {
 import type { Timer } from "../../ports/clock.ts";
 import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { evictExcess } from "./capped-eviction.ts";
+import type { ChangeScanner } from "./change-scanner.ts";
 import { DROPPED_HISTORY_MS, eraseDroppedHistory } from "./dropped-history.ts";
 import type { DroppedHistoryDependencies } from "./dropped-history.ts";
 import { deleteExpiredDocuments, findNextExpiry, isTtlIndex } from "./ttl-expiry.ts";
@@ -44,6 +45,7 @@ const AT_ONCE = Number.NEGATIVE_INFINITY;
 export interface DocumentMaintenanceDependencies
   extends TtlExpiryDependencies, Pick<DroppedHistoryDependencies, "storageQuotas" | "namespaceId"> {
   readonly changes: ChangeLog;
+  readonly scanner: ChangeScanner;
   readonly receipts: RetryableWriteStore;
   readonly isDiskFull: () => boolean;
 }
@@ -289,6 +291,7 @@ export class DocumentMaintenance {
       const feeds = [...use.watches].filter((feed) => feed.log.rows.start === log.start);
       const end = Math.min(...feeds.map(({ nextNumber }) => nextNumber), Infinity);
       await shard.execute((tx) => changes.prune(tx, end, log));
+      this.#deps.scanner.pruned(log);
       yield 0;
     }
   }
@@ -299,6 +302,7 @@ export class DocumentMaintenance {
     for (const log of this.#prunedLogs) {
       while (await shard.executeUpkeep(this.#backlog, (tx) => changes.prune(tx, 0, log))) yield 0;
       if (this.#isClosed) return;
+      this.#deps.scanner.pruned(log);
       at = Math.min(at, changes.nextPruneAt(shard.tip, log));
     }
     if (at < Infinity)

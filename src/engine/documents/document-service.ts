@@ -34,10 +34,12 @@ import { readShardIdentity } from "../layout/rows.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import { readInSlices } from "../sessions/sliced-read.ts";
+import type { ChangeLogRows } from "../../models/documents/rows.ts";
 import { BucketDefinitionService } from "./bucket-definition-service.ts";
 import { BucketManager } from "./bucket-manager.ts";
 import { ChangeFeedNotifier } from "./change-feed-notifier.ts";
 import { BucketChangeFeed } from "./change-feeds.ts";
+import { ChangeScanner } from "./change-scanner.ts";
 import type {
   AtomicCallback,
   SlicedAtomicCallback,
@@ -129,8 +131,10 @@ export class DocumentService extends BucketDefinitionService {
 
   constructor(given: DocumentServiceDependencies) {
     const signal = new ChangeFeedNotifier(given.clock);
-    const onStored = (): void => {
-      signal.wake();
+    const scanner = new ChangeScanner(given.shard, signal);
+    const onStored = (log?: ChangeLogRows): void => {
+      if (log === undefined) signal.wakeAll();
+      else scanner.stored(log);
       this.#maintenance.changesStored();
     };
     const changes = new ChangeLog(
@@ -164,6 +168,7 @@ export class DocumentService extends BucketDefinitionService {
     const parts = {
       ...given,
       signal,
+      scanner,
       changes,
       buckets,
       images,

@@ -98,8 +98,11 @@ export class ChangeLog {
    */
   isSharded: (scope: WatchedScope) => boolean = () => false;
   readonly histories = new NamespaceHistories();
-  /** Wakes the feeds and the pruning. It is called when changes have become durable. */
-  readonly onStored: () => void;
+  /**
+   * Wakes the pruning and the feeds. It is called with a log whose changes have become durable, and
+   * without one if logs have moved.
+   */
+  readonly onStored: (log?: ChangeLogRows) => void;
   readonly #mayStoreChunks: () => boolean;
   readonly #recent = new RecentChangeBuffer();
   #watched: WatchedScopes = new Map();
@@ -113,7 +116,7 @@ export class ChangeLog {
   readonly #packers = new WeakMap<object, ChangePacker>();
 
   /** `mayStoreChunks` returns false while a node of an earlier release would have to read them. */
-  constructor(onStored: () => void, mayStoreChunks = (): boolean => true) {
+  constructor(onStored: ChangeLog["onStored"], mayStoreChunks = (): boolean => true) {
     this.onStored = onStored;
     this.#mayStoreChunks = mayStoreChunks;
   }
@@ -194,7 +197,7 @@ export class ChangeLog {
   placeHistories(tx: Transaction, placements: readonly HistoryPlacement[], shard: number): void {
     this.histories.replace(tx, placements, shard);
     if (placements.some(({ isShared }) => isShared)) this.#bypassedAt = tx.now;
-    if (placements.length > 0) tx.onDurable(this.onStored);
+    if (placements.length > 0) tx.onDurable(() => this.onStored());
   }
 
   /**
@@ -318,10 +321,14 @@ export class ChangeLog {
     if (prepared.length === 0) return;
     const rows = this.#mayStoreChunks() ? prepared : unpackChanges(prepared);
     if (tx.atFinish !== undefined) return postpone(tx, "change", rows);
-    if (log !== undefined || this.histories.isEmpty) appendPreparedChanges(tx, rows, log);
+    if (log !== undefined || this.histories.isEmpty) this.#append(tx, rows, log);
     else this.#distribute(tx, rows);
-    tx.onDurable(this.onStored);
     this.#pending.add(tx);
+  }
+
+  #append(tx: Transaction, rows: readonly PreparedChange[], log = sharedChangeLog): void {
+    appendPreparedChanges(tx, rows, log);
+    tx.onDurable(() => this.onStored(log));
   }
 
   /** Appends each change to its namespace's history, to the shared log, or to both. */
@@ -343,7 +350,7 @@ export class ChangeLog {
     };
     rows.forEach(add);
     for (const [history, own] of byHistory)
-      appendPreparedChanges(tx, own, history && this.histories.destinationOf(tx, history));
+      this.#append(tx, own, history && this.histories.destinationOf(tx, history));
   }
 
   /** Keeps a change that only the shared log stores, for a later watch in its namespace's history. */
@@ -518,9 +525,8 @@ export class ChangeLog {
       handed.filter((each) => each.time >= from),
     );
     const rows = [{ row: encodeMarker(0) }, ...this.#readableByAllNodes(all)];
-    appendPreparedChanges(tx, rows.map(preparedOf), log);
+    this.#append(tx, rows.map(preparedOf), log);
     options.onRecent?.(all);
-    tx.onDurable(this.onStored);
     tx.onApplied(() => {
       recent.remove(scope);
       // Record a gap in the recent changes of the parent scope. A change stream that starts there

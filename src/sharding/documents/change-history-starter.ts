@@ -67,7 +67,7 @@ export class ChangeHistoryStarter {
         await executeWithoutQuotas(host.shard, (tx) => {
           this.#checkHistory(scope, id);
           host.parts.changes.storeUntil(tx, scope, until);
-          tx.onDurable(host.parts.changes.onStored);
+          tx.onDurable(() => host.parts.changes.onStored(sharedChangeLog));
         });
       },
       confirm: (_from, scope) => {

@@ -89,7 +89,7 @@ export class HistoryCopier {
         for (const [key, row] of state) tx.put(key, row);
         const next = nextChangeNumber(tx, historyRows(id).log);
         putHistoryHead(tx, id, { isFenced: false, firstOwnNumber: firstOwnNumber || next });
-        tx.onDurable(parts.changes.onStored);
+        tx.onDurable(() => parts.changes.onStored());
       });
       this.#host.outboxes.drainLocally(move.namespace);
     }
@@ -128,7 +128,7 @@ export class HistoryCopier {
       shard.tipDurable().catch(reject);
     });
     await log.sync();
-    parts.signal.wake();
+    parts.signal.wakeAll();
     return { firstOwnNumber: head.firstOwnNumber, state: readHistoryState(shard.tip, move) };
   }
 
