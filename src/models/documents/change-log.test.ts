@@ -1,11 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../base/assert.ts";
 import { Binary } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import { BucketCatalog } from "./catalog.ts";
 import { ChangeLog } from "./change-log.ts";
-import { CHANGE_RETENTION_MS } from "./watched-scopes.ts";
+import {
+  CHANGE_RETENTION_MS,
+  decodeWatched,
+  encodeWatched,
+  readWatched,
+} from "./watched-scopes.ts";
 import { encodeWatchedScope } from "./change-scope.ts";
 import { nextChangeNumber, firstChangeNumberSince, oldestChangeNumber } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
@@ -127,4 +134,32 @@ test("watched scopes survive a restart", async () => {
     true,
   );
   await shard.close();
+});
+
+test("a watch decodes and encodes only its own entry of the row", async (t) => {
+  const { shard, clock, log } = await fixture();
+  t.after(() => shard.close());
+  const watch = (n: number) => shard.run((tx) => log.watch(tx, encodeWatchedScope("n", `é${n}`)));
+  for (let n = 0; n < 120; n++) watch(n);
+  await clock.advance(1_000);
+  const reads = t.mock.method(Buffer.prototype, "readBigInt64LE").mock;
+  const writes = t.mock.method(Buffer.prototype, "writeBigInt64LE").mock;
+  const renewed = [0, 9, 10, 119, 120];
+  renewed.forEach(watch);
+  const numbers = reads.callCount() + writes.callCount();
+  assert.ok(numbers < 100, `${numbers} numbers were read or written`);
+  const failing = (tx: Transaction): void => {
+    log.watch(tx, encodeWatchedScope("n", "undone"));
+    throw new Error("Undone");
+  };
+  assert.throws(() => shard.run(failing), /Undone/);
+  watch(121);
+  const row = Buffer.from(must(shard.tip.get(watchedScopesKey)));
+  const stored = decodeWatched(row);
+  assert.deepEqual([row, stored], [encodeWatched(stored), readWatched(shard.tip)]);
+  const newest = [...stored].filter(([, { until }]) => until === clock.now() + CHANGE_RETENTION_MS);
+  assert.deepEqual(
+    [stored.size, newest.map(([scope]) => scope)],
+    [122, [...renewed, 121].map((n) => encodeWatchedScope("n", `é${n}`))],
+  );
 });

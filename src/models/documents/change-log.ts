@@ -69,9 +69,10 @@ import {
   isWatched,
   isWatchedInNamespace,
   readWatched,
+  rowWithWatch,
   shorten,
 } from "./watched-scopes.ts";
-import type { ChangeHistoryStart, Watched, WatchedScopes } from "./watched-scopes.ts";
+import type { ChangeHistoryStart, WatchedRow, WatchedScopes } from "./watched-scopes.ts";
 
 const PRUNED_MAX = 10_000;
 /** The reserved disk space that a watch may use, so that watching works on a full disk. */
@@ -166,31 +167,30 @@ export class ChangeLog {
   watch(tx: Transaction, scope: WatchedScope, options: WatchOptions = {}): void {
     const { until = tx.now + CHANGE_RETENTION_MS } = options;
     const { rows: log } = this.histories.logOf(tx, scope);
-    const watched = new Map(readWatched(tx, log));
     const kept = historyStartOf(this.#watchedIn(tx, log), scope) ?? this.#begin(tx, scope, options);
-    this.#save(tx, watched.set(scope, { ...kept, until }), log);
+    this.#put(tx, rowWithWatch(tx, log, [scope, { ...kept, until }]), log);
     if (log !== sharedChangeLog) this.storeUntil(tx, scope, until);
   }
 
   /** Makes this shard store the changes of a scope whose history begins in another log. */
   storeUntil(tx: Transaction, scope: WatchedScope, until: number): void {
-    const watched = new Map(readWatched(tx));
-    const old = watched.get(scope) ?? { since: 0, from: 0, until: 0 };
+    const old = readWatched(tx).get(scope) ?? { since: 0, from: 0, until: 0 };
     const since = Math.max(old.since, until > tx.now + CONFIRM_MS ? 1 : 0);
-    if (old.until < until) this.#save(tx, watched.set(scope, { ...old, since, until }));
+    if (old.until >= until) return;
+    const log = sharedChangeLog;
+    this.#put(tx, rowWithWatch(tx, log, [scope, { ...old, since, until }]), log);
   }
 
   /** Extends a watch in a namespace's history, after shard 0 has confirmed it. */
   confirmWatch(tx: Transaction, scope: WatchedScope, until: number): void {
     const { rows: log } = this.histories.logOf(tx, scope);
-    const watched = new Map(readWatched(tx, log));
-    const kept = historyStartOf(this.#watchedIn(tx, log), scope) ?? watched.get(scope);
-    if (kept !== undefined) this.#save(tx, watched.set(scope, { ...kept, until }), log);
+    const kept = historyStartOf(this.#watchedIn(tx, log), scope) ?? readWatched(tx, log).get(scope);
+    if (kept !== undefined) this.#put(tx, rowWithWatch(tx, log, [scope, { ...kept, until }]), log);
   }
 
   /** Leaves out a history's unconfirmed watches, whose changes other shards may not have stored. */
-  #watchedIn(tx: Transaction, log: ChangeLogRows): Map<WatchedScope, Watched> {
-    return log === sharedChangeLog ? new Map(readWatched(tx)) : confirmedWatches(tx, log, tx.now);
+  #watchedIn(tx: Transaction, log: ChangeLogRows): WatchedScopes {
+    return log === sharedChangeLog ? readWatched(tx) : confirmedWatches(tx, log, tx.now);
   }
 
   /** See NamespaceHistories.replace(). */
@@ -503,7 +503,9 @@ export class ChangeLog {
     this.#timesIn(tx);
     const recent = this.#recent;
     const { rows: log } = this.histories.logOf(tx, scope);
-    const parts = [...this.#watchedIn(tx, log)].filter(([part]) => containsScope(scope, part));
+    // A bucket has no parts.
+    const candidates = scope.includes("\0") ? [] : [...this.#watchedIn(tx, log)];
+    const parts = candidates.filter(([part]) => containsScope(scope, part));
     const handed = decodeRecentChanges(others ?? []);
     const newestUntil = (time: number): number => {
       const last = handed.findLast((change) => change.time <= time);
@@ -568,7 +570,11 @@ export class ChangeLog {
   }
 
   #save(tx: Transaction, watched: WatchedScopes, log = sharedChangeLog): void {
-    tx.put(log.watchedKey, encodeWatched(watched));
+    this.#put(tx, { bytes: encodeWatched(watched), watched }, log);
+  }
+
+  #put(tx: Transaction, { bytes, watched }: WatchedRow, log: ChangeLogRows): void {
+    tx.put(log.watchedKey, bytes);
     tx.useReserve(RESERVE_BYTES);
     if (log === sharedChangeLog) tx.onApplied(() => (this.#watched = watched));
   }

@@ -1,6 +1,10 @@
-/** The row of a change log that lists its watched scopes, with the start of each one's history. */
+/**
+ * The row of a change log that lists its watched scopes, with the start of each one's history. Each
+ * new or renewed watch rewrites the row, so it replaces only its own entry in the encoded bytes.
+ */
 import { asBuffer } from "../../base/as-buffer.ts";
-import { readDocument } from "../../bson/read.ts";
+import type { Key } from "../../base/key.ts";
+import { ElementCursor, readDocument } from "../../bson/read.ts";
 import { Binary } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -34,6 +38,18 @@ export interface Watched extends ChangeHistoryStart {
 }
 
 export type WatchedScopes = ReadonlyMap<WatchedScope, Watched>;
+
+export interface WatchedRow {
+  readonly bytes: Buffer;
+  readonly watched: WatchedScopes;
+}
+
+/**
+ * The rows that were last read or written, by key. An entry is used only for equal bytes, so
+ * snapshots, lost writes and other databases of the process cannot make it wrong.
+ */
+const decodedRows = new Map<Key, WatchedRow>();
+const DECODED_ROWS_MAX = 16;
 
 export function isWatched(watched: WatchedScopes, name: QualifiedBucketName): boolean {
   return watched.size > 0 && (watched.has("") || isWatchedInNamespace(watched, name));
@@ -76,12 +92,57 @@ export function shorten(
 
 /** Returns the scopes that shard 0 makes all shards store. An unconfirmed one has `since` 0. */
 export function readWatchedScopes(view: ReadView): readonly WatchedScope[] {
-  return [...readWatched(view)].filter(([, { since }]) => since > 0).map(([scope]) => scope);
+  const scopes: WatchedScope[] = [];
+  readWatched(view).forEach(({ since }, scope) => since > 0 && scopes.push(scope));
+  return scopes;
 }
 
 export function readWatched(view: ReadView, log = sharedChangeLog): WatchedScopes {
   const bytes = view.get(log.watchedKey);
-  return bytes === undefined ? new Map() : decodeWatched(bytes, view);
+  if (bytes === undefined) return new Map();
+  const known = decodedRows.get(log.watchedKey);
+  if (known?.bytes.equals(bytes) === true) return known.watched;
+  const watched = decodeWatched(bytes, view);
+  if (hasStartTimes(asBuffer(bytes))) remember(log, { bytes: Buffer.from(bytes), watched });
+  return watched;
+}
+
+/** Returns the log's row with the entry of one scope added or replaced. */
+export function rowWithWatch(
+  view: ReadView,
+  log: ChangeLogRows,
+  [scope, entry]: readonly [WatchedScope, Watched],
+): WatchedRow {
+  const before = readWatched(view, log);
+  const watched = new Map(before).set(scope, entry);
+  const known = decodedRows.get(log.watchedKey);
+  if (known?.watched !== before) return remember(log, { bytes: encodeWatched(watched), watched });
+  const old = known.bytes;
+  const index = before.has(scope) ? [...before.keys()].indexOf(scope) : before.size;
+  let [start, end] = [old.length - 1, old.length - 1];
+  if (index < before.size) {
+    const cursor = new ElementCursor(old);
+    for (let at = 0; at <= index; at++) cursor.next();
+    [start, end] = [cursor.nameAt - 1, cursor.end];
+  }
+  const alone = encodeDocument(new Map([[String(index), entryValue(scope, entry)]]));
+  const bytes = Buffer.concat([old.subarray(0, start), alone.subarray(4, -1), old.subarray(end)]);
+  bytes.writeInt32LE(bytes.length);
+  return remember(log, { bytes, watched });
+}
+
+function remember({ watchedKey }: ChangeLogRows, row: WatchedRow): WatchedRow {
+  decodedRows.delete(watchedKey);
+  const [oldest] = decodedRows.keys();
+  if (oldest !== undefined && decodedRows.size >= DECODED_ROWS_MAX) decodedRows.delete(oldest);
+  decodedRows.set(watchedKey, row);
+  return row;
+}
+
+/** Returns false for a row of an earlier version, whose meaning depends on other rows. */
+function hasStartTimes(row: Buffer): boolean {
+  const first = new ElementCursor(row);
+  return !first.next() || (first.value as readonly unknown[]).length > 3;
 }
 
 export function confirmedWatches(
@@ -113,9 +174,10 @@ export function decodeWatched(bytes: Uint8Array, view?: ReadView): WatchedScopes
 
 export function encodeWatched(watched: WatchedScopes): Buffer {
   const row = new Map<string, BsonValue>();
-  for (const [scope, { since, until, from }] of watched) {
-    const numbers = [since, until, from].map(BigInt);
-    row.set(String(row.size), [new Binary(0, Buffer.from(scope)), ...numbers]);
-  }
+  for (const [scope, entry] of watched) row.set(String(row.size), entryValue(scope, entry));
   return encodeDocument(row);
+}
+
+function entryValue(scope: WatchedScope, { since, until, from }: Watched): BsonValue {
+  return [new Binary(0, Buffer.from(scope)), ...[since, until, from].map(BigInt)];
 }
