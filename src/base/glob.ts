@@ -101,12 +101,17 @@ export function globPrefix(pattern: string): string {
   return special < 0 ? pattern : pattern.slice(0, special);
 }
 
+/** Returns parts of the pattern that every match contains. Some may be empty. */
+export function globLiterals(pattern: string): string[] {
+  const [simple = ""] = pattern.split(/[[\\]/, 1);
+  return simple.split(/[*?]/);
+}
+
 /**
  * Returns a function that works like globMatches(), for many texts. It first searches for the
  * pattern's longest literal part, which rejects most texts several times as fast.
  */
 export function compileGlob(pattern: string): (text: string) => boolean {
-  const [simple = ""] = pattern.split(/[[\\]/, 1);
-  const literal = simple.split(/[*?]/).reduce((a, b) => (b.length > a.length ? b : a));
+  const literal = globLiterals(pattern).reduce((a, b) => (b.length > a.length ? b : a));
   return (text) => text.includes(literal) && globMatches(pattern, text);
 }

@@ -4,6 +4,7 @@
  * There are three independent kinds of subscription: to a channel, to a channel pattern, and to a
  * shard channel. Names are binary strings. Channels do not belong to a namespace.
  */
+import { GlobIndex } from "../../base/glob-index.ts";
 import { globMatches } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
@@ -50,17 +51,22 @@ export class PubSub {
     pattern: new Map(),
     shard: new Map(),
   };
+  readonly #patterns = new GlobIndex();
 
   subscribe(kind: SubscriptionKind, name: string, subscriber: PubSubSubscriber): void {
     const subscribers = this.#subscribers[kind];
     getOrCreate(subscribers, name, () => new Set()).add(subscriber);
+    if (kind === "pattern") this.#patterns.add(name);
     if (subscriber.isRemote !== true) this.onChange?.(kind, name, 1);
   }
 
   unsubscribe(kind: SubscriptionKind, name: string, subscriber: PubSubSubscriber): void {
     const known = this.#subscribers[kind].get(name);
     if (known?.delete(subscriber) !== true) return;
-    if (known.size === 0) this.#subscribers[kind].delete(name);
+    if (known.size === 0) {
+      this.#subscribers[kind].delete(name);
+      if (kind === "pattern") this.#patterns.delete(name);
+    }
     if (subscriber.isRemote !== true) this.onChange?.(kind, name, -1);
   }
 
@@ -82,8 +88,8 @@ export class PubSub {
       payload,
       about,
     });
-    for (const [pattern, subscribers] of patterns) {
-      if (!globMatches(pattern, channel)) continue;
+    for (const pattern of this.#patterns.matching(channel)) {
+      const subscribers = patterns.get(pattern);
       receivers += send(subscribers, { kind: "pattern", pattern, channel, payload, about });
     }
     return receivers;
@@ -99,9 +105,8 @@ export class PubSub {
   receiverCount(kind: "channel" | "shard", channel: string): number {
     let count = this.subscriberCount(kind, channel);
     if (kind === "shard") return count;
-    for (const [pattern, subscribers] of this.#subscribers.pattern) {
-      if (globMatches(pattern, channel)) count += subscribers.size;
-    }
+    for (const pattern of this.#patterns.matching(channel))
+      count += this.subscriberCount("pattern", pattern);
     return count;
   }
 

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as fc from "fast-check";
+import { GlobIndex } from "./glob-index.ts";
+import { globMatches } from "./glob.ts";
+
+function strings(characters: string, maxLength: number): fc.Arbitrary<string> {
+  return fc.array(fc.constantFrom(...characters), { maxLength }).map((all) => all.join(""));
+}
+
+test("GlobIndex.matching() finds what globMatches() finds, in the order of adding", () => {
+  const patterns = fc.array(strings("aaabb\xe1***?[]^-\\", 7), { minLength: 20, maxLength: 60 });
+  const texts = fc.array(strings("aaabb\xe1*[\\", 9), { minLength: 20, maxLength: 30 });
+  const property = fc.property(patterns, texts, (given, searched) => {
+    const index = new GlobIndex();
+    const all = new Set<string>();
+    for (const [at, pattern] of given.entries()) {
+      const removed = at % 4 === 3 ? given[at >> 1] : undefined;
+      for (const each of [index, all]) {
+        each.add(pattern);
+        if (removed !== undefined) each.delete(removed);
+      }
+    }
+    for (const text of searched) {
+      const expected = [...all].filter((pattern) => globMatches(pattern, text));
+      assert.deepEqual(index.matching(text), expected);
+    }
+  });
+  fc.assert(property);
+});
+
+for (const form of ["__keyspace@0__:user#:*", "__keyspace@*__:user#:*", "*r#:name", "*user#:*"]) {
+  test(`GlobIndex tries few of a thousand patterns like ${form}`, () => {
+    const index = new GlobIndex();
+    for (let n = 0; n < 1000; n++) index.add(form.replace("#", String(n)));
+    const text = "__keyspace@0__:user512:name";
+    assert.deepEqual(index.matching(text), [form.replace("#", "512")]);
+    const tried = [...index.candidates(text)].length;
+    assert.ok(tried < 30, `${tried} patterns were tried`);
+  });
+}

@@ -1,0 +1,104 @@
+/**
+ * Finds the glob patterns that match a text, without trying all of them.
+ *
+ * Each pattern is filed under one *gram*: up to four consecutive characters that every match must
+ * contain. A search tries only the patterns under the grams of its text. An index of prefixes would
+ * not help patterns such as `*:user1` or `__keyspace@*__:user1:*`.
+ */
+import { globLiterals, globMatches } from "./glob.ts";
+import { getOrCreate } from "./maps.ts";
+
+const GRAM_LENGTH = 4;
+/** Grams keep this many bits of a character, which makes them small integers. */
+const CHARACTER_BITS = 7;
+/** Only this many characters at either end of a longer literal are considered. */
+const LITERAL_END_MAX = 64;
+/** Trying a pattern costs about as much as looking up the grams of this many characters. */
+const CHARACTERS_PER_PATTERN = 2;
+
+interface Entry {
+  readonly pattern: string;
+  readonly order: number;
+  /** The length is 0 for a pattern without literal characters. */
+  readonly length: number;
+  readonly gram: number;
+}
+
+export class GlobIndex {
+  readonly #entries = new Map<string, Entry>();
+  /** The entries by the length of their gram, and then by the gram. */
+  readonly #byGram = new Map<number, Map<number, Set<Entry>>>();
+  #nextOrder = 0;
+
+  add(pattern: string): void {
+    if (this.#entries.has(pattern)) return;
+    const entry = { pattern, order: this.#nextOrder++, ...this.#rarestGram(pattern) };
+    this.#entries.set(pattern, entry);
+    const grams = getOrCreate(this.#byGram, entry.length, () => new Map());
+    getOrCreate(grams, entry.gram, () => new Set()).add(entry);
+  }
+
+  delete(pattern: string): void {
+    const entry = this.#entries.get(pattern);
+    if (entry === undefined) return;
+    this.#entries.delete(pattern);
+    const grams = this.#byGram.get(entry.length);
+    const others = grams?.get(entry.gram);
+    others?.delete(entry);
+    if (others?.size === 0) grams?.delete(entry.gram);
+    if (grams?.size === 0) this.#byGram.delete(entry.length);
+  }
+
+  /** Returns the patterns that match the text, in the order in which they were added. */
+  matching(text: string): string[] {
+    const found: string[] = [];
+    for (const { pattern } of this.candidates(text))
+      if (globMatches(pattern, text)) found.push(pattern);
+    return found;
+  }
+
+  /** Returns the patterns that matching() must try. */
+  candidates(text: string): Iterable<Pick<Entry, "pattern">> {
+    if (this.#entries.size * CHARACTERS_PER_PATTERN <= text.length) return this.#entries.values();
+    const sets = new Set<ReadonlySet<Entry>>();
+    for (const [length, grams] of this.#byGram) {
+      for (let at = 0; at + length <= (length === 0 ? 0 : text.length); at++) {
+        const entries = grams.get(gramAt(text, at, length));
+        if (entries !== undefined) sets.add(entries);
+      }
+    }
+    const all: Entry[] = [];
+    for (const entries of sets) for (const entry of entries) all.push(entry);
+    return sets.size > 1 ? all.toSorted((a, b) => a.order - b.order) : all;
+  }
+
+  /**
+   * Chooses the gram with the fewest patterns. Among equals, it takes the longest and then the last,
+   * because similar patterns usually share their beginning.
+   */
+  #rarestGram(pattern: string): Pick<Entry, "length" | "gram"> {
+    let best = { length: 0, gram: 0 };
+    let fewest = Infinity;
+    for (const literal of globLiterals(pattern)) {
+      if (literal === "") continue;
+      const length = Math.min(GRAM_LENGTH, literal.length);
+      const last = literal.length - length;
+      for (let at = 0; at <= last; at++) {
+        if (at === LITERAL_END_MAX) at = Math.max(at, last - LITERAL_END_MAX);
+        const gram = gramAt(literal, at, length);
+        const count = this.#byGram.get(length)?.get(gram)?.size ?? 0;
+        if (count > fewest || (count === fewest && length < best.length)) continue;
+        best = { length, gram };
+        fewest = count;
+      }
+    }
+    return best;
+  }
+}
+
+function gramAt(text: string, at: number, length: number): number {
+  let gram = 0;
+  for (let i = at; i < at + length; i++)
+    gram = (gram << CHARACTER_BITS) | (text.charCodeAt(i) & ((1 << CHARACTER_BITS) - 1));
+  return gram;
+}
