@@ -29,7 +29,12 @@ test("GlobIndex.matching() finds what globMatches() finds, in the order of addin
   fc.assert(property);
 });
 
-for (const form of ["__keyspace@0__:user#:*", "__keyspace@*__:user#:*", "*r#:name", "*user#:*"]) {
+for (const form of [
+  "__keyspace@0__:user#:*",
+  "__keyspace@[0-9]__:user#:*",
+  "*r#:name",
+  "*user#:*",
+]) {
   test(`GlobIndex tries few of a thousand patterns like ${form}`, () => {
     const index = new GlobIndex();
     for (let n = 0; n < 1000; n++) index.add(form.replace("#", String(n)));

@@ -80,7 +80,6 @@ export class GlobIndex {
     let best = { length: 0, gram: 0 };
     let fewest = Infinity;
     for (const literal of globLiterals(pattern)) {
-      if (literal === "") continue;
       const length = Math.min(GRAM_LENGTH, literal.length);
       const last = literal.length - length;
       for (let at = 0; at <= last; at++) {

@@ -101,10 +101,31 @@ export function globPrefix(pattern: string): string {
   return special < 0 ? pattern : pattern.slice(0, special);
 }
 
-/** Returns parts of the pattern that every match contains. Some may be empty. */
+/** Returns parts of the pattern that every match contains. */
 export function globLiterals(pattern: string): string[] {
-  const [simple = ""] = pattern.split(/[[\\]/, 1);
-  return simple.split(/[*?]/);
+  const literals: string[] = [];
+  let start = 0;
+  for (let at = 0; at < pattern.length;) {
+    const part = pattern.charCodeAt(at++);
+    if (part !== ASTERISK && part !== QUESTION && part !== OPEN && part !== BACKSLASH) continue;
+    if (at - 1 > start) literals.push(pattern.slice(start, at - 1));
+    if (part === OPEN) at = endOfSet(pattern, at);
+    start = at;
+    // An escaped character begins the next literal.
+    if (part === BACKSLASH) at++;
+  }
+  if (start < pattern.length) literals.push(pattern.slice(start));
+  return literals;
+}
+
+/** Returns the position after a character class. It steps over the same elements as matchSet(). */
+function endOfSet(pattern: string, from: number): number {
+  let at = pattern.charCodeAt(from) === CARET ? from + 1 : from;
+  while (at < pattern.length && pattern.charCodeAt(at) !== CLOSE) {
+    if (pattern.charCodeAt(at) === BACKSLASH && at + 1 < pattern.length) at += 2;
+    else at += at + 2 < pattern.length && pattern.charCodeAt(at + 1) === MINUS ? 3 : 1;
+  }
+  return at + 1;
 }
 
 /**
@@ -112,6 +133,6 @@ export function globLiterals(pattern: string): string[] {
  * pattern's longest literal part, which rejects most texts several times as fast.
  */
 export function compileGlob(pattern: string): (text: string) => boolean {
-  const literal = globLiterals(pattern).reduce((a, b) => (b.length > a.length ? b : a));
+  const literal = globLiterals(pattern).reduce((a, b) => (b.length > a.length ? b : a), "");
   return (text) => text.includes(literal) && globMatches(pattern, text);
 }
