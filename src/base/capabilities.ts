@@ -62,6 +62,8 @@ export const announcedCapabilities = [
   "memoryReports",
   /** One call deletes the points of many measurements, or searches many series for empty ones. */
   "pointBatches",
+  /** After a failed move, a shard reads its closed topic in slices before it opens it again. */
+  "preloadAfterFailure",
   /** Each process reports its gauges and its RESP and MongoDB clients for /metrics. */
   "processFigures",
   /** RESP has the SCHEDULE commands and EVENT.POLICY. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
+import { CronosError } from "../../../base/errors.ts";
 import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
 import { ConcurrencyAndRateLimiter } from "../../../models/events/groups/concurrency-and-rate-limiter.ts";
 import { ParkedEventQueue } from "../../../models/events/groups/parked-queue.ts";
@@ -10,6 +11,7 @@ import { RetryQueue } from "../../../models/events/groups/retry-queue.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import { ScheduleRunner } from "../../../models/events/schedules/schedule-runner.ts";
 import { ROWS_PER_STEP } from "../../../models/events/topics/stepped-row-reader.ts";
+import { RowMover } from "../../moves/row-mover.ts";
 
 const COUNT = 2.5 * ROWS_PER_STEP;
 const MINUTE_MS = 60_000;
@@ -93,6 +95,34 @@ test("a move survives a restart of its target while that reads the retries", asy
   await world.move("t", 1);
   await assertRetriedOnce(world);
 });
+
+for (const [name, before] of Object.entries({
+  "the meta shard": [0, 0],
+  "another shard": [2, 2],
+  "a part of a divided topic": [2, 1],
+})) {
+  test(`retries are read in steps when a move from ${name} fails in its last step`, async (t) => {
+    const world = await startWithRetries(t);
+    await world.divide("t", before);
+    const added = longestBurst(t, [RetryQueue.prototype, "added"]);
+    const { pull } = RowMover.prototype;
+    const pulls = t.mock.method(
+      RowMover.prototype,
+      "pull",
+      async function (this: RowMover<unknown, unknown>, ...args: Parameters<typeof pull>) {
+        const progress = await pull.apply(this, args);
+        if (args[1].isFinal) throw new CronosError("IO", "Disk is gone");
+        return progress;
+      },
+    );
+    world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 1 });
+    assert.match((await world.waitForMove()) ?? "", /Disk is gone/);
+    pulls.mock.restore();
+    assert.deepEqual(world.homesOf("t"), before);
+    assertInSteps(added);
+    await assertRetriedOnce(world);
+  });
+}
 
 test("the meta shard stops reading a moved topic when it closes", async (t) => {
   const world = await startWithRetries(t);

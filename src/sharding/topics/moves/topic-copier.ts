@@ -105,6 +105,8 @@ export interface TopicCopyCalls {
    * copy groups, so it calls this after close().
    */
   addGroups(topicId: number, groups: NamedGroups): void;
+  /** Prepares to open the topic again, after a move has failed that had closed it here. */
+  prepareToReopen(topicId: number): void;
   /**
    * Restores the time left to acknowledge each delivery, as returned by close(), once the topic is
    * served again.
@@ -180,6 +182,7 @@ export class TopicCopier {
       },
       receive: (...[, source, moving, topic]) => this.#receive(source, moving, topic),
       pull: (_from, source, isFinal) => this.#pull(source, isFinal),
+      prepareToReopen: (_from, topicId) => this.#prepareToReopen(topicId),
       giveTimes: (_from, times) => times.forEach((ms, id) => model.responses.giveTime(id, ms)),
       keep: (...[, whose, topics, moving]) => {
         // Ignore the call if this process's data directory belongs to another shard or database.
@@ -271,6 +274,13 @@ export class TopicCopier {
     const preloaded = await preloadTopic(this.#deps, topicId, check);
     check();
     this.#preloaded = preloaded;
+  }
+
+  async #prepareToReopen(topicId: number): Promise<void> {
+    // A batch that is still in flight must not change the rows.
+    this.#rows.end();
+    this.#discardPreloaded();
+    await this.#preload(topicId);
   }
 
   #discardPreloaded(): void {

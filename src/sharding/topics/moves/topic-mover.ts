@@ -171,6 +171,8 @@ export class TopicMover {
     const { topicId, from, to, moving } = sourceMove;
     sourceMove.check();
     this.#moving = topicId;
+    const closing = sourceMove.joinsOthers ? [from, to] : [from];
+    let isUndecided = false;
     return runDataMove(this.#deps, {
       begin: () => this.#begin(topic, sourceMove),
       copy: async () => {
@@ -182,10 +184,12 @@ export class TopicMover {
         const { links, copies } = this.#deps;
         const mayPost = links.shardSupports(from, "topicRouting");
         if (mayPost) await copies.service.call(from, "suspendWebhooks", topicId);
-        await this.#close(sourceMove.joinsOthers ? [from, to] : [from], sourceMove);
+        isUndecided = true;
+        await this.#close(closing, sourceMove);
         return this.#copyRest(sourceMove);
       },
       switchTo: async (row) => {
+        isUndecided = false;
         await this.#commit(sourceMove, row);
         this.onMoved({
           topic: topic.name,
@@ -194,11 +198,19 @@ export class TopicMover {
         });
       },
       settle: async () => {
+        if (isUndecided) await this.#prepareToReopen(closing, topicId);
         this.#moving = undefined;
         await Promise.all([this.#tidyUp(topicId), this.#sendTopics(from), this.#sendTopics(to)]);
         await this.#resume(sourceMove);
       },
     });
+  }
+
+  /** A shard on which this fails reads the topic in one step, or has not closed it. */
+  async #prepareToReopen(shards: readonly number[], topicId: number): Promise<void> {
+    const { links, copies } = this.#deps;
+    const able = shards.filter((each) => links.shardSupports(each, "preloadAfterFailure"));
+    await Promise.allSettled(able.map((at) => copies.service.call(at, "prepareToReopen", topicId)));
   }
 
   /**
