@@ -78,11 +78,14 @@ function finish({ client }: CommandCall, cursor: OpenCursor, batch: CursorBatch)
 /** Closes a failed cursor, and throws its error in the form that drivers expect. */
 function fail(
   { client }: CommandCall,
-  { id, source, isSnapshot }: OpenCursor,
+  { id, source, isSnapshot, isKilled }: OpenCursor,
   error: unknown,
 ): never {
   client.cancelWait = undefined;
   client.server.cursors.end(id);
+  // CLOSED would be reported as a shutdown, after which a driver closes its whole pool.
+  if (isKilled && isCronosError(error, "CLOSED"))
+    throw mqlError("CursorKilled", `cursor id ${id} was killed`, { kind: "NOT_FOUND" });
   if (source instanceof ChangeStream) throw toChangeStreamError(error);
   // OVERLOADED becomes CursorKilled, because drivers would retry it only to find the cursor closed.
   if (!isCronosError(error, "OVERLOADED"))

@@ -34,6 +34,8 @@ export interface OpenCursor extends CursorOptions {
   readonly id: bigint;
   /** Whether a command is currently reading the cursor. */
   isInUse: boolean;
+  /** Whether the cursor was closed by a command, and not by a shutdown. */
+  isKilled: boolean;
 }
 
 export class MongoCursorRegistry {
@@ -64,7 +66,7 @@ export class MongoCursorRegistry {
       const text = `Cannot open a cursor: the maximum of ${CURSORS_MAX} are open`;
       throw mqlError("ExceededMemoryLimit", text, { kind: "OVERLOADED" });
     }
-    const cursor = { ...options, id: this.#newId(), isInUse: false };
+    const cursor = { ...options, id: this.#newId(), isInUse: false, isKilled: false };
     this.#cursors.add(cursor.id, cursor);
     return cursor;
   }
@@ -94,13 +96,18 @@ export class MongoCursorRegistry {
 
   /** Closes a cursor. Returns false if it does not exist or belongs to a different account. */
   end(id: bigint, account?: Account): boolean {
-    if (account !== undefined && this.#cursors.get(id)?.account !== account) return false;
+    const cursor = this.#cursors.get(id);
+    if (cursor === undefined || (account !== undefined && cursor.account !== account)) return false;
+    cursor.isKilled = true;
     return this.#cursors.end(id);
   }
 
   /** Ends the cursors of a session. */
   endForSession(lsid: string): void {
-    this.#cursors.endWhere((cursor) => cursor.lsid === lsid);
+    this.#cursors.endWhere((cursor) => {
+      if (cursor.lsid === lsid) cursor.isKilled = true;
+      return cursor.isKilled;
+    });
   }
 
   close(): void {
