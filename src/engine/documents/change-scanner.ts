@@ -9,7 +9,11 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import { changesInRow, representativeChange } from "../../models/documents/change-chunks.ts";
+import {
+  changesInRow,
+  isSameKindAndBucket,
+  representativeChange,
+} from "../../models/documents/change-chunks.ts";
 import {
   encodeWatchedScope,
   enclosingScopes,
@@ -139,13 +143,18 @@ class ScannedLog {
     const found = new Map<WatchedScope, NumberRange[]>();
     const note = (scopes: Iterable<WatchedScope>, range: NumberRange): void => {
       for (const scope of scopes) {
-        if (!this.#subscriptions.has(scope)) continue;
         const ranges = getOrCreate(found, scope, () => []);
         appendRange(ranges, range);
       }
     };
+    // Decoding the names takes most of the time, and consecutive changes usually share them.
+    let last: { readonly change: Buffer; readonly scopes: readonly WatchedScope[] } | undefined;
     const noteChange = (change: Buffer, range: NumberRange): void => {
-      for (const name of bucketsOfStoredChange(change)) note(this.#scopesOf(name), range);
+      if (last === undefined || !isSameKindAndBucket(change, last.change)) {
+        const scopes = bucketsOfStoredChange(change).flatMap((name) => this.#scopesOf(name));
+        last = { change, scopes: scopes.filter((scope) => this.#subscriptions.has(scope)) };
+      }
+      note(last.scopes, range);
     };
     // Changes that were pruned before the scan may have belonged to any scope.
     const noteMissing = (to: number): void => {

@@ -77,6 +77,15 @@ export function representativeChange(row: Buffer): Buffer | undefined {
   return bytes.subarray(0, bytes.readInt32LE());
 }
 
+/** Returns true only if two changes have the same kind and concern the same single bucket. */
+export function isSameKindAndBucket(change: Buffer, other: Buffer): boolean {
+  if (change.readInt32LE(SECOND_NAME_AT + 6) === RENAME_MARK) return false;
+  let end = SECOND_NAME_AT - 1;
+  for (let strings = 0; strings < 3; strings++) end += 7 + change.readInt32LE(end + 3);
+  for (let at = SECOND_NAME_AT; at < end; at++) if (change[at] !== other[at]) return false;
+  return true;
+}
+
 /** Returns a row for each change. */
 export function unpackChanges(rows: readonly PreparedChange[]): PreparedChange[] {
   return rows.flatMap(({ row, mayUseReserve }) =>
