@@ -1,6 +1,7 @@
 /**
  * Builds the change stream description of an operator update: the changed fields, by dotted path.
  */
+import { finishSteps } from "../../base/steps.ts";
 import { readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -43,6 +44,46 @@ export function* describeChanges(document: PatchedDocument): Pausable<UpdateDesc
       ? { updatedFields: decodeFields(rawFields), removedFields, truncatedArrays: [] }
       : describeLazily(rawFields, removedFields);
   return ambiguousPaths.size === 0 ? description : Object.assign(description, { ambiguousPaths });
+}
+
+/** Describes a small document on demand. Only the updates of watched buckets need that. */
+export class DeferredDescription implements UpdateDescription {
+  readonly #document: PatchedDocument;
+  #description: UpdateDescription | undefined;
+
+  private constructor(document: PatchedDocument) {
+    this.#document = document;
+  }
+
+  /**
+   * Returns undefined for nested changes. They may need the shared BSON writer, which is in use
+   * while a description is being stored.
+   */
+  static of(document: PatchedDocument): DeferredDescription | undefined {
+    const isNested = ({ part }: { readonly part: unknown }) => part instanceof PatchedDocument;
+    if (document.patches.some(isNested) || document.added.some(isNested)) return undefined;
+    return new DeferredDescription(document);
+  }
+
+  get updatedFields(): UpdateDescription["updatedFields"] {
+    return this.#described.updatedFields;
+  }
+
+  get removedFields(): UpdateDescription["removedFields"] {
+    return this.#described.removedFields;
+  }
+
+  get truncatedArrays(): UpdateDescription["truncatedArrays"] {
+    return this.#described.truncatedArrays;
+  }
+
+  get ambiguousPaths(): UpdateDescription["ambiguousPaths"] {
+    return this.#described.ambiguousPaths;
+  }
+
+  get #described(): UpdateDescription {
+    return (this.#description ??= finishSteps(describeChanges(this.#document)));
+  }
 }
 
 function describeLazily(

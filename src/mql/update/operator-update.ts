@@ -7,7 +7,7 @@ import type { Filter } from "../filter/filter.ts";
 import { computeInSlices, isCurrentCallInterruptible } from "../pauses.ts";
 import type { Pausable } from "../steps.ts";
 import { applyUpdateTree } from "./apply-tree.ts";
-import { describeChanges } from "./describe-changes.ts";
+import { DeferredDescription, describeChanges } from "./describe-changes.ts";
 import { withIdFirst } from "./id-first.ts";
 import { parseOperators } from "./parse-operators.ts";
 import { PatchedDocument } from "./patched-document.ts";
@@ -56,6 +56,9 @@ function hasPositionalPath(update: BsonDocument): boolean {
   });
 }
 
+/** Documents of this total size are described within a millisecond. */
+const DEFERRED_DESCRIPTION_BYTES = 8 * 1024;
+
 function updateOf(
   tree: ObjectUpdateNode,
   update: BsonDocument,
@@ -98,5 +101,8 @@ function* applyInSteps(
   const patched = PatchedDocument.of(document);
   yield* applyUpdateTree(tree, patched, { isInsert: false, position });
   if (!patched.isChanged) return undefined;
-  return { document: patched.encode(), description: yield* describeChanges(patched) };
+  const changed = patched.encode();
+  const isSmall = document.length + changed.length <= DEFERRED_DESCRIPTION_BYTES;
+  const deferred = isSmall ? DeferredDescription.of(patched) : undefined;
+  return { document: changed, description: deferred ?? (yield* describeChanges(patched)) };
 }

@@ -19,7 +19,7 @@ export interface UpdateDescription {
    * The components of each reported path whose dotted form is ambiguous. It is omitted if there are
    * no such paths.
    */
-  readonly ambiguousPaths?: ReadonlyMap<string, PathSegments>;
+  readonly ambiguousPaths?: ReadonlyMap<string, PathSegments> | undefined;
 }
 
 export interface ChangedDocument {
