@@ -12,11 +12,21 @@ import { renameKey } from "../../models/keys/generic.ts";
 import type { RenameKeyRequest } from "../../models/keys/generic.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { findLiveKeyHeader } from "../../models/keys/keys.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
+import type { Keyspace } from "../../models/keys/rows.ts";
+import type { ReadView } from "../../store/base-tree.ts";
+import { abortReasonNamespacesChanged, transactionAbortedError } from "../links/local-shard.ts";
 import type { CrossShardCoordinator } from "../transactions/coordinator.ts";
 import type { CrossShardKeyRunner } from "./cross-shard-key-runner.ts";
 import { CALL_ITEMS_MAX } from "./several-keys.ts";
 
 const PAGE_BYTES = 512 * 1024;
+
+interface SourceRows {
+  readonly space: Keyspace;
+  /** The common prefix of the rows, which includes the id of their namespace. */
+  readonly prefix: Key;
+}
 
 /**
  * Works like renameKey(). It must be the only operation of a locked transaction, whose snapshot does
@@ -28,30 +38,42 @@ export async function renameLargeKey(
   request: RenameKeyRequest,
 ): Promise<boolean> {
   const { session } = coordinator.branch;
-  const { from, to, onlyIfAbsent } = request;
-  const source = await work.complete([from, to], () =>
+  const source = await work.complete([request.from, request.to], () =>
+    session.write((tx) => findSourceRows(tx, session.keys(), request)),
+  );
+  const copyId = source && (await sendRows(coordinator, source, request));
+  return work.complete([], () =>
     session.write((tx) => {
       const keys = session.keys();
-      if (onlyIfAbsent && findLiveKeyHeader(tx, keys, to) !== undefined) return undefined;
-      const header = findLiveKeyHeader(tx, keys, from);
-      return header && elementsPrefix(keys.space, from, header);
+      // The locks do not keep another namespace from taking the name of this one during the copy.
+      if (findSourceRows(tx, keys, request)?.prefix !== source?.prefix)
+        throw transactionAbortedError(abortReasonNamespacesChanged);
+      return finishSteps(renameKey(tx, keys, { ...request, copyId }));
     }),
-  );
-  const copyId = source === undefined ? undefined : await sendRows(coordinator, source, request);
-  return work.complete([], () =>
-    session.write((tx) => finishSteps(renameKey(tx, session.keys(), { ...request, copyId }))),
   );
 }
 
-/** Copies the rows with the prefix `source` to the shard of the new name, and returns their new id. */
+/** Returns undefined if the command has no rows to copy. */
+function findSourceRows(
+  view: ReadView,
+  keys: KeyOperationContext,
+  { from, to, onlyIfAbsent }: RenameKeyRequest,
+): SourceRows | undefined {
+  if (onlyIfAbsent && findLiveKeyHeader(view, keys, to) !== undefined) return undefined;
+  const { space } = keys;
+  const header = findLiveKeyHeader(view, keys, from);
+  const prefix = header && elementsPrefix(space, from, header);
+  return prefix === undefined ? undefined : { space, prefix };
+}
+
+/** Copies the rows to the shard of the new name, and returns their new id. */
 async function sendRows(
   coordinator: CrossShardCoordinator,
-  source: Key,
+  { space, prefix: source }: SourceRows,
   { from, to }: RenameKeyRequest,
 ): Promise<Key> {
   const { session } = coordinator.branch;
-  const { space, watcher } = session.keys();
-  const id = watcher.newId();
+  const id = session.keys().watcher.newId();
   const name = space.header(to);
   const prefix = space.elements + id;
   const use = { namespace: session.namespaceName, keys: [] };

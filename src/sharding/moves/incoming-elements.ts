@@ -45,6 +45,8 @@ export class MovingKeyElementStager {
         throw transactionAbortedError("the key has arrived already");
       tx.put(partlyMigratedKeyPrefix + name, keyToBytes(prefix));
       for (const [tail, value] of rows) tx.put(prefix + tail, value);
+      // A full disk accepts a rename of any size as long as its reserve has room.
+      if (replaces) tx.consume(tx.writtenBytes ?? 0);
     };
     branch.whileLocked(() => withoutQuotas(shard, () => shard.run(store)));
     if (this.#begun.get(branch) !== prefix) this.#removeIfLeft(name);
