@@ -60,6 +60,8 @@ export const announcedCapabilities = [
   /** A long commit extends its timeout on the other shards. */
   "longCommits",
   "memoryReports",
+  /** The key of a parked event's row has its due time. */
+  "parkedByDueTime",
   /** One call deletes the points of many measurements, or searches many series for empty ones. */
   "pointBatches",
   /** After a failed move, a shard reads its closed topic in slices before it opens it again. */

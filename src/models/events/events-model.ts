@@ -235,6 +235,7 @@ export class EventsModel implements DerivedState {
       shard,
       clock,
       alarm: this.#alarm,
+      capabilities: this.capabilities,
       timeouts: new Alarm(monotonicAlarmTimeSource(clock), wheel),
       open: new OpenDeliveryRegistry(options.random),
       listener: this.#dispatchListener(listener),

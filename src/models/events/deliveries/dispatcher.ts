@@ -7,6 +7,7 @@
  * handler, are in progress, and so is everything sent before an acknowledged delivery. A consumer
  * that takes an urgent event out of order does report that; see priority-overtaking.ts.
  */
+import type { ClusterCapabilities } from "../../../base/capabilities.ts";
 import type { CleanupQueue } from "../../../ports/cleanup-queue.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -80,6 +81,7 @@ export class DeliveryDispatcher {
     readonly shard: Shard;
     readonly clock: Clock;
     readonly alarm: Alarm;
+    readonly capabilities: ClusterCapabilities;
     readonly timeouts: Alarm;
     readonly unanswered: CleanupQueue;
     readonly listener: DispatchListener;

@@ -6,6 +6,7 @@
  * The triggers are a fired event, a due retry, freed credits, a drained socket and a new member.
  * Parking a backlog and checking its keys grow with the data, so they continue in time slices instead.
  */
+import type { ClusterCapabilities } from "../../../base/capabilities.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -58,21 +59,27 @@ export interface DeliveryPumpDependencies {
   readonly clock: Clock;
   /** The wall-clock alarm that wakes a group when a retry is due. */
   readonly alarm: Alarm;
+  readonly capabilities: ClusterCapabilities;
 }
 
 export class DeliveryPump {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #alarm: Alarm;
+  readonly #capabilities: ClusterCapabilities;
   readonly #deliveries: DispatcherForPump;
   readonly #balancer: DeliveryBalancer;
   readonly #turns: PumpTurns;
   #closed = false;
 
-  constructor({ shard, clock, alarm }: DeliveryPumpDependencies, deliveries: DispatcherForPump) {
+  constructor(
+    { shard, clock, alarm, capabilities }: DeliveryPumpDependencies,
+    deliveries: DispatcherForPump,
+  ) {
     this.#shard = shard;
     this.#clock = clock;
     this.#alarm = alarm;
+    this.#capabilities = capabilities;
     this.#deliveries = deliveries;
     this.#balancer = new DeliveryBalancer(clock, deliveries);
     this.#turns = new PumpTurns(clock);
@@ -300,7 +307,7 @@ export class DeliveryPump {
   #park(group: Group, { parked }: EventsToDeliverOrPark): boolean {
     this.#turns.countDelivery(parked.spans.length + parked.retries.length);
     try {
-      parkEvents(this.#shard, group, parked);
+      parkEvents({ shard: this.#shard, capabilities: this.#capabilities }, group, parked);
       return true;
     } catch {
       this.#retryLater(group);

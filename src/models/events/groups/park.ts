@@ -2,6 +2,7 @@
  * Parks events whose key is at its limit. Each event is copied into a separate row, and the group's
  * position moves past it.
  */
+import type { ClusterCapabilities } from "../../../base/capabilities.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -29,7 +30,13 @@ export type ToPark<T> = T & { readonly key?: string | undefined };
  * Moves the events into separate rows, where they wait for their per-key limits, in one operation.
  * If the write fails, requeues them and throws.
  */
-export function parkEvents(shard: Shard, group: Group, { spans, retries }: EventsToPark): void {
+export function parkEvents(
+  { shard, capabilities }: { readonly shard: Shard; readonly capabilities: ClusterCapabilities },
+  group: Group,
+  { spans, retries }: EventsToPark,
+): void {
+  // If an earlier release became the leader, its rows would sort before all rows with a due time.
+  const isByDueTime = capabilities.supports("parkedByDueTime");
   const touched = new Set(spans.map(({ at }) => at));
   try {
     shard.run((tx) => {
@@ -42,7 +49,7 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
           const { due } = span;
           const rank = firingRank(span.sequence + offset - span.offset);
           const waiting = { due, rank, createdAt, failures: 0, error: "", deadAt: 0, event };
-          parkOne(tx, group, { at, offset, waiting, key });
+          parkOne(tx, group, { at, offset, waiting, key, isByDueTime });
         }
         at.markSettled(tx, span);
       }
@@ -52,7 +59,8 @@ export function parkEvents(shard: Shard, group: Group, { spans, retries }: Event
         tx.delete(retry.key);
         tx.onApplied(() => retry.owner.settled(retry));
         const rank = retry.owner === at.parked ? waiting.rank : STARTED_RANK;
-        parkOne(tx, group, { at, offset: retry.offset, waiting: { ...waiting, rank }, key });
+        const { offset } = retry;
+        parkOne(tx, group, { at, offset, waiting: { ...waiting, rank }, key, isByDueTime });
       }
       for (const at of touched) {
         if (!at.ephemeral) tx.put(at.key, encodeGroupPosition(at.position()));
@@ -73,11 +81,13 @@ function parkOne(
     readonly at: GroupPartition;
     readonly offset: number;
     readonly waiting: FailedEvent;
+    readonly isByDueTime: boolean;
   }>,
 ): void {
   const { at, offset, waiting } = event;
   const key = group.limiter?.keyOf(waiting.event) ?? "";
-  const row: Key = at.parked.rowKey(event.key ?? key, waiting.due, offset);
+  const due = event.isByDueTime ? waiting.due : undefined;
+  const row: Key = at.parked.rowKey(event.key ?? key, due, offset);
   tx.put(row, encodeFailedEvent(waiting));
   tx.onApplied(() => {
     at.parked.added(row);

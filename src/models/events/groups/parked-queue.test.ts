@@ -108,3 +108,10 @@ test("rows of earlier releases, whose keys have no due time, come first", () => 
   queue.reset(store);
   assert.deepEqual([take("a")?.offset, take("a")?.offset, take("a")], [9, 2, undefined]);
 });
+
+test("an event that an earlier release has parked keeps one row if it is parked again", () => {
+  const { store, queue, put } = newQueue();
+  put("a", 9, parkedEventsPrefix(1, 2, 3) + encodeKeyText("a") + encodeKeyU48(9));
+  put("a", 9);
+  assert.deepEqual([queue.waiting, [...queue.rows(store)].length], [1, 1]);
+});

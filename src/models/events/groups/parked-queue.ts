@@ -157,9 +157,15 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     for (const key of this.#wakeUpKeys) this.#readyWakeUpKeys.add(key);
   }
 
-  /** The rows of earlier releases have no due time in their keys, so readers must not rely on it. */
-  rowKey(key: string, due: number, offset: number): Key {
-    return this.#prefix + encodeKeyText(key) + encodeKeyU48(due) + encodeKeyU48(offset);
+  /**
+   * Without `due`, returns the form of earlier releases, so readers must not rely on the due time.
+   * An event that has a row in that form keeps it, because it may be parked twice (see added()).
+   */
+  rowKey(key: string, due: number | undefined, offset: number): Key {
+    const prefix = this.#prefix + encodeKeyText(key);
+    const withoutDue = prefix + encodeKeyU48(offset);
+    if (due === undefined || this.find(offset) === withoutDue) return withoutDue;
+    return prefix + encodeKeyU48(due) + encodeKeyU48(offset);
   }
 
   /** Returns the key's oldest undelivered event. */
