@@ -212,6 +212,37 @@ test("a feed in another process outlasts a clean stop of its history's shard", a
   assert.equal((await db.all.until(read))[0]?.id, 7);
 });
 
+for (const [name, process] of Object.entries({ "the history's": 0, another: 1 })) {
+  test(`a quiet feed in ${name} process follows a move after other changes were pruned`, async (t) => {
+    const db = await startAtHome(t, 0);
+    await openStream(db);
+    const engine = db.all.engine(process);
+    const opened = engine.documents.openFeed(engine.openSession().context, { bucket: "quiet" });
+    const read = (await db.all.until(Promise.resolve(opened))).next(1, Infinity);
+    const firstId = read.then(([change]) => change?.id, String);
+    await insert(db, 1);
+    for (let second = 0; second < 20; second++) await db.all.time.advance(1_000);
+    const { shard, changes } = db.all.engine(0).documents.shardParts.parts;
+    await db.all.until(shard.execute((tx) => changes.prune(tx, Infinity)));
+    await moveHome(db, 2);
+    await insert(db, 7, { insert: "quiet" });
+    assert.deepEqual([historyShardOf(db), await db.all.until(firstId)], [2, 7]);
+  });
+}
+
+test("a long read of a feed on shards ends at its timeout", async (t) => {
+  const db = await startAtHome(t, 1);
+  const engine = db.all.engine(0);
+  const opened = engine.documents.openFeed(engine.openSession().context, { bucket: "b" });
+  const feed = await db.all.until(Promise.resolve(opened));
+  let found: unknown;
+  void feed.next(1, 40_000).then((changes) => (found = changes));
+  for (let step = 0; step < 399; step++) await db.all.time.advance(100);
+  assert.equal(found, undefined);
+  for (let step = 0; step < 10; step++) await db.all.time.advance(100);
+  assert.deepEqual(found, []);
+});
+
 test("BUCKET.WATCH waits at the home, also through a move", async (t) => {
   const db = await startAtHome(t, 1);
   const client = db.all.connect(2);

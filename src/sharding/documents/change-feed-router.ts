@@ -126,6 +126,11 @@ export class ChangeFeedRouter {
 
 /** The number of times that one read follows its history to another process. */
 const REOPENS_MAX = 10;
+/**
+ * A longer wait is divided into reads of this length. Only the end of a read advances the position
+ * past the changes of other scopes, and a feed cannot be reopened at a position that was pruned.
+ */
+const READ_MS_MAX = 15_000;
 
 class FollowingChangeFeed implements ChangeFeed {
   #feed: ShardFeed;
@@ -147,6 +152,13 @@ class FollowingChangeFeed implements ChangeFeed {
   }
 
   async next(count: number, waitMs: number): Promise<readonly DocumentChange[]> {
+    for (let left = waitMs; ; left -= READ_MS_MAX) {
+      const changes = await this.#read(count, Math.min(left, READ_MS_MAX));
+      if (changes.length > 0 || left <= READ_MS_MAX || this.isEnded) return changes;
+    }
+  }
+
+  async #read(count: number, waitMs: number): Promise<readonly DocumentChange[]> {
     for (let reopens = 0; ; reopens++) {
       if (this.#isClosed) throw new CronosError("CLOSED", "The change feed was closed");
       try {
