@@ -163,3 +163,16 @@ test("a watch decodes and encodes only its own entry of the row", async (t) => {
     [122, [...renewed, 121].map((n) => encodeWatchedScope("n", `é${n}`))],
   );
 });
+
+test("a watch keeps the other entries of a row that lists a scope twice", async (t) => {
+  const { shard, log } = await fixture();
+  t.after(() => shard.close());
+  const scopes = (...buckets: string[]) => buckets.map((bucket) => encodeWatchedScope("n", bucket));
+  const entry = { since: 1, from: 0, until: CHANGE_RETENTION_MS };
+  // Names with lone surrogates differ in memory, but are stored as the same replacement character.
+  const row = encodeWatched(new Map(scopes("\ud800", "\ud801", "x", "y").map((it) => [it, entry])));
+  shard.run((tx) => tx.put(watchedScopesKey, row));
+  for (const scope of scopes("y", "z")) shard.run((tx) => log.watch(tx, scope));
+  const stored = decodeWatched(must(shard.tip.get(watchedScopesKey)));
+  assert.deepEqual([...stored.keys()], scopes("\ufffd", "x", "y", "z"));
+});

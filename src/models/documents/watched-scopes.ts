@@ -103,7 +103,7 @@ export function readWatched(view: ReadView, log = sharedChangeLog): WatchedScope
   const known = decodedRows.get(log.watchedKey);
   if (known?.bytes.equals(bytes) === true) return known.watched;
   const watched = decodeWatched(bytes, view);
-  if (hasStartTimes(asBuffer(bytes))) remember(log, { bytes: Buffer.from(bytes), watched });
+  if (isReusable(asBuffer(bytes), watched)) remember(log, { bytes: Buffer.from(bytes), watched });
   return watched;
 }
 
@@ -139,10 +139,16 @@ function remember({ watchedKey }: ChangeLogRows, row: WatchedRow): WatchedRow {
   return row;
 }
 
-/** Returns false for a row of an earlier version, whose meaning depends on other rows. */
-function hasStartTimes(row: Buffer): boolean {
-  const first = new ElementCursor(row);
-  return !first.next() || (first.value as readonly unknown[]).length > 3;
+/**
+ * Returns false for a row of an earlier version, whose meaning depends on other rows, and for a row
+ * that lists a scope twice, whose entries are not at the positions that they have in `watched`.
+ */
+function isReusable(row: Buffer, watched: WatchedScopes): boolean {
+  const cursor = new ElementCursor(row);
+  let count = 0;
+  for (; cursor.next(); count++)
+    if (count === 0 && (cursor.value as readonly unknown[]).length <= 3) return false;
+  return count === watched.size;
 }
 
 export function confirmedWatches(
