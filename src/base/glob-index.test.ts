@@ -44,3 +44,23 @@ for (const form of [
     assert.ok(tried < 30, `${tried} patterns were tried`);
   });
 }
+
+test("GlobIndex.add() reads only the beginning of a long pattern", (t) => {
+  const index = new GlobIndex();
+  const reads = t.mock.method(String.prototype, "charCodeAt");
+  index.add("a?".repeat(10_000));
+  const count = reads.mock.callCount();
+  reads.mock.restore();
+  assert.ok(count < 2_000, `${count} characters were read`);
+  assert.equal(index.matching("ab".repeat(10_000)).length, 1);
+});
+
+test("GlobIndex finds a long pattern wherever its beginning ends", () => {
+  for (let length = 240; length < 270; length++) {
+    const index = new GlobIndex();
+    for (let n = 0; n < 100; n++) index.add(`other${n}`);
+    const pattern = `${"*".repeat(length)}[^\\]a-]wxyz]\\*b`;
+    index.add(pattern);
+    assert.deepEqual(index.matching("1*b"), [pattern]);
+  }
+});

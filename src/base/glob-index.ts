@@ -11,8 +11,8 @@ import { getOrCreate } from "./maps.ts";
 const GRAM_LENGTH = 4;
 /** Grams keep this many bits of a character, which makes them small integers. */
 const CHARACTER_BITS = 7;
-/** Only this many characters at either end of a longer literal are considered. */
-const LITERAL_END_MAX = 64;
+/** The gram is taken from this many characters at the beginning of a pattern. */
+const SEARCHED_CHARACTERS_MAX = 256;
 /** Trying a pattern costs about as much as looking up the grams of this many characters. */
 const CHARACTERS_PER_PATTERN = 2;
 
@@ -79,11 +79,9 @@ export class GlobIndex {
   #rarestGram(pattern: string): Pick<Entry, "length" | "gram"> {
     let best = { length: 0, gram: 0 };
     let fewest = Infinity;
-    for (const literal of globLiterals(pattern)) {
+    for (const literal of globLiterals(pattern.slice(0, SEARCHED_CHARACTERS_MAX))) {
       const length = Math.min(GRAM_LENGTH, literal.length);
-      const last = literal.length - length;
-      for (let at = 0; at <= last; at++) {
-        if (at === LITERAL_END_MAX) at = Math.max(at, last - LITERAL_END_MAX);
+      for (let at = 0; at + length <= literal.length; at++) {
         const gram = gramAt(literal, at, length);
         const count = this.#byGram.get(length)?.get(gram)?.size ?? 0;
         if (count > fewest || (count === fewest && length < best.length)) continue;
