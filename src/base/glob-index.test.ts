@@ -64,3 +64,17 @@ test("GlobIndex finds a long pattern wherever its beginning ends", () => {
     assert.deepEqual(index.matching("1*b"), [pattern]);
   }
 });
+
+test("searches file many new patterns a part at a time, and find them meanwhile", () => {
+  const index = new GlobIndex();
+  for (let n = 0; n < 2500; n++) index.add(`user${n}:*`);
+  index.add("*:x");
+  index.delete("user2400:*");
+  const tried = [];
+  for (let search = 0; search < 3; search++)
+    tried.push(Array.from(index.candidates("other")).length);
+  assert.deepEqual(tried, [1500, 500, 0]);
+  for (let n = 2500; n < 5000; n++) index.add(`user${n}:*`);
+  assert.deepEqual(index.matching("user4999:x"), ["*:x", "user4999:*"]);
+  assert.deepEqual(index.matching("user2400:y"), []);
+});

@@ -15,10 +15,17 @@ const CHARACTER_BITS = 7;
 const SEARCHED_CHARACTERS_MAX = 256;
 /** Trying a pattern costs about as much as looking up the grams of this many characters. */
 const CHARACTERS_PER_PATTERN = 2;
+/** Filing takes microseconds, and one command can add very many patterns. So searches share it. */
+const FILED_PER_SEARCH = 1000;
 
 interface Entry {
   readonly pattern: string;
   readonly order: number;
+  /** Undefined until the pattern is filed. */
+  place?: Place;
+}
+
+interface Place {
   /** The length is 0 for a pattern without literal characters. */
   readonly length: number;
   readonly gram: number;
@@ -28,25 +35,28 @@ export class GlobIndex {
   readonly #entries = new Map<string, Entry>();
   /** The entries by the length of their gram, and then by the gram. */
   readonly #byGram = new Map<number, Map<number, Set<Entry>>>();
+  /** Every search tries these. */
+  readonly #unfiled = new Set<Entry>();
   #nextOrder = 0;
 
   add(pattern: string): void {
     if (this.#entries.has(pattern)) return;
-    const entry = { pattern, order: this.#nextOrder++, ...this.#rarestGram(pattern) };
+    const entry = { pattern, order: this.#nextOrder++ };
     this.#entries.set(pattern, entry);
-    const grams = getOrCreate(this.#byGram, entry.length, () => new Map());
-    getOrCreate(grams, entry.gram, () => new Set()).add(entry);
+    this.#unfiled.add(entry);
   }
 
   delete(pattern: string): void {
     const entry = this.#entries.get(pattern);
     if (entry === undefined) return;
     this.#entries.delete(pattern);
-    const grams = this.#byGram.get(entry.length);
-    const others = grams?.get(entry.gram);
+    if (entry.place === undefined) return void this.#unfiled.delete(entry);
+    const { length, gram } = entry.place;
+    const grams = this.#byGram.get(length);
+    const others = grams?.get(gram);
     others?.delete(entry);
-    if (others?.size === 0) grams?.delete(entry.gram);
-    if (grams?.size === 0) this.#byGram.delete(entry.length);
+    if (others?.size === 0) grams?.delete(gram);
+    if (grams?.size === 0) this.#byGram.delete(length);
   }
 
   /** Returns the patterns that match the text, in the order in which they were added. */
@@ -61,6 +71,8 @@ export class GlobIndex {
   candidates(text: string): Iterable<Pick<Entry, "pattern">> {
     if (this.#entries.size * CHARACTERS_PER_PATTERN <= text.length) return this.#entries.values();
     const sets = new Set<ReadonlySet<Entry>>();
+    if (this.#unfiled.size > 0) this.#fileSome();
+    if (this.#unfiled.size > 0) sets.add(this.#unfiled);
     for (const [length, grams] of this.#byGram) {
       for (let at = 0; at + length <= (length === 0 ? 0 : text.length); at++) {
         const entries = grams.get(gramAt(text, at, length));
@@ -72,11 +84,22 @@ export class GlobIndex {
     return sets.size > 1 ? all.toSorted((a, b) => a.order - b.order) : all;
   }
 
+  #fileSome(): void {
+    let left = FILED_PER_SEARCH;
+    for (const entry of this.#unfiled) {
+      if (left-- === 0) return;
+      this.#unfiled.delete(entry);
+      const { length, gram } = (entry.place = this.#rarestGram(entry.pattern));
+      const grams = getOrCreate(this.#byGram, length, () => new Map());
+      getOrCreate(grams, gram, () => new Set()).add(entry);
+    }
+  }
+
   /**
    * Chooses the gram with the fewest patterns. Among equals, it takes the longest and then the last,
    * because similar patterns usually share their beginning.
    */
-  #rarestGram(pattern: string): Pick<Entry, "length" | "gram"> {
+  #rarestGram(pattern: string): Place {
     let best = { length: 0, gram: 0 };
     let fewest = Infinity;
     for (const literal of globLiterals(pattern.slice(0, SEARCHED_CHARACTERS_MAX))) {
