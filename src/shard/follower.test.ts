@@ -187,3 +187,14 @@ test("a backlog of small records pauses after each time slice", async (t) => {
   }
   assert.deepEqual(pausedAt, [4, 8, 12, 16]);
 });
+
+test("large records that are applied quickly share a time slice", async () => {
+  const { shard, log } = await openTestShard({}, { clock });
+  for (let n = 0; n < 3; n++) await shard.execute((tx) => tx.put("k", Buffer.alloc(100_000)));
+  const follower = new FollowerLogApplier({ replica: openReplica(openMemoryTree(), 1e6), clock });
+  for await (const record of log.read(logIndex(1))) {
+    assert.equal(follower.backpressure(), undefined);
+    assert.equal(follower.applyInSlices(record), undefined);
+  }
+  assert.equal(follower.index, 3);
+});

@@ -140,27 +140,35 @@ export class FollowerLogApplier {
     this.#applied(record);
   }
 
-  /** Works like apply(), but returns a promise if the record is large enough to need pauses. */
+  /** Works like apply(), but returns a promise if the record needs more than one slice. */
   applyInSlices(record: LogRecord): Promise<void> | undefined {
-    const { clock } = this.#options;
-    if (record.body.length >= SLICED_RECORD_BYTES) return (this.#applying = this.#slice(record));
-    const since = clock.monotonic();
-    this.apply(record);
-    this.#busyMs += clock.monotonic() - since;
-    return undefined;
+    const { clock, replica } = this.#options;
+    if (record.body.length < SLICED_RECORD_BYTES) return void this.#timed(() => this.apply(record));
+    const steps = decodeMutationsInSteps(this.#bodyOf(record), this.#sink);
+    const before = replica.store.mark();
+    const applySlice = (): boolean => this.#timed(() => runSlice(steps, clock)).done === true;
+    // A pause before each record would limit replication to one record for each slice of upkeep.
+    if (applySlice()) return void this.#applied(record);
+    this.#beforeRecord = before;
+    return (this.#applying = this.#finish(record, applySlice));
   }
 
-  async #slice(record: LogRecord): Promise<void> {
-    const { clock, replica } = this.#options;
-    const steps = decodeMutationsInSteps(this.#bodyOf(record), this.#sink);
-    this.#beforeRecord = replica.store.mark();
+  async #finish(record: LogRecord, applySlice: () => boolean): Promise<void> {
     try {
       do await this.#pause();
-      while (runSlice(steps, clock).done !== true);
+      while (!applySlice());
     } finally {
       this.#beforeRecord = this.#applying = undefined;
     }
     this.#applied(record);
+  }
+
+  #timed<T>(work: () => T): T {
+    const { clock } = this.#options;
+    const since = clock.monotonic();
+    const result = work();
+    this.#busyMs += clock.monotonic() - since;
+    return result;
   }
 
   #pause(): Promise<void> {
