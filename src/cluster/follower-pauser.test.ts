@@ -48,3 +48,13 @@ test("a follower that does not get to the record in time is not read", async () 
   await clock.advance(1_000);
   await refused;
 });
+
+test("a follower that is paused in the middle of a record reports that record", async () => {
+  let index = 0;
+  const gate = new FollowerApplyPauser(new SimulatedClock(), 1_000, () => index);
+  assert.equal(gate.before(1), undefined);
+  const heldAt = gate.hold();
+  index++;
+  gate.applied();
+  assert.equal(await gate.readAt(heldAt, () => index), 1);
+});

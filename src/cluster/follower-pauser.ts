@@ -14,6 +14,8 @@ export class FollowerApplyPauser {
   readonly #holdMs: number;
   readonly #index: () => number;
   #limit = Infinity;
+  /** The record that the follower is applying in slices and cannot stop in, if any. */
+  #applying: number | undefined;
   #timer: Timer | undefined;
   #wakeFollower: (() => void) | undefined;
   /**
@@ -29,10 +31,10 @@ export class FollowerApplyPauser {
     this.#index = index;
   }
 
-  /** Pauses the follower and returns the index of its newest record. */
+  /** Pauses the follower and returns the index of the record after which it stops. */
   hold(): number {
     this.open();
-    this.#limit = this.#index();
+    this.#limit = this.#applying ?? this.#index();
     this.#timer = this.#clock.after(this.#holdMs, () => this.open());
     return this.#limit;
   }
@@ -55,7 +57,7 @@ export class FollowerApplyPauser {
       this.#reader = reader;
       this.#limit = index;
       this.#wakeFollower?.();
-      return this.applied();
+      return this.#readIfReached();
     });
   }
 
@@ -64,13 +66,19 @@ export class FollowerApplyPauser {
    * waiting.
    */
   before(index: number): Promise<void> | undefined {
-    if (index <= this.#limit) return undefined;
+    this.#applying = index <= this.#limit ? index : undefined;
+    if (this.#applying !== undefined) return undefined;
     assert(this.#timer !== undefined, "A gate that holds a follower must have a time limit");
     return new Promise((resolve) => (this.#wakeFollower = resolve));
   }
 
   /** The follower must call this after applying each record. */
   applied(): void {
+    this.#applying = undefined;
+    this.#readIfReached();
+  }
+
+  #readIfReached(): void {
     if (this.#reader !== undefined && this.#index() >= this.#limit) this.open();
   }
 
