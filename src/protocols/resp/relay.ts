@@ -6,6 +6,7 @@
  * Two kinds of clients stay on the follower: READONLY clients, which accept stale reads, and Redis
  * Cluster clients, which are redirected with MOVED.
  */
+import { must } from "../../base/assert.ts";
 import { hashSlotOfKey } from "../../base/crc16.ts";
 import { serializableEndpoints } from "../../cluster/inter-node-stream.ts";
 import type { ConnectionAddresses, LeaderConnector } from "../leader-connector.ts";
@@ -14,6 +15,7 @@ import { commandKeys } from "./command-keys.ts";
 import type { CommandSpec, RespClient, ParsedCommand } from "./command.ts";
 import type { RespRequest } from "./dispatch.ts";
 import { ReplyError } from "./reply-error.ts";
+import { ReplyWriter, SharedReplyBuffer } from "./reply-writer.ts";
 import { findOffsetAfterReplies } from "./skip-replies.ts";
 
 /** The commands that change connection state, and are therefore replayed on the leader. */
@@ -128,12 +130,15 @@ function canReadFromReplicas(client: RespClient, command: Omit<ParsedCommand, "n
   return client.server.staleReads?.accepts(client, command) === true;
 }
 
+const requestBuffer = new SharedReplyBuffer();
+
 /** Encodes a command and its arguments as a RESP request. */
 export function encodeRequest(words: readonly Buffer[]): Buffer {
-  const parts = words.flatMap((word) => {
-    return [Buffer.from(`$${word.length}\r\n`), word, Buffer.from("\r\n")];
-  });
-  return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]);
+  const writer = new ReplyWriter(requestBuffer);
+  writer.array(words.length);
+  for (const word of words) writer.bulk(word);
+  // A connection keeps some requests, and those must not keep the writer's larger buffer alive.
+  return Buffer.from(must(writer.take()));
 }
 
 /** Reads `count` replies from the connection. */
