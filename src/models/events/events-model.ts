@@ -477,6 +477,11 @@ export class EventsModel implements DerivedState {
     return this.#following.begin(snapshot, index, keepOldRows);
   }
 
+  /** See FollowerTopicLoader.isUnloaded(). */
+  isUnloaded(topic: Topic): boolean {
+    return this.#following.isUnloaded(topic);
+  }
+
   close(): void {
     this.#unanswered.close();
     this.#outcomeWriter.flush();

@@ -35,10 +35,16 @@ interface FollowerTopicLoaderDependencies {
 
 export class FollowerTopicLoader {
   readonly changes = new ChangedTopicTracker();
+  readonly #unloaded = new WeakSet<Topic>();
   readonly #deps: FollowerTopicLoaderDependencies;
 
   constructor(deps: FollowerTopicLoaderDependencies) {
     this.#deps = deps;
+  }
+
+  /** Whether a topic is in the catalog already, but looks empty until its turn. */
+  isUnloaded(topic: Topic): boolean {
+    return this.#unloaded.has(topic);
   }
 
   /** Loads the catalog as of record `index`, and returns the steps that load the changed topics. */
@@ -62,8 +68,11 @@ export class FollowerTopicLoader {
     const removed = new Set(catalog.topics());
     catalog.load(snapshot);
     // A topic that has moved is a new object, even if none of its other rows has changed.
-    for (const topic of catalog.topics())
-      if (!removed.delete(topic)) this.changes.addTopic(topic.id, index);
+    for (const topic of catalog.topics()) {
+      if (removed.delete(topic)) continue;
+      this.changes.addTopic(topic.id, index);
+      this.#unloaded.add(topic);
+    }
     for (const topic of removed) onRemoved(topic);
   }
 
@@ -87,7 +96,8 @@ export class FollowerTopicLoader {
       const hasSchedules = this.changes.hasSchedulesOf(topic.id);
       const runs = hasSchedules ? yield* preloadScheduleRuns(topic.id, context) : undefined;
       showNew(at + 1);
-      lifecycle.loadTopic(snapshot, topic, preloaded);
+      lifecycle.loadForReads(snapshot, topic, preloaded);
+      this.#unloaded.delete(topic);
       for (const group of groups.of(topic).values()) dispatcher.applyLimits(group);
       if (runs !== undefined) {
         schedules.forgetTopic(topic.id);

@@ -166,13 +166,18 @@ export class TopicLifecycle {
     if (stale.length > 0) shard.run((tx) => stale.forEach((row) => tx.delete(row)));
   }
 
+  /** Works like loadForReads(), and queues the work that the topic's rows call for. */
+  loadTopic(view: ReadView, topic: Topic, preloaded?: PreloadedTopic): void {
+    this.loadForReads(view, topic, preloaded);
+    this.#parts.successors.load(view, topic);
+    this.#parts.runs.timers.load(view, topic);
+  }
+
   /** Builds the in-memory state of a topic's partitions and groups from their rows. */
-  loadTopic(view: ReadView, topic: Topic, preloaded?: Pick<PreloadedTopic, "groups">): void {
-    const { groups, successors, consumers } = this.#parts;
+  loadForReads(view: ReadView, topic: Topic, preloaded?: Pick<PreloadedTopic, "groups">): void {
+    const { groups, consumers } = this.#parts;
     this.connectPartitions(topic);
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);
-    successors.load(view, topic);
-    this.#parts.runs.timers.load(view, topic);
     this.#parts.largeBatches.load(view, topic);
     for (const removedGroup of groups.load(view, topic, preloaded?.groups)) {
       consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);

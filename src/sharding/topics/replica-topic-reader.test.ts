@@ -73,3 +73,19 @@ test("a topic that leaves a replica after the refresh is not reported as empty",
   ];
   for (const read of reads) await assert.rejects(world.done<unknown>(read()), /is moving between/);
 });
+
+test("a topic that has arrived at a replica is not reported as empty until it is loaded", async (t) => {
+  const world = await TopicShards.start(t);
+  for (let n = 0; n < 40; n++) await world.create(`other${n}`, 0);
+  await world.create("t", 1);
+  await world.publish("t", 3, { in: 600_000 });
+  const node = await ReplicaNode.start(t, world.all);
+  await world.move("t", 0);
+  await node.catchUp();
+  const { events } = node.engine;
+  const refreshed = node.engine.refresh();
+  assert.ok(refreshed !== undefined);
+  await assert.rejects(world.done(events.listPending({ topic: "t" })), /is moving between/);
+  await world.done(refreshed);
+  assert.equal((await world.done(events.listPending({ topic: "t" }))).items.length, 3);
+});

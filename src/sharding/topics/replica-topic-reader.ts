@@ -70,9 +70,10 @@ export class ReplicaTopicReader {
    * partitions.
    */
   has(shares: readonly TopicPartitions[]): boolean {
+    const { model } = this.#deps;
     return shares.every(([id, partitions]) => {
-      const topic = this.#deps.model.catalog.byId(id);
-      if (topic === undefined || topic.away !== undefined) return false;
+      const topic = model.catalog.byId(id);
+      if (topic === undefined || topic.away !== undefined || model.isUnloaded(topic)) return false;
       return String(topic.held) === String(partitions);
     });
   }
