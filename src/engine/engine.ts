@@ -203,6 +203,11 @@ export class Engine implements SliceableDatabase, StatsSource {
       : undefined;
   }
 
+  /** Call this when a follower's server drains, because a refresh can take longer than that. */
+  stopLongRefreshes(): void {
+    if (this.#shard instanceof FollowerShard) this.#shard.stopLongRefreshes();
+  }
+
   /** True if this engine is a read-only follower opened by follow(). */
   get follows(): boolean {
     return this.#shard instanceof FollowerShard;

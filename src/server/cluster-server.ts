@@ -305,6 +305,7 @@ export class ClusterServer {
     return {
       close: () => {
         stopFollowing?.();
+        engine?.stopLongRefreshes();
         this.#routes.drain();
         return server.stop();
       },

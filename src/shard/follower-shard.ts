@@ -68,6 +68,10 @@ export class FollowerShard extends Shard {
   readonly #arena = new MutationArena();
   #state: SharedSnapshot;
   #index: LogIndex;
+  /** The record of the last complete refresh, or 0 before the first. */
+  #rebuiltAt = 0;
+  /** For each model with a `rowPrefix`, the newest record that has changed its rows. */
+  readonly #writtenAt = new Map<DerivedState, LogIndex>();
   #refreshNotBefore = 0;
   /** The refresh that is running in slices, if any. */
   #refreshing: Promise<void> | undefined;
@@ -76,6 +80,7 @@ export class FollowerShard extends Shard {
   #mustRefresh = false;
   /** The growth of the space that snapshots pin, since the last refresh. */
   #pinnedBytes = 0;
+  #isDraining = false;
   #isClosed = false;
   readonly #costListeners: ((grownBytes: number) => void)[] = [];
   readonly #ignoreCosts: (() => void) | undefined;
@@ -109,18 +114,28 @@ export class FollowerShard extends Shard {
    */
   refresh(isUrgent = false): Promise<void> | undefined {
     if (this.#refreshing !== undefined) return this.#refreshing;
-    if (this.#index === this.#rows.index && !this.#mustRefresh) return undefined;
-    if (this.#time.monotonic() < this.#refreshNotBefore && !isUrgent) return undefined;
+    if (this.#mustRefresh && this.#isDraining) return Promise.reject(drainingError());
+    if (!this.#mustRefresh) {
+      if (this.#index === this.#rows.index) return undefined;
+      if (this.#time.monotonic() < this.#refreshNotBefore && !isUrgent) return undefined;
+    }
     this.#refreshMs = 0;
     const steps = this.#refreshInSteps();
     if (!this.#runRefreshSlice(steps)) this.#refreshing = this.#finishRefresh(steps);
     return this.#refreshing;
   }
 
+  /** From now on, a refresh that needs another slice fails with UNAVAILABLE. */
+  stopLongRefreshes(): void {
+    this.#isDraining = true;
+  }
+
   async #finishRefresh(steps: Steps<void>): Promise<void> {
     try {
-      do await nextUpkeepSlice(this.#time, "refreshing the state for stale reads");
-      while (!this.#isClosed && !this.#runRefreshSlice(steps));
+      do {
+        await nextUpkeepSlice(this.#time, "refreshing the state for stale reads");
+        if (this.#isDraining) throw drainingError();
+      } while (!this.#isClosed && !this.#runRefreshSlice(steps));
     } finally {
       this.#refreshing = undefined;
       steps.return();
@@ -155,15 +170,25 @@ export class FollowerShard extends Shard {
       let rest: Steps<void> | undefined;
       for (const model of this.#models) {
         if (model.rebuildGradually) rest = model.rebuildGradually(next, index, keepOldRows);
-        else (rebuilds.get(model) ?? model.rebuild.bind(model))(this.#view);
+        else if (this.#mayBeOutdated(model))
+          (rebuilds.get(model) ?? model.rebuild.bind(model))(this.#view);
       }
       yield* rest ?? [];
       this.#show(next.retain());
+      this.#rebuiltAt = index;
       this.#mustRefresh = false;
+    } catch (error) {
+      // A mix of two snapshots would become a part of the next mix, and never be released.
+      if (this.#index === index) this.#show(next.retain());
+      throw error;
     } finally {
       previous.release();
       next.release();
     }
+  }
+
+  #mayBeOutdated(model: DerivedState): boolean {
+    return model.rowPrefix === undefined || (this.#writtenAt.get(model) ?? 0) > this.#rebuiltAt;
   }
 
   #show(state: SharedSnapshot): void {
@@ -187,6 +212,13 @@ export class FollowerShard extends Shard {
   override attach(derived: DerivedState): void {
     this.#models.push(derived);
     if (derived.onWrite !== undefined) this.#ignoreWrites.push(this.#rows.onWrite(derived.onWrite));
+    const { rowPrefix } = derived;
+    if (rowPrefix === undefined) return;
+    const onWrite: WriteListener = (start, end, index) => {
+      const isAfter = start > rowPrefix && !start.startsWith(rowPrefix);
+      if (!isAfter && (end === undefined || end >= rowPrefix)) this.#writtenAt.set(derived, index);
+    };
+    this.#ignoreWrites.push(this.#rows.onWrite(onWrite));
   }
 
   override get durable(): ReadView {
@@ -301,6 +333,10 @@ function neverWritten(): never {
 
 function neverStamped(): never {
   throw leaderOnlyError();
+}
+
+function drainingError(): CronosError {
+  return new CronosError("UNAVAILABLE", "This follower is stopping or changing its role");
 }
 
 export function leaderOnlyError(): CronosError {

@@ -123,6 +123,8 @@ export interface DerivedState {
    * from a snapshot as of record `index`. Only one model may have this.
    */
   rebuildGradually?(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void>;
+  /** If the state depends only on rows with this prefix, a follower rebuilds it only if they change. */
+  readonly rowPrefix?: Key;
   /** Called on a follower for each write that it applies. See FollowerLogApplier.onWrite(). */
   readonly onWrite?: WriteListener;
   /** Called when the shard has become read-only, for example because the disk is full. */

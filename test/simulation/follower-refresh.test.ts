@@ -2,10 +2,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { CronosError } from "../../src/base/errors.ts";
 import { logIndex } from "../../src/base/ids.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import { Engine } from "../../src/engine/engine.ts";
+import { defineJob } from "../../src/jobs/define-job.ts";
+import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
+import { WaitingReplacementTracker } from "../../src/models/events/publish/waiting-replacement-tracker.ts";
 import { readPartitionEndOffset } from "../../src/models/events/topics/partition-checkpoint.ts";
 import { nextSlice } from "../../src/ports/scheduler.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -20,6 +25,16 @@ import { seeds } from "../support/torture.ts";
 const HOUR_MS = 3_600_000;
 /** Longer than the pause between two refreshes. */
 const REFRESH_MS = 10;
+const NAMESPACES = ["global", "tenant"];
+const IDS = ["n0", "n1", "n2", "n3"];
+
+const job = defineJob<number, number>("j");
+const join = defineJob<number, number>("k");
+const workflow = defineWorkflow("w", async (flow) => {
+  await flow.job("job", job, 1);
+  await flow.sleep("sleep", 30);
+  return flow.waitFor("go");
+});
 
 async function startPair(t: TestContext) {
   const clock = new SimulatedClock();
@@ -50,19 +65,44 @@ async function startPair(t: TestContext) {
   return { clock, leader, log, follower, rows, follow, catchUp, until };
 }
 
-async function stateOf(engine: Engine): Promise<unknown> {
-  const { events } = engine;
+async function eventsOf(engine: Engine, namespace: string): Promise<unknown> {
+  const { events, workflows } = createLibraryDatabase(engine).namespace(namespace);
+  const monitor = engine.monitors.of(namespace);
   const topics = await events.listTopics();
   const details = topics.map(async ({ topic }) => ({
     groups: await events.listGroups(topic),
     schedules: await events.listSchedules(topic),
     pending: await events.listPending({ topic }),
     dead: await events.listDeadLetters({ topic }),
+    states: await Promise.all(IDS.map((id) => monitor.eventDetails(topic, id))),
   }));
+  const now = engine.clock.now();
+  return {
+    topics,
+    details: await Promise.all(details),
+    partitions: await events.listPartitions(),
+    groups: await events.getGroup("g").catch(String),
+    batches: await events.listBatches(),
+    runs: await workflows.list(workflow),
+    status: await monitor.topics(topics.map(({ topic }) => topic)),
+    timeline: await monitor.timeline({
+      limit: 9,
+      from: now - 500,
+      to: now + 500,
+      bins: 4,
+      scale: "linear",
+    }),
+    found: await monitor.search({ order: "oldest" }),
+    errors: await monitor.deadErrors({}),
+    schedules: await monitor.schedules({}),
+  };
+}
+
+async function stateOf(engine: Engine): Promise<unknown> {
   const { snapshotAgeMsMax: _, ...stats } = await engine.stats();
   const points = await engine.series("db").query("SELECT * FROM /./ GROUP BY *");
-  const partitions = await events.listPartitions();
-  return { topics, partitions, details: await Promise.all(details), stats, points };
+  const events = await Promise.all(NAMESPACES.map((name) => eventsOf(engine, name)));
+  return { events, stats, points };
 }
 
 function randomChange(
@@ -71,10 +111,11 @@ function randomChange(
   clock: SimulatedClock,
 ): Promise<unknown> {
   const now = clock.now();
-  const { events } = leader;
-  const topic = pick(random, ["a", "b", "c", "d"]);
+  const namespace = random.below(4) === 0 ? "tenant" : "global";
+  const { events, jobs, workflows } = createLibraryDatabase(leader).namespace(namespace);
+  const topic = pick(random, ["a", "b", "c", job.topic]);
   const group = pick(random, ["g", "h"]);
-  const name = `n${random.below(4)}`;
+  const name = pick(random, IDS);
   const publish = (more: object) => {
     const event = () => {
       const [id, meta] = [`e${random.below(1e9)}`, { k: `k${random.below(3)}` }];
@@ -82,18 +123,30 @@ function randomChange(
     };
     return events.publishBatch(Array.from({ length: 1 + random.below(5) }, event));
   };
-  const respond = async (): Promise<void> => {
-    const worker = events.work({ topic, group, onFailure: () => {} }, async (event) => {
-      const options = pick(random, [undefined, { delayMs: HOUR_MS }, { final: true }]);
-      if (options !== undefined) await event.nack("failed", options);
-    });
+  const onFailure = (): void => {};
+  const briefly = async (worker: { close(): Promise<void> }): Promise<void> => {
     for (let turns = random.below(12); turns > 0; turns--) await nextSlice(clock);
     await worker.close();
   };
+  const respond = () =>
+    briefly(
+      events.work({ topic, group, onFailure }, async (event) => {
+        const options = pick(random, [undefined, { delayMs: HOUR_MS }, { final: true }]);
+        if (options !== undefined) await event.nack("failed", options);
+      }),
+    );
   return pick<() => Promise<unknown>>(random, [
     () => publish({}),
     () => publish({ at: now + random.below(200) }),
     () => publish({ priority: 1 + random.below(3) }),
+    () => events.publish({ topic, id: name, at: now + 20, payload: "x" }, { replace: true }),
+    () => events.runRetention({ maxAgeMs: 0 }),
+    // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+    () => jobs.batch(`${name}-${now}`, [job.call(1), job.call(2)], { then: join.call(0) }),
+    () => briefly(jobs.work(pick(random, [job, join]), { onFailure }, (value) => value)),
+    () => workflows.start(workflow, name, undefined),
+    () => workflows.signal(workflow, name, "go", 1),
+    () => briefly(workflows.work(workflow, { onFailure })),
     () => events.configureTopic(topic, { partitions: 2 }),
     () => events.createGroup(group, topic),
     respond,
@@ -118,6 +171,7 @@ for (const seed of seeds(2, 40)) {
     const { clock, leader, follower, follow, catchUp, until } = await startPair(t);
     const random = new SeededRandom(seed);
     await until(leader.series("db").query("CREATE DATABASE db"));
+    await until(leader.namespaces.create("tenant"));
     let done = 0;
     for (let round = 0; round < 80; round++) {
       for (let left = 1 + random.below(4); left > 0; left--) {
@@ -182,8 +236,8 @@ test("a change that arrives during a refresh is found by the next one", async (t
   assert.equal((await until(follower.events.listGroups("t"))).length, 1);
 });
 
-test("a follower that closes during a refresh releases both snapshots", async (t) => {
-  const { follower, rows, until } = await pairWithLargeChange(t);
+/** Returns a function that counts the snapshots that were taken from now on, and not released. */
+function countSnapshots(t: TestContext, rows: FollowerLogApplier): () => number {
   const snapshot = rows.snapshot.bind(rows);
   let held = 0;
   t.mock.method(rows, "snapshot", () => {
@@ -192,10 +246,83 @@ test("a follower that closes during a refresh releases both snapshots", async (t
     const release = (): void => (held--, taken.release());
     return { get: taken.get.bind(taken), range: taken.range.bind(taken), release };
   });
+  return () => held;
+}
+
+test("a follower that closes during a refresh releases both snapshots", async (t) => {
+  const { follower, rows, until } = await pairWithLargeChange(t);
+  const held = countSnapshots(t, rows);
   const refreshed = follower.refresh();
-  assert.equal(held, 2);
+  assert.equal(held(), 2);
   await until(Promise.all([follower.close(), refreshed]));
-  assert.equal(held, 0);
+  assert.equal(held(), 0);
+});
+
+test("reads stop waiting for a long refresh when the follower's server drains", async (t) => {
+  const { follower, until, counts } = await pairWithLargeChange(t);
+  const refreshed = follower.refresh();
+  follower.stopLongRefreshes();
+  await assert.rejects(until(refreshed), { code: "UNAVAILABLE" });
+  await assert.rejects(until(follower.refresh()), { code: "UNAVAILABLE" });
+  assert.deepEqual(await until(counts()), [0, 0]);
+});
+
+test("refreshes that fail keep no old snapshots, and every read gets the error", async (t) => {
+  const { leader, follower, rows, catchUp, until } = await startPair(t);
+  const held = countSnapshots(t, rows);
+  const topics = Array.from({ length: 100 }, (_, n) => `t${n}`);
+  for (const topic of topics) await until(leader.events.createGroup("g", topic));
+  const { lifecycle } = follower.shardParts.topics.model;
+  const load = lifecycle.loadForReads.bind(lifecycle);
+  const damaged = t.mock.method(lifecycle, "loadForReads", (...args: Parameters<typeof load>) => {
+    if (args[1].name === "t99") throw new CronosError("CORRUPTION", "A row is damaged");
+    load(...args);
+  });
+  await catchUp();
+  for (let n = 0; n < 5; n++)
+    await assert.rejects(async () => until(follower.refresh()), { code: "CORRUPTION" });
+  assert.equal(held(), 2);
+  damaged.mock.restore();
+  await until(follower.refresh());
+  assert.equal((await until(follower.events.listGroups())).length, topics.length);
+});
+
+test("a follower keeps no ids of replacements, because it never releases them", async (t) => {
+  const { clock, leader, follower, catchUp, until } = await startPair(t);
+  const event = { topic: "t", id: "e", payload: "x", in: 0 };
+  let finish = (): void => {};
+  const finished = new Promise<void>((resolve) => (finish = resolve));
+  const worker = leader.events.work({ topic: "t" }, () => finished);
+  await until(leader.events.publish(event));
+  await clock.advance(REFRESH_MS);
+  await until(leader.events.publish(event, { replace: "unless-running" }));
+  await catchUp();
+  const check = t.mock.method(WaitingReplacementTracker.prototype, "check");
+  await until(follower.refresh());
+  const checks = check.mock.callCount();
+  finish();
+  await until(worker.close());
+  assert.equal((await until(follower.stats())).eventsPending, 1);
+  assert.equal(checks, 0);
+});
+
+test("a refresh reloads the users only if one has changed", async (t) => {
+  const { leader, follower, catchUp, until } = await startPair(t);
+  const reload = t.mock.method(follower.users, "reload");
+  const names = { isCommand: () => true, isCategory: () => true };
+  const changes = [
+    [() => leader.keys.set("k", "1"), 0, false],
+    [() => leader.users.change("ann", ["on"], names), 1, true],
+    [() => leader.keys.set("k", "2"), 1, true],
+    [() => leader.users.delete(["ann"]), 2, false],
+  ] as const;
+  for (const [change, reloads, exists] of changes) {
+    await until<unknown>(change());
+    await catchUp();
+    await until(follower.refresh("keys"));
+    assert.equal(reload.mock.callCount(), reloads);
+    assert.equal(follower.users.find("ann") !== undefined, exists);
+  }
 });
 
 test("a refresh reads no rows of unchanged topics", async (t) => {

@@ -132,7 +132,7 @@ export class UserStore {
     this.changes = new AuditLog(shard, time);
     this.#set(defaultUserName, unrestrictedUserState);
     for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
-    shard.attach({ rebuild: (view) => this.reload(view) });
+    shard.attach({ rowPrefix: prefix, rebuild: (view) => this.reload(view) });
   }
 
   *#stored(view: ReadView): Iterable<[name: string, state: StoredUserState]> {

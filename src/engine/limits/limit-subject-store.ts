@@ -43,7 +43,7 @@ export class LimitSubjectStore {
   constructor(deps: LimitSubjectStoreDependencies) {
     this.#deps = deps;
     this.#load(deps.shard.tip);
-    deps.shard.attach({ rebuild: (view) => this.reload(view) });
+    deps.shard.attach({ rowPrefix: prefix, rebuild: (view) => this.reload(view) });
   }
 
   reload(view: ReadView): void {
