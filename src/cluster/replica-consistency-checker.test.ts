@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClusterWorld } from "../../test/simulation/cluster-world.ts";
+import { ClusterWorld, healthyNetworkFaults } from "../../test/simulation/cluster-world.ts";
 import type { Machine } from "../../test/simulation/cluster-world.ts";
 import { must } from "../base/assert.ts";
 import { verifyReplicas } from "./verify-replicas.ts";
@@ -8,6 +8,9 @@ import { verifyReplicas } from "./verify-replicas.ts";
 /** Creates a cluster with enough rows for two hash ranges. */
 async function filled() {
   const world = await ClusterWorld.start();
+  // A follower whose feed has stalled is rightly not compared until it has opened a new feed.
+  for (const machine of world.machines)
+    machine.faults = { ...healthyNetworkFaults, stalledFeed: 0 };
   const { engine } = await world.when(() => world.leader);
   for (const key of "abc") await world.until(must(engine).keys.set(key, "x".repeat(600_000)));
   await world.when(() => world.machines.every(({ node }) => node?.leader !== undefined));
