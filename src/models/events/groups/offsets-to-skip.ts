@@ -16,7 +16,8 @@ const nothing = Buffer.alloc(1);
 
 export class EventOffsetsToSkip {
   readonly #prefix: Key;
-  readonly #offsets = new Set<number>();
+  /** Created on first use, because few partitions have such events. */
+  #offsets: Set<number> | undefined;
 
   constructor(topicId: number, groupId: number, partition: number) {
     this.#prefix = skippedEventsPrefix(topicId, groupId, partition);
@@ -24,33 +25,38 @@ export class EventOffsetsToSkip {
 
   /** Reloads the offsets from the stored rows. */
   reset(view: ReadView): void {
-    this.#offsets.clear();
+    this.#offsets?.clear();
     finishSteps(this.load(new SteppedRowReader(() => view)));
   }
 
   /** Reads the stored rows into an empty set. */
   *load(reader: SteppedRowReader): Steps<void> {
-    yield* reader.forEach(this.#prefix, ([key]) => this.#offsets.add(readSkippedEventOffset(key)));
+    yield* reader.forEach(this.#prefix, ([key]) => this.#note(readSkippedEventOffset(key)));
   }
 
   has(offset: number): boolean {
-    return this.#offsets.size > 0 && this.#offsets.has(offset);
+    return this.#offsets?.has(offset) ?? false;
   }
 
   add(tx: Transaction, offset: number): void {
     tx.put(this.#prefix + encodeKeyU48(offset), nothing);
-    tx.onApplied(() => this.#offsets.add(offset));
+    tx.onApplied(() => this.#note(offset));
   }
 
   /**
    * Deletes any rows for the `count` events starting at `offset`, which the group has now passed.
    */
   remove(tx: Transaction, offset: number, count: number): void {
-    if (this.#offsets.size === 0) return;
+    const offsets = this.#offsets;
+    if (offsets === undefined || offsets.size === 0) return;
     for (let k = offset; k < offset + count; k++) {
-      if (!this.#offsets.has(k)) continue;
+      if (!offsets.has(k)) continue;
       tx.delete(this.#prefix + encodeKeyU48(k));
-      tx.onApplied(() => this.#offsets.delete(k));
+      tx.onApplied(() => offsets.delete(k));
     }
+  }
+
+  #note(offset: number): void {
+    (this.#offsets ??= new Set()).add(offset);
   }
 }

@@ -72,8 +72,8 @@ export class RetryQueue implements RetryOrParkedQueue {
   readonly #queue: RetryRowRef[] = [];
   /** The key of the last row that was read. */
   #read: Key;
-  /** The retries that were read and have no outcome yet, by row key. */
-  readonly #held = new Map<Key, RetryRowRef>();
+  /** The retries that were read and have no outcome yet, by row key. Created on first use. */
+  #held: Map<Key, RetryRowRef> | undefined;
   /** The time of each retry, by event offset. It is enough to reconstruct the row key. */
   readonly #times = new OffsetMap<number>();
   #rows = 0;
@@ -106,7 +106,7 @@ export class RetryQueue implements RetryOrParkedQueue {
   reset(view: ReadView): void {
     this.group.order?.invalidate();
     this.#queue.length = 0;
-    this.#held.clear();
+    this.#held?.clear();
     this.#times.clear();
     this.#read = this.#prefix;
     this.#inFlight = 0;
@@ -134,7 +134,7 @@ export class RetryQueue implements RetryOrParkedQueue {
       }
       this.#read = key;
       bytes += value.length;
-      if (!this.#held.has(key)) this.#queue.push(this.#hold(key, offset));
+      if (this.#held?.has(key) !== true) this.#queue.push(this.#hold(key, offset));
     }
   }
 
@@ -175,7 +175,7 @@ export class RetryQueue implements RetryOrParkedQueue {
   }
 
   isOut(key: Key): boolean {
-    const retry = this.#held.get(key);
+    const retry = this.#held?.get(key);
     return retry !== undefined && !this.#queue.includes(retry);
   }
 
@@ -185,7 +185,7 @@ export class RetryQueue implements RetryOrParkedQueue {
     if (key === undefined || this.isOut(key)) return undefined;
     if (view.get(key) === undefined) return undefined;
     this.#inFlight++;
-    const retry = this.#held.get(key);
+    const retry = this.#held?.get(key);
     if (retry === undefined) return this.#hold(key, offset);
     this.#queue.splice(this.#queue.indexOf(retry), 1);
     return retry;
@@ -199,20 +199,20 @@ export class RetryQueue implements RetryOrParkedQueue {
     }
     // Do not queue a retry that pick() took ahead of its time. readDue() will read it when it is
     // due.
-    this.#held.delete(retry.key);
+    this.#held?.delete(retry.key);
     this.nextAt = Math.min(this.nextAt, readRetryKey(retry.key).retryAt);
   }
 
   settled(retry: RetryRowRef): void {
     this.group.order?.removed(retry.key);
-    this.#held.delete(retry.key);
+    this.#held?.delete(retry.key);
     if (this.find(retry.offset) === retry.key) this.#times.delete(retry.offset);
     this.#rows--;
     this.#inFlight--;
   }
 
   removed(key: Key): void {
-    const retry = this.#held.get(key);
+    const retry = this.#held?.get(key);
     if (retry === undefined) {
       this.group.order?.removed(key);
       this.#times.delete(readRetryKey(key).offset);
@@ -242,7 +242,7 @@ export class RetryQueue implements RetryOrParkedQueue {
 
   #hold(key: Key, offset: number): RetryRowRef {
     const retry = { key, offset, owner: this };
-    this.#held.set(key, retry);
+    (this.#held ??= new Map()).set(key, retry);
     return retry;
   }
 }
