@@ -81,7 +81,7 @@ import type { WebhookManager } from "./webhooks/webhook-manager.ts";
 import { collectShardStatistics } from "./parts/shard-statistics.ts";
 import type { CrossShardServices } from "./parts/cross-shard-services.ts";
 import { EngineServices } from "./parts/engine-services.ts";
-import { openFollowerShard, startShard } from "./parts/start-shard.ts";
+import { followShard, startShard } from "./parts/start-shard.ts";
 import type { StartedShard } from "./parts/start-shard.ts";
 
 export type {
@@ -177,7 +177,7 @@ export class Engine implements SliceableDatabase, StatsSource {
     this.webhooks = services.webhooks;
     this.limits = services.limits;
     // Start the services last, because their background work calls back into the engine.
-    services.start();
+    services.start(running);
   }
 
   /** Opens the shard and everything built on it. If that fails, `parts` are closed. */
@@ -185,10 +185,9 @@ export class Engine implements SliceableDatabase, StatsSource {
     return startShard(deps, (running) => new Engine(deps, running));
   }
 
-  /** Opens a follower's data read-only. Call refresh() to see records replicated since. */
+  /** Opens a follower's data read-only. Await refresh() before reading events or time series. */
   static follow(given: FollowerEngineDependencies): Engine {
-    const { parts, running } = openFollowerShard(given);
-    return new Engine(parts, running);
+    return followShard(given, (parts, running) => new Engine(parts, running));
   }
 
   /**

@@ -28,7 +28,7 @@ export interface PauseOwner {
   pause(nextSlice: () => Promise<void>): Promise<void>;
 }
 
-/** Runs all steps, with pauses. The steps must not read the store, whose views do not last. */
+/** Runs all steps, with pauses. The steps must not keep a view of the store across a pause. */
 export async function runInSlices<T>(
   steps: Steps<T>,
   clock: SchedulerClock,

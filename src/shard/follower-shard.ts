@@ -125,6 +125,15 @@ export class FollowerShard extends Shard {
     return this.#refreshing;
   }
 
+  /** Begins a refresh even if no record has arrived, so that models can load their first state in it. */
+  loadModels(): void {
+    this.#mustRefresh = true;
+    const endPause = (): void => void (this.#refreshNotBefore = 0);
+    // After a failure, the next read refreshes again, and its client gets the error.
+    this.refresh()?.then(endPause, endPause);
+    endPause();
+  }
+
   /** From now on, a refresh that needs another slice fails with UNAVAILABLE. */
   stopLongRefreshes(): void {
     this.#isDraining = true;

@@ -53,6 +53,8 @@ export interface ReadView {
   range(start: Key, end: Key | undefined, options?: RangeScanOptions): Iterable<Row>;
 }
 
+export const emptyView: ReadView = { get: () => undefined, range: () => [] };
+
 /** A view that does not change. Reading it after release() fails an assertion. */
 export interface Snapshot extends ReadView {
   release(): void;

@@ -1,5 +1,6 @@
 /** Runs the events model on an in-memory shard without an engine, for unit tests of the model. */
 import { epoch } from "../../src/base/ids.ts";
+import { finishSteps } from "../../src/base/steps.ts";
 import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import type { EventFields } from "../../src/models/events/messages/event-encoder.ts";
 import { EventsModel } from "../../src/models/events/events-model.ts";
@@ -66,7 +67,8 @@ export class EventsShard {
       wheelSize: 1024,
       creditsMax: 1000,
     });
-    this.model.start();
+    const start = finishSteps(this.model.load());
+    start();
   }
 
   static async open(settings: Partial<TopicSettings> = {}): Promise<EventsShard> {

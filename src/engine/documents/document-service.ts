@@ -18,6 +18,8 @@ import { StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
 import { ChangeLog } from "../../models/documents/change-log.ts";
+import type { Bucket } from "../../models/documents/bucket.ts";
+import type { BucketFinder } from "../../models/documents/catalog.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import { checkBucketShardLayout } from "../../models/documents/placement-rules.ts";
 import type { RetryableWriteId } from "../../models/documents/retryable-write-receipts.ts";
@@ -228,15 +230,19 @@ export class DocumentService extends BucketDefinitionService {
     this.#maintenance.checkDroppedHistory();
   }
 
-  /** Starts the background work. */
-  start(): void {
+  /** Starts the background work. `stored` has the definitions of all buckets. */
+  start(stored: readonly Bucket[]): void {
+    const { buckets, shard, collations } = this.#parts;
     this.#parts.images.start();
     this.#parts.sampler.start();
-    dropUnfinishedOutBuckets(this.#parts);
-    const { buckets, shard, collations } = this.#parts;
-    for (const bucket of buckets.catalog.list(shard.tip)) collations.add(bucket);
-    this.#rebuilds.start();
-    this.#parts.builder.resume();
+    // A bucket is read again, because an earlier line may have changed or dropped it.
+    const current = ({ namespaceId, name }: Bucket): Bucket | [] =>
+      buckets.catalog.find(shard.tip, namespaceId, name) ?? [];
+    const find: BucketFinder = (test) => stored.filter(test).flatMap(current).filter(test);
+    dropUnfinishedOutBuckets(this.#parts, find);
+    for (const bucket of stored) collations.add(bucket);
+    this.#rebuilds.start(find);
+    this.#parts.builder.resume(find);
     this.#maintenance.start();
   }
 

@@ -24,6 +24,7 @@ import {
 } from "../../models/documents/bucket.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
 import { dropIndexBuildRows, dropIndexEntries } from "../../models/documents/catalog.ts";
+import type { BucketFinder } from "../../models/documents/catalog.ts";
 import { IndexBackfillBatch } from "../../models/documents/index-backfill.ts";
 import type { IndexBackfillTimeSlice } from "../../models/documents/index-backfill.ts";
 import {
@@ -112,12 +113,11 @@ export class IndexBuilder {
   }
 
   /** Resumes the unfinished builds of new indexes. */
-  resume(): void {
-    const { buckets, shard } = this.#deps;
-    for (const { indexes } of buckets.catalog.list(shard.tip)) {
-      for (const { id, state, isRebuilding } of indexes) {
-        if (state === "building" && isRebuilding !== true) this.build(id);
-      }
+  resume(find: BucketFinder): void {
+    const isNew = ({ state, isRebuilding }: Index): boolean =>
+      state === "building" && isRebuilding !== true;
+    for (const bucket of find(({ indexes }) => indexes.some(isNew))) {
+      for (const { id } of bucket.indexes.filter(isNew)) this.build(id, bucket);
     }
   }
 

@@ -9,6 +9,7 @@
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import type { BucketFinder } from "../../models/documents/catalog.ts";
 import {
   isCollatedIdIndex,
   lacksCollatedIdIndex,
@@ -66,16 +67,14 @@ export class IndexRebuildScheduler {
   }
 
   /** Starts the rebuilds. Must be called only on a leader, before its first write. */
-  start(): void {
-    const { buckets, shard, warn } = this.#deps;
+  start(find: BucketFinder): void {
+    const { buckets, warn } = this.#deps;
     const targets: RebuildTarget[] = [];
-    for (const bucket of Array.from(buckets.catalog.list(shard.tip))) {
-      if (bucket.indexes.some((index) => index.hasStaleEntries)) this.#dropStale(bucket);
-      for (const index of bucket.indexes) {
-        if (index.isRebuilding === true || rebuildFoundDuplicateKeys(index))
-          targets.push({ bucket, index });
-      }
+    for (const bucket of find(({ indexes }) => indexes.some(needsRebuild))) {
+      for (const index of bucket.indexes.filter(needsRebuild)) targets.push({ bucket, index });
     }
+    for (const bucket of find(({ indexes }) => indexes.some((index) => index.hasStaleEntries)))
+      this.#dropStale(bucket);
     const rebuilt = targets.map(({ index }) => index).filter((index) => index.isRebuilding);
     const ordinary = rebuilt.filter(({ fields }) => fields.length > 0);
     const collated = ordinary.filter(({ collation }) => collation !== undefined).length;
@@ -91,7 +90,7 @@ export class IndexRebuildScheduler {
     targets.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));
     const queues = Math.min(RUNNING_MAX, targets.length);
     for (let queue = 0; queue < queues; queue++) void this.#run(targets);
-    if (buckets.shard === 0) void this.#addIdIndexes();
+    if (buckets.shard === 0) void this.#addIdIndexes(find(lacksCollatedIdIndex));
   }
 
   /**
@@ -137,17 +136,19 @@ export class IndexRebuildScheduler {
     }
   }
 
-  async #addIdIndexes(): Promise<void> {
+  async #addIdIndexes(lacking: readonly Bucket[]): Promise<void> {
     const { buckets, shard, clock, warn } = this.#deps;
-    const lacking = Array.from(buckets.catalog.list(shard.tip)).filter(lacksCollatedIdIndex);
     if (lacking.length === 0) return;
     this.#running++;
     const added = await Promise.all(lacking.map((bucket) => this.#addIdIndex(bucket)));
     this.#running--;
     if (this.#isClosed) return;
     const targets = added.filter((target) => target !== undefined);
-    if (targets.length < lacking.length)
-      this.#idIndexTimer = clock.after(ID_INDEX_RETRY_MS, () => void this.#addIdIndexes());
+    const retry = (): void => {
+      const all = Array.from(buckets.catalog.list(shard.tip));
+      void this.#addIdIndexes(all.filter(lacksCollatedIdIndex));
+    };
+    if (targets.length < lacking.length) this.#idIndexTimer = clock.after(ID_INDEX_RETRY_MS, retry);
     if (targets.length === 0) return;
     warn(`Indexing the ids of buckets with a collation in the background: ${targets.length}`);
     await this.#run(targets);
@@ -230,4 +231,8 @@ export class IndexRebuildScheduler {
     this.#waiting--;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
   }
+}
+
+function needsRebuild(index: Index): boolean {
+  return index.isRebuilding === true || rebuildFoundDuplicateKeys(index);
 }

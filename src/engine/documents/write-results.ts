@@ -26,6 +26,7 @@ import { StoredFilters } from "../../models/documents/stored-filters.ts";
 import { withIdFirst } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import { defaultBucketSettings } from "../../models/documents/catalog.ts";
+import type { BucketFinder } from "../../models/documents/catalog.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -147,11 +148,14 @@ const temporary: BsonDocument = new Map([["temp", true]]);
 const temporaryName = "tmp.out.";
 
 /** Drops the temporary buckets that $out left behind when the database stopped. */
-export function dropUnfinishedOutBuckets({ shard, buckets, warn }: OutCleanupDependencies): void {
+export function dropUnfinishedOutBuckets(
+  { shard, buckets, warn }: OutCleanupDependencies,
+  find: BucketFinder,
+): void {
   const isLeft = ({ name, settings }: Bucket): boolean => {
     return name.startsWith(temporaryName) && settings.others?.get("temp") === true;
   };
-  const left = Array.from(buckets.catalog.list(shard.tip)).filter(isLeft);
+  const left = find(isLeft);
   if (left.length === 0) return;
   const drop = (tx: Transaction): void => {
     for (const bucket of left) buckets.catalog.drop(tx, bucket);

@@ -1,13 +1,13 @@
 /** Opens the time series of a shard with the engine's settings. */
 import { toCronosError } from "../../base/errors.ts";
-import type { Shard } from "../../shard/shard.ts";
 import { nominalBytes } from "../common/settings.ts";
 import { openSeriesModels } from "../series/state/series-models.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { EngineDependencies } from "./engine-dependencies.ts";
+import type { StartedShard } from "./start-shard.ts";
 
 export function createSeriesModels(
-  shard: Shard,
+  { shard, preloaded }: StartedShard,
   { clock, warn, settings }: EngineDependencies,
 ): SeriesModels {
   const onError = (error: unknown): void => {
@@ -15,5 +15,6 @@ export function createSeriesModels(
   };
   const headBytesMax = settings.seriesHeadBytes;
   const nominalHeadBytes = nominalBytes(settings, "seriesHeadBytes");
-  return openSeriesModels(shard, { clock, onError, headBytesMax, nominalHeadBytes });
+  const background = { clock, onError, headBytesMax, nominalHeadBytes };
+  return openSeriesModels(shard, background, preloaded.takeSeries());
 }

@@ -61,6 +61,7 @@ import { createSeriesModels } from "./create-series-models.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { CrossShardServices } from "./cross-shard-services.ts";
+import type { PreloadedState } from "./preloaded-state.ts";
 import type { StartedShard } from "./start-shard.ts";
 import { RESULT_CHUNK_ROWS } from "../series/statements/local-series.ts";
 
@@ -184,7 +185,7 @@ export class EngineServices {
       writes: isDocumentWriteCall,
     });
     const { clock } = deps;
-    this.seriesModels = createSeriesModels(running.shard, deps);
+    this.seriesModels = createSeriesModels(running, deps);
     const models = this.seriesModels;
     const max = seriesCardinalityLimits(deps.settings);
     this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
@@ -222,21 +223,21 @@ export class EngineServices {
   }
 
   /** Starts the services. From now on they may call back into the Engine. */
-  start(): void {
+  start({ preloaded }: StartedShard): void {
     const { clock, warn } = this.#deps;
     const shard = this.#shard;
-    if (!(shard instanceof FollowerShard)) this.#startBackgroundWork();
+    if (!(shard instanceof FollowerShard)) this.#startBackgroundWork(preloaded);
     this.#retention = new RetentionEnforcer({ shard, clock, models: this.seriesModels, warn });
   }
 
   /** Starts the background work, which runs only on the leader. */
-  #startBackgroundWork(): void {
+  #startBackgroundWork(preloaded: PreloadedState): void {
     // Limits start first, so that quotas apply to work that became due while the database was
     // closed.
     this.limits.start({ hasQuotas: this.#deps.ignoresQuotas !== true });
     this.seriesWork.start();
     blockDocumentWritesForRecovery(this.keysShard);
-    this.documents.start();
+    this.documents.start(preloaded.takeBuckets());
     this.documentBindings.start();
     this.monitors.start();
   }

@@ -1,24 +1,30 @@
 /** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
+import { finishSteps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { TimerlessClock } from "../../ports/timerless-clock.ts";
 import { FollowerPlaceholderLog, FollowerShard } from "../../shard/follower-shard.ts";
 import { Shard } from "../../shard/shard.ts";
+import { emptyView } from "../../store/base-tree.ts";
 import type { EngineDependencies, FollowerEngineDependencies } from "./engine-dependencies.ts";
 import { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
 import { warnIfClockBehind } from "./warn-if-clock-behind.ts";
 import { closeEngineDependencies, createEventsModel, buildShardOptions } from "./open-parts.ts";
+import { PreloadedState } from "./preloaded-state.ts";
 import { StartupLeaseOverride } from "./startup-lease-override.ts";
 
 export interface StartedShard {
   readonly shard: Shard;
   readonly model: EventsModel;
   readonly fireLag: DeliveryLagStats;
+  readonly preloaded: PreloadedState;
   /** A follower's separate view of the shard for keys, ordered maps, namespaces and users. */
   readonly keysShard?: Shard;
 }
 
 /**
- * Recovers the shard, starts the events model, and returns the result of `build`. `build` must be
+ * Recovers the shard, loads its large state in slices, starts the events model, and returns the result of `build`. `build` must be
  * synchronous; see StartupLeaseOverride. If any step fails, `parts` are closed.
  */
 export async function startShard<T>(
@@ -43,14 +49,16 @@ async function recoverAndBuild<T>(
   const leadership = leading && new StartupLeaseOverride(leading.leadership);
   const shard = await Shard.open({ ...buildShardOptions(deps), leadership });
   metrics.observe("recovery", clock.monotonic() - started);
-  const start = (): T => {
+  try {
     deps.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
     const fireLag = new DeliveryLagStats();
     const model = createEventsModel(shard, deps, fireLag);
-    model.start();
-    return build({ shard, model, fireLag });
-  };
-  try {
+    const preloaded = await preload(shard, clock);
+    const startModel = await runInSlices(model.load(), clock);
+    const start = (): T => {
+      startModel();
+      return build({ shard, model, fireLag, preloaded });
+    };
     return leadership === undefined ? start() : leadership.during(start);
   } catch (error) {
     // On a cluster node, close the shard, because its replica outlives this engine and goes on to
@@ -60,15 +68,24 @@ async function recoverAndBuild<T>(
   }
 }
 
-/** Opens read-only views of a follower's rows, with a clock that fires no timers. */
-export function openFollowerShard({
-  rows,
-  clock: queryClock,
-  ...given
-}: FollowerEngineDependencies): {
-  parts: EngineDependencies;
-  running: StartedShard;
-} {
+async function preload(shard: Shard, clock: Clock): Promise<PreloadedState> {
+  // This needs no lease, because no client is served yet.
+  const snapshot = shard.snapshot(true);
+  try {
+    return await runInSlices(PreloadedState.read(snapshot), clock);
+  } finally {
+    snapshot.release();
+  }
+}
+
+/**
+ * Opens read-only views of a follower's rows, with a clock that fires no timers, and returns the
+ * result of `build`. Events and time series begin empty, and a refresh loads them in slices.
+ */
+export function followShard<T>(
+  { rows, clock: queryClock, ...given }: FollowerEngineDependencies,
+  build: (parts: EngineDependencies, running: StartedShard) => T,
+): T {
   const clock = new TimerlessClock(queryClock);
   const log = new FollowerPlaceholderLog(rows);
   const release = async (): Promise<void> => {};
@@ -77,7 +94,10 @@ export function openFollowerShard({
   const shard = FollowerShard.follow(rows, clock);
   const fireLag = new DeliveryLagStats();
   const model = createEventsModel(shard, parts, fireLag);
-  model.rebuild(shard.tip);
+  model.followFrom(rows.index);
   const keysShard = FollowerShard.follow(rows, clock);
-  return { parts, running: { shard, model, fireLag, keysShard } };
+  const preloaded = finishSteps(PreloadedState.read(emptyView));
+  const built = build(parts, { shard, model, fireLag, keysShard, preloaded });
+  shard.loadModels();
+  return built;
 }

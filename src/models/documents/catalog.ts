@@ -69,6 +69,9 @@ interface CachedDefinition {
 /** It gets the bucket unless only the flags of its indexes have changed. */
 export type DefinitionListener = (definitionKey: Key, bucket?: Bucket) => void;
 
+/** Returns the buckets that pass a test. */
+export type BucketFinder = (test: (bucket: Bucket) => boolean) => Bucket[];
+
 export class BucketCatalog {
   /** Grows whenever a definition has been saved. */
   revision = 0;

@@ -31,13 +31,18 @@ export class ChangedTopicTracker {
     const isWithin =
       start === end ||
       (end !== undefined && prefix.length === length && end <= prefixUpperBound(prefix));
-    if (!isWithin) this.#topics.set(ALL, index);
+    if (!isWithin) this.addAll(index);
     else if (prefix === globalTopicRowPrefix || prefix === namespacedTopicPrefix)
       this.#topics.set(CATALOG, index);
     else if (topicId !== undefined) {
       this.#topics.set(topicId, index);
       if (prefix.startsWith(schedulesPrefix())) this.#schedules.set(topicId, index);
     }
+  }
+
+  /** Records that any row may have changed up to record `index`. */
+  addAll(index: number): void {
+    this.#topics.set(ALL, index);
   }
 
   /** Records that any row of a topic may have changed up to record `index`. */

@@ -6,6 +6,7 @@ import { EventsShard } from "../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../test/support/model-inbox.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { encodeGroupPosition } from "./topics/position.ts";
 
 const gone = { kind: "gone", error: "Connection ended" } as const;
@@ -48,9 +49,9 @@ test("a stored position beyond the end of a topic skips no events after a restar
   shard.run((tx) => tx.put(at.key, encodeGroupPosition(position)));
   await model.consumers.leave(member, gone);
   // Restart twice, to check that events published between the restarts are not skipped either.
-  model.start();
+  finishSteps(model.load())();
   await publish("b");
-  model.start();
+  finishSteps(model.load())();
   await publish("c");
   assert.equal(inbox.take(), "");
   assert.equal((await subscribeInbox(model)).inbox.take(), "b@1 c@1");

@@ -70,6 +70,7 @@ import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { EventHistory } from "./history/event-history.ts";
 import { FollowerTopicLoader } from "./follower-topic-loader.ts";
+import { StartupLoader } from "./startup-loader.ts";
 import { TopicLifecycle } from "./topic-lifecycle.ts";
 import { WorkflowRuns } from "./runs/workflow-runs.ts";
 import { NewRunWorkQuota } from "./runs/new-work-quota.ts";
@@ -438,20 +439,35 @@ export class EventsModel implements DerivedState {
   }
 
   /**
-   * Builds the in-memory state from the stored data, and starts firing events as they become due.
+   * Builds the in-memory state from the stored data, without writing or firing anything. The
+   * returned function starts the model, after which events fire as they become due.
    */
-  start(): void {
+  *load(): Steps<() => void> {
+    const loader = new StartupLoader({
+      ...this,
+      shard: this.#shard,
+      clock: this.#clock,
+      firing: this.#firing,
+    });
+    this.#alarm.hold();
+    yield* loader.load();
+    yield* this.dedup.load();
+    return () => this.#start(loader);
+  }
+
+  #start(loader: StartupLoader): void {
     const left = this.inWork.load();
-    this.#load(this.#shard.tip);
+    this.#alarm.release();
+    this.#findLeftOverWork(this.#shard.tip);
     this.#shard.run((tx) => {
       this.consumers.forgetUnused(tx);
       for (const topic of this.catalog.topics()) this.groups.clampPositions(tx, topic);
     });
     this.dispatcher.open.key = this.#ensureKey();
-    for (const group of this.allGroups()) this.lifecycle.startGroup(group);
+    loader.startGroups();
     recoverDeliveriesAfterCrash({ ...this, settler: this.#outcomeWriter }, left, this.#shard.tip);
     this.schedules.start();
-    this.dedup.start(this.#shard.tip, this.#unflushedBytesMax);
+    this.dedup.start(this.#unflushedBytesMax);
     restoreMissingDedupIds({ ...this, shard: this.#shard }, this.#clock.now());
     this.retention.start();
     this.lifecycle.indexGroups(this.allGroups());
@@ -460,7 +476,7 @@ export class EventsModel implements DerivedState {
 
   /** Rebuilds all in-memory state after the shard rolled back writes that were not durable. */
   rebuild(view: ReadView): void {
-    this.#load(view);
+    this.#reload(view);
     this.dispatcher.rebuilt(view);
     this.dedup.rolledBack(view);
     this.changes.rolledBack();
@@ -475,6 +491,11 @@ export class EventsModel implements DerivedState {
 
   rebuildGradually(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
     return this.#following.begin(snapshot, index, keepOldRows);
+  }
+
+  /** Makes a new follower's first refresh load all topics as of record `index`. */
+  followFrom(index: LogIndex): void {
+    this.#following.changes.addAll(index);
   }
 
   /** See FollowerTopicLoader.isUnloaded(). */
@@ -590,7 +611,7 @@ export class EventsModel implements DerivedState {
     for (const topic of this.catalog.topics()) yield* this.groups.of(topic).values();
   }
 
-  #load(view: ReadView): void {
+  #reload(view: ReadView): void {
     const before = new Set(this.catalog.topics());
     this.catalog.load(view);
     for (const topic of this.catalog.topics()) {
@@ -599,8 +620,13 @@ export class EventsModel implements DerivedState {
       for (const partition of topic.partitions) this.#firing.arm(partition);
     }
     for (const topic of before) this.#topicRemoved(topic);
-    this.consumers.reload(this.allGroups());
     this.schedules.load(view);
+    this.#findLeftOverWork(view);
+  }
+
+  /** Finds the ended subscriptions, the tasks of batches and the messages that the rows contain. */
+  #findLeftOverWork(view: ReadView): void {
+    this.consumers.reload(this.allGroups());
     this.results.batches.maintenance.load(view);
     this.results.outbox.load(view);
   }

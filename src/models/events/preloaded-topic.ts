@@ -65,9 +65,10 @@ export function* preloadGroups(
   return groups;
 }
 
+/** Without `topicId`, it reads the schedules of all topics. */
 export function* preloadScheduleRuns(
-  topicId: number,
-  { reader }: GroupPreloadContext,
+  topicId: number | undefined,
+  { reader }: Pick<GroupPreloadContext, "reader">,
 ): Steps<NextScheduleRun[]> {
   const scheduleRuns: NextScheduleRun[] = [];
   yield* reader.forEach(schedulesPrefix(topicId), (row) => {

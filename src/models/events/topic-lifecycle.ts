@@ -167,7 +167,7 @@ export class TopicLifecycle {
   }
 
   /** Works like loadForReads(), and queues the work that the topic's rows call for. */
-  loadTopic(view: ReadView, topic: Topic, preloaded?: PreloadedTopic): void {
+  loadTopic(view: ReadView, topic: Topic, preloaded?: Pick<PreloadedTopic, "groups">): void {
     this.loadForReads(view, topic, preloaded);
     this.#parts.successors.load(view, topic);
     this.#parts.runs.timers.load(view, topic);

@@ -8,11 +8,19 @@ import {
   CatalogObjectStore,
   catalogObjectKindCodes,
 } from "../../../models/series/catalog/catalog-objects.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { Measurement } from "../../../models/series/catalog/measurement.ts";
+import { readMeasurements } from "../../../models/series/catalog/read-measurements.ts";
+import { readUnmergedHashes } from "../../../models/series/index/hash-index.ts";
+import type { UnmergedHashes } from "../../../models/series/index/hash-index.ts";
+import type { HeadBuffer } from "../../../models/series/points/head-buffer.ts";
+import { readHeads } from "../../../models/series/points/head-buffer-manager.ts";
 import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import { ShardedPointStore } from "../points/sharded-point-store.ts";
 import type {
   StoredApiKey,
@@ -46,13 +54,32 @@ export interface SeriesModels {
 }
 
 /** The options for the models' background work. */
-export type SeriesBackgroundOptions = Omit<SeriesStorageOptions, "shard">;
+export type SeriesBackgroundOptions = Omit<SeriesStorageOptions, "shard" | "heads">;
+
+/** The parts of the models' state that grow with the data. */
+export interface PreloadedSeries {
+  readonly measurements: Map<number, Measurement>;
+  readonly hashes: UnmergedHashes;
+  readonly heads: HeadBuffer[];
+}
+
+export function* preloadSeries(snapshot: ReadView): Steps<PreloadedSeries> {
+  return {
+    measurements: yield* readMeasurements(snapshot),
+    hashes: yield* readUnmergedHashes(snapshot),
+    heads: yield* readHeads(snapshot),
+  };
+}
 
 /** Loads the models' in-memory state from the shard's rows. */
-export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptions): SeriesModels {
+export function openSeriesModels(
+  shard: Shard,
+  background: SeriesBackgroundOptions,
+  { measurements, hashes, heads }: Partial<PreloadedSeries> = {},
+): SeriesModels {
   const { tip } = shard;
-  const catalog = new Catalog(tip);
-  const index = new SeriesIndex(tip, { runWork: (step) => storage.work(step) });
+  const catalog = new Catalog(tip, measurements);
+  const index = new SeriesIndex(tip, { runWork: (step) => storage.work(step), hashes });
   const continuousQueries = new CatalogObjectStore<StoredContinuousQuery>(
     catalogObjectKindCodes.continuousQuery,
     tip,
@@ -67,7 +94,7 @@ export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptio
   const definitions = { continuousQueries, subscriptions, bindings, apiKeys, ruleFiles };
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
   // Unlike the models above, the storage calls shard.attach() itself.
-  const storage = new SeriesStorage({ shard, ...background });
+  const storage = new SeriesStorage({ shard, ...background, heads });
   index.resumeWork(tip);
   const own = new LocalPointStore(shard, storage, background.clock);
   const sharded = new ShardedPointStore(shard, own, background.clock);

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { until } from "../../../../test/support/until.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { epoch } from "../../../base/ids.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { Shard } from "../../../shard/shard.ts";
@@ -63,7 +64,8 @@ class Database {
       },
     });
     this.#load();
-    this.maintenance.start(shard.tip);
+    finishSteps(this.maintenance.load());
+    this.maintenance.start();
   }
 
   static async open(log: MemoryLog, clock: SimulatedClock): Promise<Database> {

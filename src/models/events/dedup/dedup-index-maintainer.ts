@@ -9,9 +9,11 @@
  * those blocks too.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
@@ -26,6 +28,7 @@ import { findStoredEvent } from "../topics/lookup.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { firstOffsetFromBlockKey, dedupIndexedOffsetKey } from "../topics/rows.ts";
+import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -54,6 +57,11 @@ interface PartitionBlock {
   readonly block: EventBlock;
 }
 
+interface BlockSource {
+  readonly view: () => ReadView;
+  readonly reader: SteppedRowReader;
+}
+
 export class DedupIndexMaintainer {
   readonly index: DedupIndex;
   readonly #shard: Shard;
@@ -67,7 +75,7 @@ export class DedupIndexMaintainer {
   /** The total size of the blocks whose ids are in the active table. */
   #unflushedBytes = 0;
   #unflushedBytesMax = UNFLUSHED_BYTES_MAX;
-  /** Whether start() is adding the ids of stored blocks. */
+  /** Whether load() is adding the ids of stored blocks. */
   #isFilling = false;
   #filledIds = 0;
   /**
@@ -85,18 +93,25 @@ export class DedupIndexMaintainer {
     this.index = new DedupIndex(() => this.#coverage());
   }
 
-  /**
-   * Loads the index from its segments and from the blocks that they do not cover. The next startup
-   * will read at most `unreachedBytesMax` bytes of blocks; a lower limit causes more merging.
-   */
-  start(view: ReadView, unreachedBytesMax = UNFLUSHED_BYTES_MAX): void {
-    this.#unflushedBytesMax = unreachedBytesMax;
-    this.index.load(view);
+  /** Loads the index from its segments and from the blocks that they do not cover. */
+  *load(): Steps<void> {
+    const view = (): ReadView => this.#shard.tip;
+    const reader = new SteppedRowReader(view);
+    this.index.load(view());
     this.#isFilling = true;
-    for (const topic of this.#catalog.topics()) {
-      for (const partition of topic.partitions) this.#readBlocks(view, topic, partition);
+    for (const topic of Array.from(this.#catalog.topics())) {
+      for (const partition of topic.partitions)
+        yield* this.#readBlocks({ view, reader }, topic, partition);
     }
     this.#isFilling = false;
+  }
+
+  /**
+   * Begins the background work after load(). The next startup will read at most `unreachedBytesMax`
+   * bytes of blocks; a lower limit causes more merging.
+   */
+  start(unreachedBytesMax = UNFLUSHED_BYTES_MAX): void {
+    this.#unflushedBytesMax = unreachedBytesMax;
     // Write the current id table to disk if loading read many blocks or filled other tables. Those
     // tables do not store the offsets up to which ids are indexed, which the next startup needs in
     // order to skip the blocks.
@@ -133,8 +148,9 @@ export class DedupIndexMaintainer {
    * indexed all of its blocks.
    */
   opened(view: ReadView, topic: Topic, hasIds: boolean): void {
+    const source = { view: () => view, reader: new SteppedRowReader(() => view) };
     for (const partition of topic.partitions) {
-      if (!hasIds) this.#readBlocks(view, topic, partition);
+      if (!hasIds) finishSteps(this.#readBlocks(source, topic, partition));
       this.#touched.add(partition);
     }
     this.#isFreezeDue = true;
@@ -233,19 +249,19 @@ export class DedupIndexMaintainer {
   }
 
   /** Adds the ids from those blocks of the partition that no segment covers yet. */
-  #readBlocks(view: ReadView, topic: Topic, partition: Partition): void {
-    const value = view.get(dedupIndexedOffsetKey(topic.id, partition.number));
+  *#readBlocks({ view, reader }: BlockSource, topic: Topic, partition: Partition): Steps<void> {
+    if (partition.nextOffset === 0) return;
+    const value = view().get(dedupIndexedOffsetKey(topic.id, partition.number));
     const from = value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
-    const { blocksPrefix, blocksEnd } = partition;
     let isRead = false;
-    for (const [key, row] of view.range(blocksPrefix + encodeKeyU48(from), blocksEnd)) {
+    const add = ([key, row]: Row): void => {
       this.#unflushedBytes += row.length;
-      this.#addBlock(view, topic, {
-        partition,
-        block: new EventBlock(row, firstOffsetFromBlockKey(key)),
-      });
+      const block = new EventBlock(row, firstOffsetFromBlockKey(key));
+      this.#addBlock(view(), topic, { partition, block });
       isRead = true;
-    }
+    };
+    const { blocksPrefix } = partition;
+    yield* reader.forEach(blocksPrefix, add, blocksPrefix + encodeKeyU48(from));
     // Add the partition to `#touched` only after the loop. Otherwise an id table that fills up in
     // the loop would record the partition as fully indexed.
     if (isRead) this.#touched.add(partition);

@@ -1,6 +1,6 @@
 /**
- * The part of a group's in-memory state that grows with its rows. It is read in steps while the
- * topic is closed for a move between shards, or from a follower's snapshot, and used once.
+ * The part of a group's in-memory state that grows with its rows. It is read in steps at a start,
+ * while the topic is closed for a move between shards, or from a follower's snapshot, and used once.
  */
 import type { Key } from "../../../base/key.ts";
 import { readKeyU16 } from "../../../base/key.ts";
@@ -8,8 +8,11 @@ import type { Steps } from "../../../base/steps.ts";
 import {
   deadLettersPrefix,
   groupPositionsPrefix,
+  parkedEventsPrefix,
   rateLimitWindowsPrefix,
   readDeadLetterKey,
+  retriesPrefix,
+  skippedEventsPrefix,
 } from "../topics/rows.ts";
 import type { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -26,6 +29,12 @@ export interface GroupPreloadContext {
   /** Receives each row of a rate limit whose usage has expired. */
   readonly onExpired: (row: Key) => void;
 }
+
+const QUEUE_PREFIXES = [
+  ["retries", retriesPrefix],
+  ["parked", parkedEventsPrefix],
+  ["leftOut", skippedEventsPrefix],
+] as const;
 
 export class PreloadedGroup {
   /** The queues by partition number. */
@@ -51,10 +60,10 @@ export class PreloadedGroup {
       const partition = readKeyU16(key, positions.length);
       this.queues.set(partition, newPartitionQueues(topicId, id, partition));
     });
-    for (const { retries, parked, leftOut } of this.queues.values()) {
-      yield* retries.load(reader);
-      yield* parked.load(reader);
-      yield* leftOut.load(reader);
+    // Most groups have no such rows, and one scan shows that for all their partitions.
+    for (const [kind, prefixOf] of QUEUE_PREFIXES) {
+      if (!reader.hasRows(prefixOf(topicId, id))) continue;
+      for (const queues of this.queues.values()) yield* queues[kind].load(reader);
     }
     yield* reader.forEach(deadLettersPrefix(topicId, id), ([key]) => {
       const { partition } = readDeadLetterKey(key);

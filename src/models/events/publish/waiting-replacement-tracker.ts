@@ -46,6 +46,7 @@ export class WaitingReplacementTracker implements AlarmTarget {
 
   load(view: ReadView, topic: Topic): void {
     for (const partition of topic.partitions) {
+      if (partition.nextDue === Number.POSITIVE_INFINITY) continue;
       const start = dueSpanKey(partition, WAITING_REPLACEMENT_DUE_TIME, 0);
       for (const row of view.range(
         start,

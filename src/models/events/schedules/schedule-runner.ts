@@ -183,17 +183,18 @@ export class ScheduleRunner {
     const prefix = schedulesPrefix(topicId);
     const nextRuns: NextScheduleRun[] = [];
     for (const row of view.range(prefix, prefixUpperBound(prefix))) {
-      if (this.#options.isClosed?.(topicIdFromScheduleKey(row[0])) === true) continue;
       const nextRun = readNextScheduleRun(row);
       if (nextRun !== undefined) nextRuns.push(nextRun);
     }
     this.add(nextRuns);
   }
 
-  /** Begins to run schedules whose rows have been read. */
+  /** Begins to run schedules whose rows have been read, unless their topic is closed. */
   add(nextRuns: readonly NextScheduleRun[]): void {
-    for (const nextRun of nextRuns) this.#setNextRun(nextRun);
-    this.#corrector.queueCheck(nextRuns);
+    const { isClosed } = this.#options;
+    const open = nextRuns.filter(({ key }) => isClosed?.(topicIdFromScheduleKey(key)) !== true);
+    for (const nextRun of open) this.#setNextRun(nextRun);
+    this.#corrector.queueCheck(open);
   }
 
   /** Creates or replaces a schedule; see putSchedule(). */

@@ -52,6 +52,17 @@ export class Alarm {
     this.#wheel.cancel(sleeper);
   }
 
+  /** Wakes nothing until release(). Wake-up times can still be set. */
+  hold(): void {
+    this.#timer?.cancel();
+    this.#timerAt = Number.NEGATIVE_INFINITY;
+  }
+
+  release(): void {
+    this.#timerAt = Number.POSITIVE_INFINITY;
+    this.#armNext();
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
@@ -74,8 +85,12 @@ export class Alarm {
       this.#wheel.expire(now, (sleeper) => sleeper.wake(now));
     } finally {
       this.#ringing = false;
-      const next = this.#wheel.nextTime();
-      if (next !== undefined) this.#arm(next);
+      this.#armNext();
     }
+  }
+
+  #armNext(): void {
+    const next = this.#wheel.nextTime();
+    if (next !== undefined) this.#arm(next);
   }
 }

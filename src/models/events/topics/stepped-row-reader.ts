@@ -23,10 +23,17 @@ export class SteppedRowReader {
     this.#view = view;
   }
 
-  /** Visits the rows whose keys begin with `prefix`, in order. */
-  *forEach(prefix: Key, visit: (row: Row) => void): Steps<void> {
+  /** Returns whether any key begins with `prefix`. */
+  hasRows(prefix: Key): boolean {
+    this.#rows += RANGE_ROWS;
+    const [first] = this.#view().range(prefix, prefixUpperBound(prefix), { limit: 1 });
+    return first !== undefined;
+  }
+
+  /** Visits the rows whose keys begin with `prefix`, in order, from the key `start` on. */
+  *forEach(prefix: Key, visit: (row: Row) => void, start = prefix): Steps<void> {
     const end = prefixUpperBound(prefix);
-    let from: Key | undefined = prefix;
+    let from: Key | undefined = start;
     while (from !== undefined) {
       if (this.#rows >= ROWS_PER_STEP) {
         this.#rows = 0;

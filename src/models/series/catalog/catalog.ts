@@ -78,8 +78,8 @@ export class Catalog implements DerivedState {
   /**
    * Loads the catalog. The caller attaches it to the shard so that it is rebuilt after a rollback.
    */
-  constructor(view: ReadView) {
-    this.rebuild(view);
+  constructor(view: ReadView, measurements?: Map<number, Measurement>) {
+    this.rebuild(view, measurements);
   }
 
   /** A counter that changes on every removal, rename or rollback, which invalidates cached ids. */

@@ -16,7 +16,8 @@ import { toBinaryString } from "../index/series-tags.ts";
 import type { Tag } from "../index/series-tags.ts";
 import { PROVISIONAL_ID_BASE } from "../lines/ingest-models.ts";
 import type { IngestIndex } from "../lines/ingest-models.ts";
-import { emptyView, ScratchOperation } from "./scratch-operation.ts";
+import { emptyView } from "../../../store/base-tree.ts";
+import { ScratchOperation } from "./scratch-operation.ts";
 
 /** The rows of this many series are written in one step. Fewer would leave more segments to merge. */
 const FLUSH_SERIES_MIN = 2048;

@@ -6,8 +6,6 @@ import { MutationArena } from "../../../log/mutation-arena.ts";
 import { OperationTransaction } from "../../../shard/operation.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-export const emptyView: ReadView = { get: () => undefined, range: () => [] };
-
 /** Its hooks never run. The operation that copies its rows checks their size. */
 export class ScratchOperation extends OperationTransaction {
   constructor(below: ReadView) {

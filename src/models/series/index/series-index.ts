@@ -94,6 +94,8 @@ export interface SeriesIndexOptions {
   /** The number of new hashes that triggers a merge, and of tombstones that triggers a purge. */
   readonly hashesMin?: number;
   readonly goneMin?: number;
+  /** The result of readUnmergedHashes(), if it has been read already. */
+  readonly hashes?: UnmergedHashes | undefined;
 }
 
 /** Receives each change that may affect the result of lookUp(), even if it is undone later. */
@@ -145,7 +147,7 @@ export class SeriesIndex implements DerivedState {
     this.#hashes = new SeriesHashIndex({ isAlive, mergeMin: hashesMin });
     this.#runWork = runWork;
     this.#tombstonesMin = goneMin;
-    this.rebuild(view);
+    this.rebuild(view, options.hashes);
   }
 
   /** A counter that changes whenever cached series ids may have become invalid. */

@@ -77,6 +77,8 @@ export interface SeriesStorageOptions {
   readonly headBytesMax?: number;
   /** The head size with ample memory. */
   readonly nominalHeadBytes?: number;
+  /** The result of readHeads(), if it has been read already. */
+  readonly heads?: HeadBuffer[] | undefined;
 }
 
 export class SeriesStorage implements DerivedState {
@@ -106,7 +108,7 @@ export class SeriesStorage implements DerivedState {
       drops: this.#drops,
       newestMin: pointsToCacheNewest(headBytesMax, options.nominalHeadBytes),
     });
-    this.rebuild(shard.tip);
+    this.rebuild(shard.tip, options.heads);
     shard.attach(this);
     this.#background.start();
   }

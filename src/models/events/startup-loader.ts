@@ -1,0 +1,75 @@
+/**
+ * Loads the topics and schedules of a shard that starts, in steps. The process may be serving other shards
+ * meanwhile, as when a node of a cluster takes over one of them.
+ *
+ * The steps write nothing, because the engine's hooks and the locks of prepared transactions do not
+ * exist yet. So the caller must hold the alarm, and later do the writes with startGroups().
+ */
+import type { Key } from "../../base/key.ts";
+import type { Steps } from "../../base/steps.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { partsOfList } from "../../ports/map-in-slices.ts";
+import type { Shard } from "../../shard/shard.ts";
+import type { GroupRegistry } from "./groups/groups.ts";
+import type { PreloadedGroup } from "./groups/preloaded-group.ts";
+import { preloadGroups, preloadScheduleRuns } from "./preloaded-topic.ts";
+import type { DueEventScheduler } from "./publish/firing.ts";
+import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
+import type { TopicLifecycle } from "./topic-lifecycle.ts";
+import type { TopicCatalog } from "./topics/catalog.ts";
+import { ROWS_PER_STEP, SteppedRowReader } from "./topics/stepped-row-reader.ts";
+import type { Topic } from "./topics/topic.ts";
+
+interface StartupLoaderDependencies {
+  readonly shard: Shard;
+  readonly clock: Clock;
+  readonly catalog: TopicCatalog;
+  readonly groups: GroupRegistry;
+  readonly lifecycle: TopicLifecycle;
+  readonly firing: DueEventScheduler;
+  readonly schedules: ScheduleRunner;
+}
+
+export class StartupLoader {
+  readonly #deps: StartupLoaderDependencies;
+  readonly #preloaded = new Map<Topic, ReadonlyMap<number, PreloadedGroup>>();
+  /** The rows of rate limits whose usage has expired. */
+  readonly #expired: Key[] = [];
+
+  constructor(deps: StartupLoaderDependencies) {
+    this.#deps = deps;
+  }
+
+  *load(): Steps<void> {
+    const { shard, clock, catalog, lifecycle, firing, schedules } = this.#deps;
+    const context = {
+      reader: new SteppedRowReader(() => shard.tip),
+      time: { now: clock.monotonic(), wall: clock.now() },
+      onExpired: (row: Key) => this.#expired.push(row),
+    };
+    catalog.load(shard.tip);
+    for (const topic of Array.from(catalog.topics())) {
+      if (topic.away !== undefined) continue;
+      const groups = yield* preloadGroups(topic.id, context);
+      this.#preloaded.set(topic, groups);
+      lifecycle.loadTopic(shard.tip, topic, { groups });
+      for (const partition of topic.partitions) firing.arm(partition);
+      yield;
+    }
+    for (const runs of partsOfList(yield* preloadScheduleRuns(undefined, context), ROWS_PER_STEP)) {
+      schedules.add(runs);
+      yield;
+    }
+  }
+
+  /** Restores the leases and limits of the groups, and deletes their rows that have expired. */
+  startGroups(): void {
+    const { shard, catalog, groups, lifecycle } = this.#deps;
+    for (const rows of partsOfList(this.#expired, ROWS_PER_STEP))
+      shard.run((tx) => rows.forEach((row) => tx.delete(row)));
+    for (const topic of catalog.topics()) {
+      for (const group of groups.of(topic).values())
+        lifecycle.startGroup(group, this.#preloaded.get(topic)?.get(group.id));
+    }
+  }
+}
