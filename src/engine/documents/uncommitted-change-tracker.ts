@@ -8,6 +8,7 @@ import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { documentRowKey } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
+import { DeferredDescription } from "../../mql/update/describe-changes.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
 interface Entry {
@@ -30,14 +31,17 @@ export class UncommittedChangeTracker {
     return (): WrittenDocument[] => changesHere(entries);
   }
 
-  /** Removes and returns the changes of these rows. The changes of each row are in order. */
+  /** Removes the changes of these rows, and returns them for another shard, in order for each row. */
   take(tx: Transaction, rows: readonly Key[]): WrittenDocument[] {
     const byRow = this.#byTransaction.get(tx);
     if (byRow === undefined) return [];
     const entries = rows.flatMap((row) => byRow.get(row) ?? []);
     const changes = changesHere(entries);
     remove(entries);
-    return changes;
+    return changes.map(({ description, ...change }) => ({
+      ...change,
+      description: description && DeferredDescription.resolve(description),
+    }));
   }
 }
 

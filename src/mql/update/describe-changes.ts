@@ -65,6 +65,11 @@ export class DeferredDescription implements UpdateDescription {
     return new DeferredDescription(document);
   }
 
+  /** Returns a description as a plain object, which keeps its fields when it is copied or sent. */
+  static resolve(description: UpdateDescription): UpdateDescription {
+    return description instanceof DeferredDescription ? description.#described : description;
+  }
+
   get updatedFields(): UpdateDescription["updatedFields"] {
     return this.#described.updatedFields;
   }
