@@ -54,9 +54,13 @@ const changes: Record<string, readonly [readonly Command[], Command, Command]> =
   XCLAIM: [delivered, ["XCLAIM", key, "g", "d", "0", ...ids.slice(5), "JUSTID"], summary],
   XACK: [delivered, ["XACK", key, "g", ...ids.slice(5)], summary],
   XDEL: [stream, ["XDEL", key, ...ids.slice(150).toReversed(), "1-0"], `XINFO STREAM ${key}`],
-  // A consumer with all pending entries is deleted by range, which needs no pause.
+  // The entries are deleted singly only if other consumers have as many. A range needs no pause.
   "XGROUP DELCONSUMER": [
-    [...delivered, `XCLAIM ${key} g d 0 1-5`],
+    [
+      ...delivered,
+      ["EVAL", fillStream.replace("'1-'", "'2-'"), "1", key],
+      `XREADGROUP GROUP g d STREAMS ${key} >`,
+    ],
     `XGROUP DELCONSUMER ${key} g c`,
     summary,
   ],
