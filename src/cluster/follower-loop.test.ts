@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterWorld } from "../../test/simulation/cluster-world.ts";
 import { must } from "../base/assert.ts";
+import type { ReadView } from "../store/base-tree.ts";
+import { openMemoryTree } from "../store/memory/memory-tree.ts";
 
 test("a node serves no rows until it has verified them against the stream", async () => {
   const world = await ClusterWorld.start();
@@ -20,4 +22,32 @@ test("a node serves no rows until it has verified them against the stream", asyn
   await world.when(() => role() === "following");
   await world.assertEqual();
   assert.deepEqual(world.errors, []);
+});
+
+test("a node that was killed during a flush serves no part of a transaction", async () => {
+  const world = await ClusterWorld.start();
+  const leader = await world.when(() => world.leader);
+  await world.assertEqual();
+  const follower = must(world.machines.find((machine) => machine !== leader));
+  const parts = Array.from({ length: 200 }, (_, n) => `part${n}`);
+  const countParts = (view: ReadView): number =>
+    Array.from(view.range("", undefined)).filter(([key]) => key.includes("part")).length;
+  const { rows } = follower.disk;
+  const killInFlush = (): void => {
+    if (countParts(must(rows.owner)) > 0) follower.kill();
+  };
+  rows.faults = { sliceRows: 50, beforeSlice: killInFlush };
+  await world.until(
+    must(leader.engine).transact((tx) => parts.forEach((key) => tx.keys().set(key, "v"))),
+  );
+  await world.when(() => follower.node === undefined);
+  rows.faults = {};
+  const onDisk = countParts(openMemoryTree(rows));
+  assert.ok(onDisk > 0 && onDisk < parts.length, `${onDisk} rows`);
+
+  const served: number[] = [];
+  follower.onServe = (view) => served.push(countParts(view));
+  await follower.start();
+  await world.assertEqual();
+  assert.deepEqual(served, [parts.length]);
 });

@@ -29,7 +29,10 @@ export class ReplicaDataManager {
   /** Whether the last check found that the local data matches the records in the log stream. */
   isChecked = false;
   #mustCopy: boolean;
-  #wholeFrom = 0;
+  /** The record that completes the rows copied from another node, or 0. */
+  #copyWholeFrom = 0;
+  /** The record that completes a flush which a crash has interrupted. */
+  #flushWholeFrom: number;
   #persisted = { index: 0, at: 0 };
   #isPersisting = false;
 
@@ -42,6 +45,8 @@ export class ReplicaDataManager {
     this.history = history;
     this.#mustCopy = mustCopy;
     this.replica = openReplica(options.base, options.memtableBytesMax);
+    // Only the history is checked against the log, so the log may end before a higher index.
+    this.#flushWholeFrom = Math.min(options.base.wholeFrom ?? 0, history.newest?.index ?? 0);
     this.#persisted = { index: this.replica.index, at: options.clock.monotonic() };
   }
 
@@ -54,16 +59,13 @@ export class ReplicaDataManager {
     return this.#mustCopy;
   }
 
-  /**
-   * The index up to which the log must be applied before data copied from another node is
-   * consistent.
-   */
+  /** The index up to which the log must be applied before all transactions in the rows are whole. */
   get wholeFrom(): number {
-    return this.#wholeFrom;
+    return Math.max(this.#copyWholeFrom, this.#flushWholeFrom);
   }
 
   get isWhole(): boolean {
-    return !this.#mustCopy && this.replica.index >= this.#wholeFrom;
+    return !this.#mustCopy && this.replica.index >= this.wholeFrom;
   }
 
   /** Whether other nodes and backups may copy this node's on-disk data. */
@@ -85,7 +87,8 @@ export class ReplicaDataManager {
     const { base, memtableBytesMax } = this.#options;
     const copied = await copyVerifiedRows(this.#options, this.history, sources);
     this.replica = openReplica(base, memtableBytesMax);
-    this.#wholeFrom = copied.wholeFrom;
+    this.#copyWholeFrom = copied.wholeFrom;
+    this.#flushWholeFrom = 0;
     this.#mustCopy = false;
   }
 
@@ -95,9 +98,10 @@ export class ReplicaDataManager {
    */
   async finishCopy(): Promise<void> {
     const { base, copyPlace } = this.#options;
-    if (this.#mustCopy || this.#wholeFrom === 0 || base.appliedIndex < this.#wholeFrom) return;
+    if (this.#mustCopy || this.#copyWholeFrom === 0 || base.appliedIndex < this.#copyWholeFrom)
+      return;
     await copyPlace.remove();
-    this.#wholeFrom = 0;
+    this.#copyWholeFrom = 0;
   }
 
   /** Writes all rows to disk. No follower or leader may be using them. */

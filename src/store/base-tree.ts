@@ -98,6 +98,11 @@ export interface BaseTreeStats {
 export interface BaseTree extends ReadView {
   /** Index of the last record whose mutations are all in the tree; 0 for a new tree. */
   readonly appliedIndex: LogIndex;
+  /**
+   * The record up to which the log must be replayed before all transactions are whole. It is above
+   * `appliedIndex` if a write was interrupted. A tree that writes atomically omits it.
+   */
+  readonly wholeFrom?: LogIndex;
   /** The memory of the tree's caches, if it has any. */
   readonly cacheBytes?: number;
   /**

@@ -11,6 +11,7 @@
  * rows skips the routed tree, so that tree's own applied index is meaningless.
  */
 import { keyAfterPrefix } from "../base/key.ts";
+import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type {
@@ -116,6 +117,11 @@ export class PrefixRoutedTree implements BaseTree {
 
   get appliedIndex(): LogIndex {
     return this.#main.appliedIndex;
+  }
+
+  get wholeFrom(): LogIndex {
+    const trees = [this.#main, this.#routed];
+    return logIndex(Math.max(...trees.map((tree) => tree.wholeFrom ?? tree.appliedIndex)));
   }
 
   get(key: Key): Uint8Array | undefined {

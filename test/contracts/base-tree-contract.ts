@@ -121,6 +121,27 @@ export function baseTreeContract(
     await tree.close();
   });
 
+  test(`${name}: an interrupted write leaves no rows, or raises wholeFrom`, async (context) => {
+    const open = await place(context);
+    const rows = Array.from({ length: 3_000 }, (_, n) => put(`k${10_000 + n}`, "v"));
+    // A tree may read the mutations several times, so the write fails in each of these passes.
+    for (let left = 2_500; ; left += rows.length) {
+      let count = 0;
+      const failing = function* (): Generator<Mutation> {
+        for (const row of rows) yield ++count > left ? assert.fail("Interrupted") : row;
+      };
+      let tree = await open();
+      await tree.write({ [Symbol.iterator]: failing }, logIndex(9)).catch(() => undefined);
+      await tree.close();
+      tree = await open();
+      const { appliedIndex, wholeFrom = appliedIndex } = tree;
+      const stored = rowsOf(tree).length;
+      await tree.close();
+      assert.equal(wholeFrom, stored === 0 ? 0 : 9);
+      if (count <= left) return assert.deepEqual([appliedIndex, stored], [9, rows.length]);
+    }
+  });
+
   test(`${name}: deletes of present and absent rows, and of ranges`, async (context) => {
     const tree = await (await place(context))();
     await tree.write(

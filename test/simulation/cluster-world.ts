@@ -74,6 +74,8 @@ export class Machine {
   replica: Replica | undefined;
   /** Whether the node refuses clients because it has detected that it is isolated. */
   refusesClients = false;
+  /** Called with the rows that a follower has when it begins to serve stale reads. */
+  onServe: ((rows: Snapshot) => void) | undefined;
 
   constructor(world: ClusterWorld, name: string, offsetMs: number) {
     this.name = name;
@@ -136,6 +138,12 @@ export class Machine {
             await engine.close();
           },
         };
+      },
+      follow: async (rows) => {
+        const snapshot = rows.snapshot();
+        if (rows.isEmpty !== true) this.onServe?.(snapshot);
+        snapshot.release();
+        return { close: async () => {} };
       },
       onRole: (role) => {
         if (role === "taking over") this.lossesAtTakeover = this.#world.lossCount;

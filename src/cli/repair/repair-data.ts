@@ -153,13 +153,27 @@ class DataRepair implements RepairReport {
     const loss =
       hasLog || (await node.read()) === undefined ? found : describeNodeLoss(appliedIndex);
     if (loss === undefined) return true;
-    if (loss.lost !== undefined) this.lost.push(lossText(loss));
+    if (loss.lost !== undefined) {
+      this.lost.push(lossText(loss));
+      await this.#reportPartialRecords(loss.lost.first);
+    }
     if (loss.lost !== undefined && !this.#acceptLoss) return false;
     if (found !== undefined)
       await truncateLog(disk, { directory, cut: { ...found, ...loss }, random });
     await node.remove();
     if (loss.lost === undefined) this.repaired.push(`${loss.reason}: the store has all of it`);
     return true;
+  }
+
+  /** The rows of an interrupted flush cannot be completed without the log, nor be undone. */
+  async #reportPartialRecords(firstLost: number): Promise<void> {
+    const last = await readWholeFrom(this.#dataDir, this.#deps);
+    if (last < firstLost) return;
+    this.lost.push(
+      `Parts of the transactions in records ${firstLost} to ${last}: the server stopped while ` +
+        "it wrote them to the store, and their other parts remain. A backup or the directory " +
+        "of another node avoids that",
+    );
   }
 
   /** Returns whether all rows are repaired. */
@@ -211,6 +225,19 @@ class DataRepair implements RepairReport {
       for (const step of steps(newId)) await shard.execute(step);
       if (isLoss !== true) this.repaired.push(problem);
     }
+  }
+}
+
+/** Returns 0 for a store that is missing, or that needs repair before it opens. */
+async function readWholeFrom(dataDir: string, deps: RepairDependencies): Promise<number> {
+  if (!(await deps.disk.exists(`${dataDir}/store/base.mdb`))) return 0;
+  try {
+    const base = await deps.openStore(`${dataDir}/store`);
+    await base.close();
+    return base.wholeFrom ?? 0;
+  } catch (error) {
+    if (isCronosError(error, "CORRUPTION")) return 0;
+    throw error;
   }
 }
 

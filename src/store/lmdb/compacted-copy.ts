@@ -110,8 +110,8 @@ export class CompactedCopy {
     this.#failure ??= error;
   }
 
-  /** Makes the copy a durable tree with this applied index, and closes it. */
-  async finish(appliedIndex: number): Promise<void> {
+  /** Makes the copy a durable tree with the indexes of the original, and closes it. */
+  async finish(appliedIndex: number, partialIndex: number): Promise<void> {
     this.#throwIfFailed();
     const [expected, found] = [this.#source, this.#target].map((it) => readLmdbTreeStats(it).rows);
     if (found !== expected) {
@@ -121,7 +121,10 @@ export class CompactedCopy {
         details: { file },
       });
     }
-    await this.#commit(0, () => putMetadataNumber(this.#target, "applied", appliedIndex));
+    await this.#commit(0, () => {
+      putMetadataNumber(this.#target, "applied", appliedIndex);
+      if (partialIndex > appliedIndex) putMetadataNumber(this.#target, "partial", partialIndex);
+    });
     await syncLastCommit(this.file);
     await this.#close();
   }

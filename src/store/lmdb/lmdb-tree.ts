@@ -104,6 +104,8 @@ export class LmdbTree implements BaseTree {
   readonly #cache: RowCache;
   #environment: LmdbEnvironment;
   #appliedIndex: LogIndex;
+  /** The newest record of which a commit has stored only some rows. */
+  #partialIndex: number;
   #writing: Promise<void> | undefined = undefined;
   #writer: FlushSliceWriter | undefined = undefined;
   /** The shared read transaction of the newest commit, while anything uses it. */
@@ -132,12 +134,17 @@ export class LmdbTree implements BaseTree {
     this.#pinsMax = max;
     this.#environment = open();
     this.#appliedIndex = logIndex(readMetadataNumber(this.#environment, "applied") ?? 0);
+    this.#partialIndex = readMetadataNumber(this.#environment, "partial") ?? 0;
     this.#stats = readLmdbTreeStats(this.#environment);
     this.#replaced = new ReplacedPageCounter(this.#environment);
   }
 
   get appliedIndex(): LogIndex {
     return this.#appliedIndex;
+  }
+
+  get wholeFrom(): LogIndex {
+    return logIndex(Math.max(this.#appliedIndex, this.#partialIndex));
   }
 
   get cacheBytes(): number {
@@ -231,7 +238,7 @@ export class LmdbTree implements BaseTree {
   }
 
   async #replaceWith(copy: CompactedCopy): Promise<void> {
-    await copy.finish(this.#appliedIndex);
+    await copy.finish(this.#appliedIndex, this.#partialIndex);
     const old = this.#environment;
     // The last close of a removed file frees its blocks, which must not happen on this thread.
     const handle = await openFile(old.file, "r");
@@ -319,7 +326,10 @@ export class LmdbTree implements BaseTree {
         await this.#commit(() => {
           writer.putSlice(rows, copy && written);
           if (writer.isDone) putMetadataNumber(this.#environment, "applied", appliedIndex);
+          else if (appliedIndex > this.#partialIndex)
+            putMetadataNumber(this.#environment, "partial", appliedIndex);
         });
+        if (!writer.isDone) this.#partialIndex = Math.max(this.#partialIndex, appliedIndex);
         await copy?.repeat(written);
       });
     } while (!writer.isDone);

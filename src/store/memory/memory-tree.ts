@@ -45,6 +45,8 @@ export class MemoryTreeStorage {
   /** The open snapshots, oldest first. */
   readonly snapshots = new Set<TreeSnapshot>();
   appliedIndex: LogIndex = logIndex(0);
+  /** The newest record of which a write has left only some rows. */
+  partialIndex = 0;
   owner: MemoryTree | undefined = undefined;
   /** The faults to inject. Tests may change them at any time. */
   faults: MemoryTreeFaults = {};
@@ -75,6 +77,10 @@ export class MemoryTree implements BaseTree {
     return this.#storage.appliedIndex;
   }
 
+  get wholeFrom(): LogIndex {
+    return logIndex(Math.max(this.appliedIndex, this.#storage.partialIndex));
+  }
+
   get(key: Key): Uint8Array | undefined {
     return this.#storage.rows.get(key);
   }
@@ -87,7 +93,7 @@ export class MemoryTree implements BaseTree {
     assert(!this.#writing, "Only one write may run at a time");
     this.#writing = true;
     try {
-      await this.#writeSlices(mutations);
+      await this.#writeSlices(mutations, appliedIndex);
       this.#storage.appliedIndex = appliedIndex;
     } finally {
       this.#writing = false;
@@ -108,13 +114,14 @@ export class MemoryTree implements BaseTree {
     if (this.#storage.owner === this) this.#storage.owner = undefined;
   }
 
-  async #writeSlices(mutations: Iterable<Mutation>): Promise<void> {
+  async #writeSlices(mutations: Iterable<Mutation>, appliedIndex: LogIndex): Promise<void> {
     const iterator = mutations[Symbol.iterator]();
     let step = iterator.next();
     for (let slice = 0; slice === 0 || step.done !== true; slice++) {
       await this.#storage.faults.beforeSlice?.(slice);
       if (slice > 0) await new Promise<void>((resolve) => runOnNextLoopTick(resolve));
       this.#checkOwner();
+      this.#storage.partialIndex = Math.max(this.#storage.partialIndex, appliedIndex);
       const rows = this.#storage.faults.sliceRows ?? sliceRows;
       for (let i = 0; i < rows && step.done !== true; i++) {
         this.#apply(step.value);
