@@ -79,6 +79,7 @@ export async function copyRows(options: RowCopyOptions): Promise<RowCopyProgress
     };
     await file.write(copyProgress);
   }
+  await base.forgetInterruptedWrite?.();
   await base.write([], logIndex((copyProgress.from ?? 1) - 1));
   return copyProgress;
 }

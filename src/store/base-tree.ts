@@ -120,6 +120,11 @@ export interface BaseTree extends ReadView {
     pace?: FlushBatchSizer,
   ): Promise<void>;
   /**
+   * Resets `wholeFrom`, because the records of an interrupted write will never be replayed. It must
+   * not overlap a write.
+   */
+  forgetInterruptedWrite?(): Promise<void>;
+  /**
    * Rewrites the files without their free space, while reads and writes continue. `pause` is
    * awaited before each slice, and may throw to abandon the compaction. Calls must not overlap
    * each other or close().

@@ -143,6 +143,10 @@ export class PrefixRoutedTree implements BaseTree {
     await this.#main.write(mutationsOf(mutations, this.#routes, false), appliedIndex, pace);
   }
 
+  async forgetInterruptedWrite(): Promise<void> {
+    await this.#main.forgetInterruptedWrite?.();
+  }
+
   async compact(pause: CompactionPause): Promise<void> {
     await this.#main.compact?.(pause);
   }

@@ -172,6 +172,10 @@ test("repairDatabaseFiles() reports that an interrupted flush has left parts of 
     lost.at(-1) ?? "",
     new RegExp(`^Parts of the transactions in records \\d+ to ${last}:`),
   );
+  await repairDatabaseFiles(directory, parts, { acceptLoss: true });
+  const repaired = await openStore(`${directory}/store`);
+  await repaired.close();
+  assert.equal(repaired.wholeFrom, repaired.appliedIndex);
 });
 
 test("repairDatabaseFiles() recovers a log whose end is missing, if the loss is accepted", async (t) => {

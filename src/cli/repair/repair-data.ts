@@ -167,7 +167,9 @@ class DataRepair implements RepairReport {
 
   /** The rows of an interrupted flush cannot be completed without the log, nor be undone. */
   async #reportPartialRecords(firstLost: number): Promise<void> {
-    const last = await readWholeFrom(this.#dataDir, this.#deps);
+    const base = await openStoreIfIntact(this.#dataDir, this.#deps);
+    const last = base?.wholeFrom ?? 0;
+    await base?.close();
     if (last < firstLost) return;
     this.lost.push(
       `Parts of the transactions in records ${firstLost} to ${last}: the server stopped while ` +
@@ -228,15 +230,16 @@ class DataRepair implements RepairReport {
   }
 }
 
-/** Returns 0 for a store that is missing, or that needs repair before it opens. */
-async function readWholeFrom(dataDir: string, deps: RepairDependencies): Promise<number> {
-  if (!(await deps.disk.exists(`${dataDir}/store/base.mdb`))) return 0;
+/** Returns undefined for a store that is missing, or that needs repair before it opens. */
+async function openStoreIfIntact(
+  dataDir: string,
+  { disk, openStore }: RepairDependencies,
+): Promise<BaseTree | undefined> {
+  if (!(await disk.exists(`${dataDir}/store/base.mdb`))) return undefined;
   try {
-    const base = await deps.openStore(`${dataDir}/store`);
-    await base.close();
-    return base.wholeFrom ?? 0;
+    return await openStore(`${dataDir}/store`);
   } catch (error) {
-    if (isCronosError(error, "CORRUPTION")) return 0;
+    if (isCronosError(error, "CORRUPTION")) return undefined;
     throw error;
   }
 }

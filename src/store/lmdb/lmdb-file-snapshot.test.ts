@@ -50,3 +50,20 @@ test("LmdbFileSnapshot reads one commit while later commits are made", async (t)
   }
   await copy.close();
 });
+
+test("LmdbFileSnapshot counts the records of an unfinished flush in appliedMax", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "cronosdb-held-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const tree = openLmdbTree(directory);
+  await tree.write(rows(1), logIndex(1));
+  const unfinished = function* (): Generator<Mutation> {
+    for (let n = 0; n < 3_000; n++)
+      yield { kind: "put", key: `n${10_000 + n}`, value: Buffer.of(1) };
+    throw new Error("Interrupted");
+  };
+  await assert.rejects(tree.write({ [Symbol.iterator]: unfinished }, logIndex(7)));
+  await tree.close();
+  const held = await LmdbFileSnapshot.open(new RealDisk(), directory);
+  await held.close();
+  assert.deepEqual([held.appliedMin, held.appliedMax], [1, 7]);
+});

@@ -37,8 +37,8 @@ interface Commit {
 
 export class LmdbFileSnapshot {
   /**
-   * The last log record that this snapshot contains has an index between `appliedMin` and
-   * `appliedMax`. Only bounds are known, because a writer may commit while the snapshot is opened.
+   * This snapshot contains all records up to `appliedMin`, and nothing of those after `appliedMax`.
+   * They differ during a flush, and if a writer commits while the snapshot is opened.
    */
   readonly appliedMin: number;
   readonly appliedMax: number;
@@ -64,7 +64,10 @@ export class LmdbFileSnapshot {
     this.#commit = held.commit;
     this.#identity = held.identity;
     this.appliedMin = held.appliedMin;
-    this.appliedMax = newestApplied(environment);
+    this.appliedMax = Math.max(
+      newestApplied(environment),
+      readMetadataNumber(environment, "partial") ?? 0,
+    );
   }
 
   /**

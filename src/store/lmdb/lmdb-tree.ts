@@ -181,6 +181,15 @@ export class LmdbTree implements BaseTree {
     this.#appliedIndex = appliedIndex;
   }
 
+  forgetInterruptedWrite(): Promise<void> {
+    return this.#steps.run(async () => {
+      if (this.#partialIndex === 0) return;
+      if (!this.#isHealthy) await this.#reopen();
+      await this.#commit(() => putMetadataNumber(this.#environment, "partial", 0));
+      this.#partialIndex = 0;
+    });
+  }
+
   async compact(pause: CompactionPause): Promise<void> {
     assert(this.#copy === undefined, "Only one compaction may run at a time");
     const copy = await this.#steps.run(async () => {

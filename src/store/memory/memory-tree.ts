@@ -100,6 +100,10 @@ export class MemoryTree implements BaseTree {
     }
   }
 
+  async forgetInterruptedWrite(): Promise<void> {
+    this.#storage.partialIndex = 0;
+  }
+
   snapshot(): TreeSnapshot {
     return new MemorySnapshot(this.#storage);
   }
