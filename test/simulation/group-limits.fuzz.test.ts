@@ -40,8 +40,6 @@ interface Job {
 /** The reference for the limits of the whole group, or of one key. */
 class Usage {
   running = 0;
-  /** The running handlers that lost their events when no limit gave them a slot. */
-  withoutSlot = 0;
   /** The times of the starts that count, in ascending order. */
   starts: number[] = [];
   /** The starts that a restart has lost. They count only for the period that they had. */
@@ -52,8 +50,7 @@ class Usage {
   }
 
   begin({ concurrency = Infinity, rate }: ConcurrencyAndRateLimits, now: number, name: string) {
-    const slots = ++this.running - this.withoutSlot;
-    assert.ok(slots <= concurrency, `${name} has more than ${concurrency} handlers`);
+    assert.ok(++this.running <= concurrency, `${name} has more than ${concurrency} handlers`);
     if (rate === undefined) return;
     this.starts.push(now);
     if (this.countSince(now - rate.perMs) <= rate.events) return;
@@ -62,7 +59,7 @@ class Usage {
   }
 
   restart(rate: RateLimit | undefined): void {
-    this.running = this.withoutSlot = 0;
+    this.running = 0;
     if (rate !== undefined && rate.perMs <= UNSTORED_MS_MAX)
       for (const at of this.starts) this.#unstored.add(at);
   }
@@ -223,19 +220,13 @@ class World {
     usage.begin(effectivePerKeyLimits(this.#limits), this.#now, `Key ${key}`);
     job.readyAt = Infinity;
     job.hasStarted = true;
-    const run: { isLost: boolean; withoutSlot: Usage[] } = { isLost: false, withoutSlot: [] };
-    job.onLost = () => {
-      run.isLost = true;
-      if (Object.keys(this.#limits).length === 0) run.withoutSlot.push(this.#whole);
-      if (this.#limits.perKey === undefined) run.withoutSlot.push(usage);
-      for (const each of run.withoutSlot) each.withoutSlot++;
-    };
+    const run = { isLost: false };
+    job.onLost = () => (run.isLost = true);
     const isBrief = key.startsWith("once");
     const workMs = isBrief ? 1 : 1 + this.#random.below(this.#pick([1, 500]));
     await new Promise<void>((resolve) => this.#node.clock.afterInHandler(workMs, resolve));
     this.#whole.running--;
     usage.running--;
-    for (const each of run.withoutSlot) each.withoutSlot--;
     if (run.isLost) return;
     job.onLost = undefined;
     if (isBrief || this.#random.below(6) > 0) return void this.#unfinished.delete(job.id);

@@ -296,11 +296,18 @@ export class FiredEventEditor {
   /** Removes the events from a group, and returns the deliveries to revoke. */
   #leaveGroup(group: GroupPartitionState, changes: readonly KnownFiredEvent[]): Delivery[] {
     const revoked: Delivery[] = [];
-    for (const { offset } of changes) {
+    for (const change of changes) {
+      const { partition, offset } = change;
       const holder = this.#states.holderOf(group, offset);
+      if (holder === undefined || holder.isAcknowledged) continue;
+      const stored = this.#storedOf(change);
+      if (stored !== undefined) {
+        const { event: bytes, createdAt } = stored;
+        holder.keepTags({ bytes, partition: partition.number, offset, createdAt });
+      }
       // Revoke only single-event deliveries. A delivery of several events continues, and the
       // changed event is just not delivered again.
-      if (holder?.events.length === 1 && !holder.isAcknowledged) revoked.push(holder);
+      if (holder.events.length === 1) revoked.push(holder);
     }
     group.cancel(this.#tx, changes);
     return revoked;

@@ -36,6 +36,76 @@ for (const limits of [onePerKey, { concurrency: 1 }]) {
   });
 }
 
+const laterLimits: [before: GroupLimits, after: GroupLimits][] = [
+  [{}, { concurrency: 1 }],
+  [{}, onePerKey],
+  [{}, { perKey: { tag: "k", ordered: true } }],
+  [{ concurrency: 5 }, onePerKey],
+  [{ perKey: { tag: "other", concurrency: 1 } }, onePerKey],
+];
+const meta = { k: "ann", other: "x", partition_key: "ann" };
+
+for (const [before, after] of laterLimits) {
+  for (const isKilled of [false, true]) {
+    const name = `${JSON.stringify([before, after])}${isKilled ? ", after a kill" : ""}`;
+    test(`a cancelled handler counts toward a later limit: ${name}`, async (t) => {
+      const { db } = await limited(t, before);
+      await db.events.publish(db.event("a", db.now, { meta }));
+      const first = await db.subscribe({ subscriptionId: "s", heldIds: [], credits: 1 });
+      const { deliveryId } = must(first.received[0]);
+      await db.events.cancel({ topic: "t", ids: ["a"] });
+      await db.waitForIdle();
+      if (isKilled) await db.kill();
+      else await first.close();
+      await db.events.limitGroup("g", "t", after);
+      await db.events.publish(db.event("b", db.now, { meta }));
+      const other = await db.subscribe();
+      await db.advance(1000);
+      assert.deepEqual(other.ids, []);
+      await assert.rejects(db.events.settleEncoded(deliveryId, { ok: true }), {
+        code: "NOT_FOUND",
+      });
+      await db.waitForIdle();
+      assert.deepEqual(other.ids, ["b"]);
+    });
+  }
+}
+
+test("the copy of a rescheduled retry waits for its handler under a later limit", async (t) => {
+  const { db } = await limited(t, {});
+  await db.events.publish(db.event("a", db.now, { meta }));
+  const inbox = await db.subscribe();
+  await db.events.settleEncoded(must(inbox.received[0]).deliveryId, {
+    ok: false,
+    error: "",
+    delayMs: 1,
+  });
+  await db.advance(10);
+  await db.events.reschedule({ topic: "t", ids: ["a"] }, db.now + 100);
+  await db.events.limitGroup("g", "t", onePerKey);
+  await db.advance(9000);
+  assert.deepEqual(inbox.attempts, [1, 2]);
+  await db.advance(1100);
+  assert.deepEqual(inbox.attempts, [1, 2, 1]);
+});
+
+test("a cancelled event of a running batch counts toward a later limit of its key", async (t) => {
+  const { db } = await limited(t, {});
+  await db.events.publishBatch([
+    db.event("a", db.now, { meta }),
+    db.event("x", db.now, { meta: { ...meta, k: "bob" } }),
+  ]);
+  const inbox = await db.subscribe({ batchSize: 2 });
+  await db.events.cancel({ topic: "t", ids: ["a"] });
+  await db.events.limitGroup("g", "t", onePerKey);
+  await db.events.publish(db.event("b", db.now, { meta }));
+  await db.waitForIdle();
+  assert.deepEqual(inbox.ids, ["a", "x"]);
+  await inbox.ack(inbox.received[0]);
+  await db.waitForIdle();
+  assert.deepEqual(inbox.ids, ["a", "x", "b"]);
+});
+
 test("a remote handler's concurrency slot is freed when it responds or its lease expires", async (t) => {
   const { db, replace } = await limited(t, onePerKey);
   const { received } = await db.subscribe();

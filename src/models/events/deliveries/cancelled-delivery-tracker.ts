@@ -2,6 +2,7 @@
  * Tracks the handlers that are still processing an event that was cancelled, rescheduled or
  * replaced. Each handler keeps its concurrency slot in the group until it responds or its lease
  * expires. Otherwise the replacement event would run at the same time, and might finish first.
+ * The handlers of a group without limits are tracked too, because it may get limits meanwhile.
  *
  * A handler in another process survives a crash of the server, so its slot is stored as a lease.
  */
@@ -9,19 +10,22 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery, Group } from "../groups/group.ts";
+import type { EventTags } from "../messages/stored-event.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import { putLease } from "./lease-row.ts";
-import { needsLease } from "./start-records.ts";
+
+interface CancelledWork {
+  /** Stops counting the handler toward the concurrency limits when its lease expires. */
+  readonly timeout: AlarmTarget;
+  /** The event's tags. A lease that an earlier release has stored has only the key. */
+  readonly tags: EventTags | undefined;
+}
 
 export class CancelledDeliveryTracker {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #timeouts: Alarm;
-  /**
-   * The cancelled deliveries, each with the timeout that stops counting it toward the concurrency
-   * limit when its lease expires.
-   */
-  readonly #all = new Map<Delivery, AlarmTarget>();
+  readonly #all = new Map<Delivery, CancelledWork>();
   readonly #byId = new Map<string, Delivery>();
 
   constructor(parts: { readonly shard: Shard; readonly clock: Clock; readonly timeouts: Alarm }) {
@@ -37,20 +41,20 @@ export class CancelledDeliveryTracker {
   add(delivery: Delivery): void {
     count(delivery);
     if (delivery.member !== undefined) delivery.member.cancelledWork++;
-    // Treat the handler as running in another process also if the delivery has a stored lease.
-    // needsLease() checks the delivery's member, and after a restart there is none until the
-    // consumer reconnects.
-    const isRemote = needsLease(delivery) || delivery.leaseKey !== undefined;
+    // After a restart, a leased delivery has no member until its consumer reconnects.
+    const isRemote = delivery.member?.isReturning === true || delivery.leaseKey !== undefined;
     if (isRemote) this.#write((tx) => putLease(tx, delivery, "cancelled"));
-    this.keep(delivery, delivery.endsAt - this.#clock.monotonic());
+    const [event] = delivery.events;
+    const tags = event && delivery.keptTagsOf(event);
+    this.keep(delivery, delivery.endsAt - this.#clock.monotonic(), tags);
   }
 
   /**
    * Tracks a cancelled delivery as still running for `ms`. After a restart, countAgain() adds it to
    * the limiter's counts.
    */
-  keep(delivery: Delivery, ms: number): void {
-    this.#all.set(delivery, { wake: () => this.end(delivery) });
+  keep(delivery: Delivery, ms: number, tags: EventTags | undefined): void {
+    this.#all.set(delivery, { timeout: { wake: () => this.end(delivery) }, tags });
     if (delivery.knownId !== undefined) this.#byId.set(delivery.knownId, delivery);
     this.extend(delivery, ms);
   }
@@ -60,7 +64,11 @@ export class CancelledDeliveryTracker {
    * GroupDeliveryLimiter.resetRunningCounts().
    */
   countAgain(group: Group): void {
-    for (const delivery of this.#all.keys()) if (delivery.group === group) count(delivery);
+    for (const [delivery, { tags }] of this.#all) {
+      if (delivery.group !== group) continue;
+      delivery.keys = [tags === undefined ? delivery.keys?.[0] : group.limiter?.keyOfTags(tags)];
+      count(delivery);
+    }
   }
 
   has(id: string): boolean {
@@ -70,7 +78,7 @@ export class CancelledDeliveryTracker {
   /** Extends the lease of a tracked delivery. Other deliveries are ignored. */
   extend(which: Delivery | string, ms?: number): void {
     const delivery = this.#find(which);
-    const sleeper = delivery && this.#all.get(delivery);
+    const sleeper = delivery && this.#all.get(delivery)?.timeout;
     if (delivery === undefined || sleeper === undefined) return;
     if (ms === Number.POSITIVE_INFINITY) this.#timeouts.cancel(sleeper);
     else this.#timeouts.setAfter(sleeper, Math.ceil(ms ?? delivery.ackTimeoutMs));
@@ -79,7 +87,7 @@ export class CancelledDeliveryTracker {
   /** Frees the concurrency slot of a tracked delivery. Other deliveries are ignored. */
   end(which: Delivery | string): void {
     const delivery = this.#find(which);
-    const sleeper = delivery && this.#all.get(delivery);
+    const sleeper = delivery && this.#all.get(delivery)?.timeout;
     if (delivery === undefined || sleeper === undefined) return;
     this.#timeouts.cancel(sleeper);
     this.#all.delete(delivery);

@@ -372,7 +372,7 @@ export class DeliveryDispatcher {
     if (delivery.isSettledInTransaction) return;
     for (const { at, span } of delivery.spans) at.giveBackCancelled(span);
     const isRunning = delivery.isOpen && delivery.startedAt !== undefined && !delivery.isSettling;
-    if (isRunning && delivery.keys !== undefined) this.cancelledWork.add(delivery);
+    if (isRunning) this.cancelledWork.add(delivery);
     this.revoke(delivery, reason);
   }
 
@@ -447,7 +447,14 @@ export class DeliveryDispatcher {
    */
   count(delivery: Delivery): void {
     const { limiter } = delivery.group;
-    delivery.keys = limiter && delivery.events.map(({ bytes }) => limiter.adopt(bytes));
+    delivery.keys =
+      limiter &&
+      delivery.events.map((event) => {
+        const tags = delivery.keptTagsOf(event);
+        const key = tags === undefined ? limiter.keyOf(event.bytes) : limiter.keyOfTags(tags);
+        limiter.adoptKey(key);
+        return key;
+      });
   }
 
   #orderOf(group: Group): PerKeyEventOrderIndex | undefined {

@@ -4,12 +4,14 @@
  *
  *   0   6   sequence number in the fired log, or NO_SEQUENCE for a retry (little-endian)
  *   6   1   absent: a handler has the event; 1: it was about to be sent; 2: it was cancelled
- *   7   …   if cancelled: JSON { id, key? }, the delivery id and the key for the per-key limits
+ *   7   …   if cancelled: JSON { id, key?, tags? }, the delivery id, the key for the per-key limits,
+ *           and the event's tags. Earlier releases write no tags, and read only the key
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
+import type { EventTags } from "../messages/stored-event.ts";
 import { encodeJsonRowValue, leaseKey, leasesPrefix, decodeJsonRowValue } from "../topics/rows.ts";
 
 const SEQUENCE_BYTES = 6;
@@ -19,6 +21,7 @@ const CANCELLED = 2;
 interface CancelledLease {
   readonly id: string;
   readonly key?: string | undefined;
+  readonly tags?: EventTags | undefined;
 }
 
 export type Lease =
@@ -65,6 +68,8 @@ export function readLease(value: Uint8Array): Lease {
 function detailsOf(delivery: Delivery, kind: Lease["kind"]): readonly Uint8Array[] {
   if (kind === "in work") return [];
   if (kind === "sent") return [Uint8Array.of(SENT)];
-  const cancelled: CancelledLease = { id: delivery.deliveryId, key: delivery.keys?.[0] };
+  const [event] = delivery.events;
+  const tags = event && delivery.keptTagsOf(event);
+  const cancelled: CancelledLease = { id: delivery.deliveryId, key: delivery.keys?.[0], tags };
   return [Uint8Array.of(CANCELLED), encodeJsonRowValue(cancelled)];
 }

@@ -94,6 +94,7 @@ export class LeaseStore {
         this.#dispatcher.cancelledWork.keep(
           delivery,
           CONSUMER_RECONNECT_TIMEOUT_MS + delivery.ackTimeoutMs,
+          lease.tags,
         );
         continue;
       }

@@ -114,7 +114,7 @@ export function storeRateLimitRefunds(shard: Shard, groups: Iterable<Group>): vo
  * Returns whether a lease must be stored for the delivery: it counts toward a concurrency limit,
  * and its handler would keep running if the server crashed.
  */
-export function needsLease(delivery: Delivery): boolean {
+function needsLease(delivery: Delivery): boolean {
   const { limits } = delivery.group;
   const hasSlot = (limits.concurrency ?? effectivePerKeyLimits(limits).concurrency) !== undefined;
   return hasSlot && delivery.member?.isReturning === true && isSingleEventDelivery(delivery);

@@ -26,7 +26,8 @@ import { AdaptivePrefetchWindow } from "./adaptive-prefetch-window.ts";
 import type { RetryRowRef } from "./retry-queue.ts";
 import { LazyDeliveredEvent } from "./lazy-delivered-event.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
-import type { LocatedEventBytes } from "../messages/stored-event.ts";
+import { decodeEvent } from "../messages/stored-event.ts";
+import type { EventTags, LocatedEventBytes } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { TrackedCrashMarker } from "./crash-marker.ts";
 import type { IncrementalRowAggregator } from "../topics/incremental-row-aggregator.ts";
@@ -559,6 +560,8 @@ export class Delivery implements AlarmTarget {
   mark: TrackedCrashMarker | undefined;
   readonly #hooks: DeliveryHooks;
   #id: string | undefined;
+  /** The tags of the events that were cancelled, by partition and offset. */
+  #cancelledTags: Map<string, EventTags> | undefined;
 
   constructor(
     to: { readonly group: Group; readonly member: GroupMember | undefined },
@@ -613,6 +616,20 @@ export class Delivery implements AlarmTarget {
   releaseBytes(): void {
     const read = (event: LocatedEventBytes): Uint8Array => this.#hooks.read(this, event);
     this.events = this.events.map((event) => new LazyDeliveredEvent(event, read));
+  }
+
+  /**
+   * Keeps the tags of an event that is about to leave the store, because a limit that is set later
+   * needs them to count its handler.
+   */
+  keepTags(event: LocatedEventBytes): void {
+    this.#cancelledTags ??= new Map();
+    this.#cancelledTags.set(`${event.partition}/${event.offset}`, decodeEvent(event).meta);
+  }
+
+  /** Returns the tags that keepTags() has kept of the event. */
+  keptTagsOf({ partition, offset }: LocatedEventBytes): EventTags | undefined {
+    return this.#cancelledTags?.get(`${partition}/${offset}`);
   }
 
   /** Marks the delivery as awaiting an outcome again, because its outcome could not be stored. */

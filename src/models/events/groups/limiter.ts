@@ -20,7 +20,7 @@ import type { ClockReading } from "./rate-window.ts";
 import { StoredKeyUsage } from "./stored-key-usage.ts";
 import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import { readEventTag } from "../messages/read-event-tag.ts";
-import type { LocatedEventBytes } from "../messages/stored-event.ts";
+import type { EventTags, LocatedEventBytes } from "../messages/stored-event.ts";
 import {
   GROUP_RATE_KEY,
   isWakeUpEvent,
@@ -139,10 +139,13 @@ export class GroupDeliveryLimiter {
 
   /** Returns the event's key for the per-key limits, or undefined if it has none. */
   keyOf(event: Uint8Array): string | undefined {
-    const value = this.#tag === undefined ? undefined : readEventTag(event, this.#tag);
-    if (value === undefined) return undefined;
-    if (value.startsWith(RESERVED_KEY_PREFIX)) return shortened(` ${value}`);
-    return value.length <= KEY_CHARACTERS_MAX ? value : shortened(value);
+    return this.#tag === undefined ? undefined : keyOfValue(readEventTag(event, this.#tag));
+  }
+
+  /** Works like keyOf() for an event of which only the tags are left. */
+  keyOfTags(tags: EventTags): string | undefined {
+    const name = this.#limits.perKey?.tag;
+    return name !== undefined && Object.hasOwn(tags, name) ? keyOfValue(tags[name]) : undefined;
   }
 
   /** Returns the key under which the event must be parked, or undefined if it may start now. */
@@ -220,22 +223,13 @@ export class GroupDeliveryLimiter {
     this.recheckKey(key);
   }
 
-  /** Resets the counts of running events, so that adopt() can count them again. */
+  /** Resets the counts of running events, so that adoptKey() can count them again. */
   resetRunningCounts(): void {
     this.#groupLimiter.inProgress = 0;
     for (const gate of this.#keyLimiters.values()) gate.inProgress = 0;
   }
 
-  /**
-   * Counts an already delivered event toward the concurrency limits, but not the rate limits.
-   * Returns the event's key.
-   */
-  adopt(event: Uint8Array): string | undefined {
-    const key = this.keyOf(event);
-    this.adoptKey(key);
-    return key;
-  }
-
+  /** Counts an already delivered event toward the concurrency limits, but not the rate limits. */
   adoptKey(key: string | undefined): void {
     this.#groupLimiter.inProgress++;
     if (key !== undefined) this.#limiterOfKey(key).inProgress++;
@@ -375,6 +369,12 @@ export class GroupDeliveryLimiter {
 
 function tagBytes({ perKey }: GroupLimits): Buffer | undefined {
   return perKey === undefined ? undefined : Buffer.from(perKey.tag, "utf8");
+}
+
+function keyOfValue(value: string | undefined): string | undefined {
+  if (value === undefined) return undefined;
+  if (value.startsWith(RESERVED_KEY_PREFIX)) return shortened(` ${value}`);
+  return value.length <= KEY_CHARACTERS_MAX ? value : shortened(value);
 }
 
 function shortened(value: string): string {

@@ -4,12 +4,14 @@
  */
 import { ProtobufFieldReader } from "./field-reader.ts";
 
+export type EventTags = Readonly<Record<string, string>>;
+
 export interface DecodedEvent {
   readonly topic: string;
   readonly id: string;
   readonly at: number;
   readonly payload: Uint8Array;
-  readonly meta: Readonly<Record<string, string>>;
+  readonly meta: EventTags;
   /** The priority. It is omitted if it is 0. */
   readonly priority?: number;
   readonly createdAt: number;
