@@ -2,8 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
+import { topicRef } from "../../src/models/events/messages/topic-ref.ts";
 import { EngineFixture, waitForIdle } from "../support/engine-fixture.ts";
+import { liveMemory } from "../support/live-memory.ts";
 
 const MINUTE_MS = 60_000;
 const names = (count: number): string[] => Array.from({ length: count }, (_, n) => `n${n}`);
@@ -76,4 +79,16 @@ test("events and schedules that are due wait for the end of the start", async (t
   const inbox = await fixture.subscribe({ from: "earliest" });
   assert.equal(inbox.ids.length, 2);
   assert.ok(inbox.ids.includes("due"));
+});
+
+test("a topic that was loaded at the start is freed when it is deleted", async (t) => {
+  const fixture = await EngineFixture.start(t);
+  await fixture.events.createGroup("g", "old");
+  await fixture.restart();
+  const { catalog } = fixture.engine.shardParts.topics.model;
+  const topic = new WeakRef(must(catalog.find(topicRef(0, "old"))));
+  await fixture.events.deleteTopic("old");
+  await fixture.advance(MINUTE_MS);
+  await liveMemory();
+  assert.equal(topic.deref()?.name, undefined);
 });

@@ -272,6 +272,7 @@ export class Inbox implements EncodedEventSubscriber {
 
 /** One process's handle to the log. After a kill, the process can no longer modify the log. */
 class ProcessLog implements Log {
+  readonly syncListeners: ((durationMs: number) => void)[] = [];
   /** The number of appends that are not durable yet. */
   inFlight = 0;
   readonly #log: MemoryLog;
@@ -331,7 +332,10 @@ class ProcessLog implements Log {
     if (!this.#isCut) await this.#log.recover();
   }
 
-  onSync(): void {}
+  /** Keeps the listener as a real log does, so that tests notice the memory that it retains. */
+  onSync(listener: (durationMs: number) => void): void {
+    this.syncListeners.push(listener);
+  }
 
   stats(): Promise<LogStats> {
     return this.#log.stats();

@@ -65,11 +65,13 @@ export class StartupLoader {
   /** Restores the leases and limits of the groups, and deletes their rows that have expired. */
   startGroups(): void {
     const { shard, catalog, groups, lifecycle } = this.#deps;
-    for (const rows of partsOfList(this.#expired, ROWS_PER_STEP))
+    for (const rows of partsOfList(this.#expired.splice(0), ROWS_PER_STEP))
       shard.run((tx) => rows.forEach((row) => tx.delete(row)));
     for (const topic of catalog.topics()) {
       for (const group of groups.of(topic).values())
         lifecycle.startGroup(group, this.#preloaded.get(topic)?.get(group.id));
     }
+    // This object may live as long as the engine, and must not keep topics that are removed later.
+    this.#preloaded.clear();
   }
 }
