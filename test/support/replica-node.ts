@@ -30,35 +30,45 @@ interface Copy {
 export class ReplicaNode {
   readonly #all: SimulatedShards;
   readonly #copies: Copy[] = [];
+  readonly #network: SimulatedNetwork;
 
   private constructor(all: SimulatedShards) {
     this.#all = all;
+    this.#network = new SimulatedNetwork({ clock: all.time, random: all.random, delayMsMax: 0 });
   }
 
   /** Starts a node that is the leader of shard `led` and a follower of all other shards. */
   static async start(t: TestContext, all: SimulatedShards, led?: number): Promise<ReplicaNode> {
     const node = new ReplicaNode(all);
-    const { time: clock, random } = all;
-    const network = new SimulatedNetwork({ clock, random, delayMsMax: 0 });
-    const onFault = (fault: unknown): void => void all.faults.push(fault);
-    for (const own of all.storages.keys()) {
-      const { engine, catchUp } = own === led ? leader(all, own) : follower(all, own);
-      const copies = new NodeStaleReadRouter(engine, {
-        own,
-        network: network.host(),
-        addressOf: String,
-        onFault,
-      });
-      const clients = new ClientRegistry(clock, engine.users);
-      const about = { nodeName: "n", memoryBytes: () => 0, onFault };
-      const resp = { ...about, engine, clock, table, clients };
-      const staleReads = new ReplicaReadHandler(copies, resp, () => engine.refresh("keys"));
-      node.#copies.push({ engine, copies, catchUp, resp: { ...resp, staleReads } });
-      await copies.start();
-      t.after(() => copies.close());
-    }
+    t.after(() => node.#copies.forEach(({ copies }) => copies.close()));
+    for (const own of all.storages.keys())
+      await node.#serve(own, own === led ? leader(all, own) : follower(all, own));
     await all.time.advance(10);
     return node;
+  }
+
+  /** Replaces the replica of a shard with a new follower, as a change of role does. */
+  async follow(shard: number): Promise<void> {
+    must(this.#copies[shard]).copies.close();
+    await this.#serve(shard, follower(this.#all, shard));
+    await this.#all.time.advance(1_000);
+  }
+
+  async #serve(own: number, { engine, catchUp }: Pick<Copy, "engine" | "catchUp">): Promise<void> {
+    const { time: clock, faults } = this.#all;
+    const onFault = (fault: unknown): void => void faults.push(fault);
+    const copies = new NodeStaleReadRouter(engine, {
+      own,
+      network: this.#network.host(),
+      addressOf: String,
+      onFault,
+    });
+    const clients = new ClientRegistry(clock, engine.users);
+    const about = { nodeName: "n", memoryBytes: () => 0, onFault };
+    const resp = { ...about, engine, clock, table, clients };
+    const staleReads = new ReplicaReadHandler(copies, resp, () => engine.refresh("keys"));
+    this.#copies[own] = { engine, copies, catchUp, resp: { ...resp, staleReads } };
+    await copies.start();
   }
 
   /** The engine of the meta shard. */

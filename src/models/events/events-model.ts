@@ -495,7 +495,12 @@ export class EventsModel implements DerivedState {
 
   /** Makes a new follower's first refresh load all topics as of record `index`. */
   followFrom(index: LogIndex): void {
-    this.#following.changes.addAll(index);
+    this.#following.startFrom(index);
+  }
+
+  /** See FollowerTopicLoader.isStarting. */
+  get isFollowerStarting(): boolean {
+    return this.#following.isStarting;
   }
 
   /** See FollowerTopicLoader.isUnloaded(). */

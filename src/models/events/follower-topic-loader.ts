@@ -37,9 +37,21 @@ export class FollowerTopicLoader {
   readonly changes = new ChangedTopicTracker();
   readonly #unloaded = new WeakSet<Topic>();
   readonly #deps: FollowerTopicLoaderDependencies;
+  #isStarting = false;
 
   constructor(deps: FollowerTopicLoaderDependencies) {
     this.#deps = deps;
+  }
+
+  /** Makes the next refresh load all topics as of record `index`. */
+  startFrom(index: LogIndex): void {
+    this.#isStarting = true;
+    this.changes.addAll(index);
+  }
+
+  /** Whether a new follower still lacks some of its topics. */
+  get isStarting(): boolean {
+    return this.#isStarting;
   }
 
   /** Whether a topic is in the catalog already, but looks empty until its turn. */
@@ -107,5 +119,6 @@ export class FollowerTopicLoader {
     }
     results.waiters.wakeAll();
     this.changes.forget(index);
+    this.#isStarting = false;
   }
 }

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { ReplicaNode } from "../../../test/support/replica-node.ts";
 import { Inbox, TopicShards } from "../../../test/support/sharded-topics.ts";
 import type { NamespaceEventsApi } from "../../engine/events/events-service.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 
 async function all(events: NamespaceEventsApi, onEvent = async () => {}): Promise<unknown[]> {
   const replayed = [];
@@ -88,4 +89,24 @@ test("a topic that has arrived at a replica is not reported as empty until it is
   await assert.rejects(world.done(events.listPending({ topic: "t" })), /is moving between/);
   await world.done(refreshed);
   assert.equal((await world.done(events.listPending({ topic: "t" }))).items.length, 3);
+});
+
+test("the statistics keep the backlog of a replica while it loads its topics", async (t) => {
+  const world = await TopicShards.start(t);
+  for (let n = 0; n < 40; n++) await world.create(`other${n}`, 1);
+  await world.create("t", 1);
+  await world.publish("t", 3, { in: 600_000 });
+  const node = await ReplicaNode.start(t, world.all);
+  const pending = async () => (await world.done(node.engine.stats())).eventsPending;
+  assert.equal(await pending(), 3);
+
+  await world.publish("t", 1, { from: 3, in: 600_000 });
+  const resumes: (() => void)[] = [];
+  const pause = () => new Promise<void>((resume) => resumes.push(resume));
+  const slices = t.mock.method(schedulerOf(world.all.time), "nextUpkeepSlice", pause);
+  await node.follow(1);
+  assert.equal(await pending(), 3);
+  slices.mock.restore();
+  for (const resume of resumes) resume();
+  assert.equal(await pending(), 4);
 });

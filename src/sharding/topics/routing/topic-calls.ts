@@ -85,7 +85,12 @@ export class TopicCallDispatcher {
         const own = topics === undefined ? all : all.withTopics((topic) => shown.has(topic));
         return createMethodInvoker(name)(own, args);
       },
-      counts: () => events.countsInSlices(),
+      counts: () => {
+        // The caller then keeps the last known counts, instead of replacing them with a part.
+        if (deps.model.isFollowerStarting)
+          throw new CronosError("UNAVAILABLE", "This replica is still loading its topics");
+        return events.countsInSlices();
+      },
     });
   }
 
