@@ -44,6 +44,15 @@ test("a long step after I/O is reported with the request in progress, without th
   ]);
 });
 
+test("work that begins with an old reading of the clock is not blamed for the time since", () => {
+  const { detector, stalls, work, run } = setUp();
+  for (let slice = 0; slice < 100; slice++) run(workOf("parsing"), 4);
+  detector.switchTo({ work: workOf("MSET") }, 0);
+  work(4);
+  detector.switchTo(undefined);
+  assert.deepEqual(stalls, []);
+});
+
 test("sliced work is the most likely cause, then the oldest request that waits for nobody", () => {
   const { detector, work, run, causes } = setUp();
   detector.watchGaps();

@@ -146,7 +146,8 @@ export class StallDetector {
     const before = this.#running;
     this.#running = running;
     if (this.#listeners.size === 0 && this.#upkeepListeners.size === 0) return;
-    now ??= this.#clock.monotonic();
+    // A caller may reuse a reading from before it has paused, while other work has run.
+    now = Math.max(now ?? this.#clock.monotonic(), this.#since);
     const ms = now - this.#since;
     const areGapsWatched = this.#gapWatchers > 0;
     if (before !== undefined) this.#report(before.work, ms, now);

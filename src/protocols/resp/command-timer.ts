@@ -56,6 +56,11 @@ export class CommandTimer {
     this.#lastReading = -1;
   }
 
+  /** Records that the connection pauses, so that its next command does not count that time. */
+  pause(): void {
+    this.#lastReading = -1;
+  }
+
   countReply(): void {
     this.#replies++;
   }

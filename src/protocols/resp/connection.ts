@@ -318,6 +318,7 @@ export class RespServerConnection implements ClientConnection {
     this.#executing = false;
     this.#turns.end();
     this.#flush();
+    this.#timer.pause();
     this.#allowance.setUnread(this.#output.bytes);
   }
 
