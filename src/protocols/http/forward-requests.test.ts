@@ -100,6 +100,7 @@ test("stripStaleReadParameter() removes only the stale parameter", () => {
     "/query?q=a&stale=true&db=x": "/query?q=a&db=x",
     "/query?stale=1&q=stale=true": "/query?q=stale=true",
     "/query?q=stale%3Dtrue": "/query?q=stale%3Dtrue",
+    "/query?q=a&stale=false": "/query?q=a",
     "/stale=true": "/stale=true",
   };
   for (const [url, rest] of Object.entries(urls)) assert.equal(stripStaleReadParameter(url), rest);

@@ -15,13 +15,15 @@ import type { PlacedRoutes } from "./route-places.ts";
 const consolePaths = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
 const metricsPath = urlPatternOf("/metrics");
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
+const validStaleParameter = /(^|&)stale=(?:true|1|false|0)(?=&|$)/;
+
 /** Removes the `stale` parameter, which only affects routing on a follower, from a URL. */
 export function stripStaleReadParameter(url: string): string {
   const mark = url.indexOf("?");
   if (mark < 0 || !url.includes("stale=", mark)) return url;
   const query = url
     .slice(mark + 1)
-    .replace(staleParameter, "")
+    .replace(validStaleParameter, "")
     .replace(/^&/, "");
   return query === "" ? url.slice(0, mark) : `${url.slice(0, mark)}?${query}`;
 }
