@@ -37,12 +37,16 @@ export async function chooseNextLeader(
   to: string | undefined,
 ): Promise<string> {
   const { clock, peers, members, leader, index, timeoutMs } = own;
-  const isMeant = ({ node, isJoining, isFull }: Heartbeat): boolean => {
-    return !isJoining && node === (to ?? node) && (isFull !== true || members.isFull);
-  };
+  const canLead = ({ isJoining, isFull }: Heartbeat): boolean =>
+    !isJoining && (isFull !== true || members.isFull);
+  const isMeant = (each: Heartbeat): boolean => canLead(each) && each.node === (to ?? each.node);
   const nodes = members.live.filter(isMeant).sort((a, b) => b.index - a.index);
   if (nodes.length === 0 && to !== undefined) {
-    throw new CronosError("INVALID_ARGUMENT", `No node ${JSON.stringify(to)} can take over now`);
+    const others = members.live.filter(canLead).map(({ node }) => node);
+    const expected =
+      others.length === 0 ? "no other node can" : `expected ${others.sort().join(" or ")}`;
+    const text = `No node ${JSON.stringify(to)} can take over now: ${expected}`;
+    throw new CronosError("INVALID_ARGUMENT", text);
   }
   let problem = new CronosError("UNAVAILABLE", "No other node can become the leader");
   if (nodes.length === 0) throw problem;

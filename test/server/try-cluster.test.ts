@@ -57,7 +57,7 @@ test("cronosdb cluster try runs three nodes, until it is interrupted", async (t)
   const transfer = await runCommand(["cluster", "transfer", url, "--to", "n2"]);
   assert.equal(transfer.stdout, "n2 leads\n", transfer.stderr);
   const none = await runCommand(["cluster", "transfer", url, "--to", "n9"]);
-  assert.match(none.stderr, /^cronosdb: .*No node "n9" can take over now\n$/);
+  assert.match(none.stderr, /^cronosdb: .*No node "n9" can take over now: expected n\d or n\d\n$/);
   child.kill("SIGINT");
   assert.deepEqual(await exit, [0, null]);
 });
