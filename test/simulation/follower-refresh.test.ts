@@ -195,6 +195,30 @@ for (const seed of seeds(2, 40)) {
   });
 }
 
+test("a follower finds every event by its id, and keeps only the ids that no segment has", async (t) => {
+  const { clock, leader, follower, catchUp, until } = await startPair(t);
+  const { index } = follower.shardParts.topics.model.dedup;
+  const published: string[] = [];
+  const publishAndCheck = async (): Promise<void> => {
+    const id = `e${published.length}`;
+    published.push(id);
+    await until(leader.events.publish({ topic: "t", id, payload: "x", in: HOUR_MS }));
+    await catchUp();
+    await until(follower.refresh());
+    for (const each of published)
+      assert.equal((await until(follower.events.get("t", each)))?.id, each);
+  };
+  await publishAndCheck();
+  // A table is otherwise frozen only when it has 196,608 ids.
+  index.freeze();
+  await publishAndCheck();
+  await publishAndCheck();
+  assert.equal(index.backlog, 2);
+  await until(leader.shardParts.topics.model.dedup.writeAdded(() => nextSlice(clock)));
+  await publishAndCheck();
+  assert.equal(index.backlog, 0);
+});
+
 async function pairWithLargeChange(t: TestContext) {
   const pair = await startPair(t);
   const { leader, follower, catchUp, until } = pair;

@@ -10,6 +10,7 @@ import type { KeepOldRows } from "../../shard/shard-options.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ChangedTopicTracker } from "./changed-topic-tracker.ts";
 import type { DedupIndexMaintainer } from "./dedup/dedup-index-maintainer.ts";
+import { FollowerIdIndexer } from "./dedup/follower-id-indexer.ts";
 import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
 import type { GroupRegistry } from "./groups/groups.ts";
 import { preloadGroups, preloadScheduleRuns } from "./preloaded-topic.ts";
@@ -37,10 +38,12 @@ export class FollowerTopicLoader {
   readonly changes = new ChangedTopicTracker();
   readonly #unloaded = new WeakSet<Topic>();
   readonly #deps: FollowerTopicLoaderDependencies;
+  readonly #ids: FollowerIdIndexer;
   #isStarting = false;
 
   constructor(deps: FollowerTopicLoaderDependencies) {
     this.#deps = deps;
+    this.#ids = new FollowerIdIndexer(deps.dedup, deps.catalog);
   }
 
   /** Makes the next refresh load all topics as of record `index`. */
@@ -63,7 +66,7 @@ export class FollowerTopicLoader {
   begin(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
     const { catalog, dedup } = this.#deps;
     if (this.changes.hasCatalog) this.#loadCatalog(snapshot, index);
-    dedup.rolledBack(snapshot);
+    dedup.index.reload(snapshot);
     const changed = this.changes.isAll
       ? Array.from(catalog.topics())
       : this.changes.topicIds().flatMap((id) => catalog.byId(id) ?? []);
@@ -85,7 +88,10 @@ export class FollowerTopicLoader {
       this.changes.addTopic(topic.id, index);
       this.#unloaded.add(topic);
     }
-    for (const topic of removed) onRemoved(topic);
+    for (const topic of removed) {
+      this.#ids.removed(topic);
+      onRemoved(topic);
+    }
   }
 
   /** `showNew` makes readers see the new rows of the first `count` topics. */
@@ -115,8 +121,10 @@ export class FollowerTopicLoader {
         schedules.forgetTopic(topic.id);
         schedules.add(runs);
       }
+      yield* this.#ids.index({ view: () => snapshot, reader: context.reader }, topic);
       if (at + 1 < topics.length) yield;
     }
+    yield* this.#ids.dropCovered(snapshot);
     results.waiters.wakeAll();
     this.changes.forget(index);
     this.#isStarting = false;

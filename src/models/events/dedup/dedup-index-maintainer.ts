@@ -57,9 +57,17 @@ interface PartitionBlock {
   readonly block: EventBlock;
 }
 
-interface BlockSource {
+export interface BlockSource {
   readonly view: () => ReadView;
   readonly reader: SteppedRowReader;
+  /** The offset below which the ids are known to be indexed, even if no segment covers them. */
+  readonly from?: number;
+}
+
+/** Returns the offset below which all ids of the partition are in segments. */
+export function readCoveredOffset(view: ReadView, { topic, number }: Partition): number {
+  const value = view.get(dedupIndexedOffsetKey(topic.id, number));
+  return value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
 }
 
 export class DedupIndexMaintainer {
@@ -101,7 +109,7 @@ export class DedupIndexMaintainer {
     this.#isFilling = true;
     for (const topic of Array.from(this.#catalog.topics())) {
       for (const partition of topic.partitions)
-        yield* this.#readBlocks({ view, reader }, topic, partition);
+        yield* this.indexBlocks({ view, reader }, topic, partition);
     }
     this.#isFilling = false;
   }
@@ -150,7 +158,7 @@ export class DedupIndexMaintainer {
   opened(view: ReadView, topic: Topic, hasIds: boolean): void {
     const source = { view: () => view, reader: new SteppedRowReader(() => view) };
     for (const partition of topic.partitions) {
-      if (!hasIds) finishSteps(this.#readBlocks(source, topic, partition));
+      if (!hasIds) finishSteps(this.indexBlocks(source, topic, partition));
       this.#touched.add(partition);
     }
     this.#isFreezeDue = true;
@@ -249,10 +257,10 @@ export class DedupIndexMaintainer {
   }
 
   /** Adds the ids from those blocks of the partition that no segment covers yet. */
-  *#readBlocks({ view, reader }: BlockSource, topic: Topic, partition: Partition): Steps<void> {
+  *indexBlocks(source: BlockSource, topic: Topic, partition: Partition): Steps<void> {
     if (partition.nextOffset === 0) return;
-    const value = view().get(dedupIndexedOffsetKey(topic.id, partition.number));
-    const from = value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
+    const { view, reader } = source;
+    const from = Math.max(source.from ?? 0, readCoveredOffset(view(), partition));
     let isRead = false;
     const add = ([key, row]: Row): void => {
       this.#unflushedBytes += row.length;

@@ -244,6 +244,11 @@ export class DedupIndex {
     return true;
   }
 
+  /** Forgets the oldest frozen tables of a follower, whose ids the leader has written to segments. */
+  dropFrozen(count: number): void {
+    this.#frozen.splice(0, count);
+  }
+
   /**
    * Does the next slice of background work (at most 64 KiB of rows) in one operation, and returns
    * whether work remains. If the operation fails, this rethrows, and later calls write the segment

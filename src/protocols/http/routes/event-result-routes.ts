@@ -97,7 +97,7 @@ const BatchChild = objectSchema(
 const getEventResult = defineRoute({
   method: "GET",
   path: "/api/v1/topics/{topic}/events/{id}/result",
-  // A follower cannot find the result of a recent event.
+  // The request may wait for the result, and a follower cannot wake it.
   runsOn: "leader",
   operation: eventOperations.result,
   summary: "The result, progress or final error of an event; can wait for the event to finish",
