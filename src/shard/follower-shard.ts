@@ -125,12 +125,16 @@ export class FollowerShard extends Shard {
     return this.#refreshing;
   }
 
-  /** Begins a refresh even if no record has arrived, so that models can load their first state in it. */
-  loadModels(): void {
+  /**
+   * Refreshes even if no record has arrived, so that models can load their first state. After a
+   * failure, the next read refreshes again.
+   */
+  loadModels(onError: (error: unknown) => void): void {
     this.#mustRefresh = true;
     const endPause = (): void => void (this.#refreshNotBefore = 0);
-    // After a failure, the next read refreshes again, and its client gets the error.
-    this.refresh()?.then(endPause, endPause);
+    this.refresh()?.then(endPause, (error: unknown) => {
+      if (!this.#isDraining) onError(error);
+    });
     endPause();
   }
 

@@ -56,8 +56,8 @@ async function startPair(t: TestContext) {
       await until(rows.applyInSlices(record));
     }
   };
-  const follow = (): Engine => {
-    const deps = { settings: resolveEngineSettings({}), metrics: noMetrics, warn: assert.fail };
+  const follow = (warn: (message: string) => void = assert.fail): Engine => {
+    const deps = { settings: resolveEngineSettings({}), metrics: noMetrics, warn };
     return Engine.follow({ ...deps, rows, base, clock, random: new SeededRandom(1) });
   };
   const follower = follow();
@@ -250,6 +250,19 @@ test("a new follower loads its topics and series in slices", async (t) => {
   assert.equal((await until(fresh.events.listPending({ topic: "t" }))).items.length, 1);
   const [series] = await until(fresh.series("db").query("SELECT v FROM m11999"));
   assert.equal(series?.rows.length, 1);
+});
+
+test("a new follower reports that its first refresh has failed, and a read repeats it", async (t) => {
+  const { follow, until } = await pairWithLargeChange(t);
+  const warnings: string[] = [];
+  const fresh = follow((message) => warnings.push(message));
+  t.after(() => until(fresh.close()));
+  const { lifecycle } = fresh.shardParts.topics.model;
+  t.mock.method(lifecycle, "loadForReads", () => assert.fail("Unreadable"), { times: 1 });
+  await assert.rejects(until(fresh.refresh()), /Unreadable/);
+  assert.match(warnings.join(), /could not be loaded for stale reads: .*Unreadable/);
+  await until(fresh.refresh());
+  assert.equal((await until(fresh.events.listPending({ topic: "t" }))).items.length, 1);
 });
 
 test("a large refresh takes slices, and readers see the old state until its end", async (t) => {

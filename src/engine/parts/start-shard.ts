@@ -1,4 +1,5 @@
 /** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
+import { toCronosError } from "../../base/errors.ts";
 import { finishSteps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -98,6 +99,10 @@ export function followShard<T>(
   const keysShard = FollowerShard.follow(rows, clock);
   const preloaded = finishSteps(PreloadedState.read(emptyView));
   const built = build(parts, { shard, model, fireLag, keysShard, preloaded });
-  shard.loadModels();
+  shard.loadModels((error) => {
+    given.warn(
+      `Events and time series could not be loaded for stale reads: ${toCronosError(error).message}`,
+    );
+  });
   return built;
 }
