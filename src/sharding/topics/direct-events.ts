@@ -179,7 +179,7 @@ export class DirectToShardEventCalls {
         const signal = shard === this.#deps.links.own ? options.signal : undefined;
         return this.on(shard, "result", [name, id, { ...wait, signal }]);
       });
-      await Promise.all(waits);
+      await Promise.all(waits).catch(ignoreMove);
       return read();
     });
   }
@@ -195,9 +195,7 @@ export class DirectToShardEventCalls {
         const signal = shard === this.#deps.links.own ? options.signal : undefined;
         return this.on(shard, "readOutput", [request, { waitMs, signal }]);
       });
-      const pages = await Promise.all(waits).catch((error: unknown) => {
-        return outcomeOfFailedCall(error) === "moved" ? [] : Promise.reject(error);
-      });
+      const pages = await Promise.all(waits).catch(ignoreMove);
       return pages.find(({ chunks }) => chunks.length > 0) ?? read();
     });
   }
@@ -356,4 +354,10 @@ export class DirectToShardEventCalls {
     const isChecked = topic.name === checked?.name && topic.namespaceId === checked.namespaceId;
     if (!isChecked) throw topicMovedError(topic.name);
   }
+}
+
+/** A wait that a move has refused ends like one that it has interrupted. */
+function ignoreMove(error: unknown): [] {
+  if (outcomeOfFailedCall(error) === "moved") return [];
+  throw error;
 }

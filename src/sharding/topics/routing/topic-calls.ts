@@ -6,7 +6,12 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { eventOperationByName } from "../../../engine/operations/event-operations.ts";
 import { createMethodInvoker } from "../../../engine/operations/operation.ts";
 import { decodeUnverifiedTopicPartition } from "../../../models/events/groups/delivery-id.ts";
-import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../../models/events/messages/topic-ref.ts";
+import {
+  GLOBAL_TOPIC_NAMESPACE_ID,
+  topicRef,
+  topicRefName,
+} from "../../../models/events/messages/topic-ref.ts";
+import { topicMovedError } from "../../../models/events/topics/topic.ts";
 import type { EventsService, NamespaceEventsApi } from "../../../engine/events/events-service.ts";
 import { delayDueWorkFor } from "../../../engine/events/timely-changes.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
@@ -118,7 +123,14 @@ export class TopicCallDispatcher {
         return error instanceof RowsLockedError ? error.rerun(publish) : Promise.reject(error);
       });
     };
-    const run = name.startsWith("publish") ? publish : call;
+    const checked = (): unknown => {
+      const [topic] = eventOperationByName(name).topics(args);
+      // The caller may not know of a move, and a topic that is closed or gone would look empty.
+      const ref = typeof topic === "string" && topicRef(events.scope.namespaceId(), topic);
+      if (ref !== false && !model.catalog.isLocal(ref)) throw topicMovedError(topicRefName(ref));
+      return call();
+    };
+    const run = name.startsWith("publish") ? publish : checked;
     if (heldTopics?.isIdle !== false) return run();
     const namespaceId = events.scope.namespaceId();
     const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];
