@@ -79,8 +79,8 @@ export async function copyRows(options: RowCopyOptions): Promise<RowCopyProgress
     };
     await file.write(copyProgress);
   }
-  await base.forgetInterruptedWrite?.();
   await base.write([], logIndex((copyProgress.from ?? 1) - 1));
+  await base.forgetInterruptedWrite?.();
   return copyProgress;
 }
 

@@ -145,6 +145,8 @@ export class PrefixRoutedTree implements BaseTree {
 
   async forgetInterruptedWrite(): Promise<void> {
     await this.#main.forgetInterruptedWrite?.();
+    const { appliedIndex } = this.#main;
+    if (this.#routed.appliedIndex > appliedIndex) await this.#routed.write([], appliedIndex);
   }
 
   async compact(pause: CompactionPause): Promise<void> {

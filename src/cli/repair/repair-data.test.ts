@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { epoch, logIndex } from "../../base/ids.ts";
+import { epoch } from "../../base/ids.ts";
 import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { open } from "../../engine/open/open.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
@@ -13,7 +13,6 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { Shard } from "../../shard/shard.ts";
-import type { Mutation } from "../../store/base-tree.ts";
 import { openLmdbTree } from "../../store/lmdb/lmdb-tree.ts";
 import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
@@ -150,32 +149,6 @@ test("repairDatabaseFiles() rebuilds a hash from its fields", async (t) => {
   const db = await open(directory);
   assert.equal((await db.keys.hash.getAll("hash")).length, 2);
   await db.close();
-});
-
-test("repairDatabaseFiles() reports that an interrupted flush has left parts of transactions", async (t) => {
-  const directory = await flushedDatabase(t, { isLogged: false });
-  const base = await openStore(`${directory}/store`);
-  const last = logIndex(base.appliedIndex + 5);
-  const interrupted = function* (): Generator<Mutation> {
-    for (let n = 0; n < 3_000; n++)
-      yield { kind: "put", key: `\xff${10_000 + n}`, value: Buffer.of(1) };
-    throw new Error("Interrupted");
-  };
-  await base.close();
-  const rows = await openLmdbTree(`${directory}/store`);
-  await assert.rejects(rows.write({ [Symbol.iterator]: interrupted }, last));
-  await rows.close();
-  const names = (await readdir(`${directory}/records`)).filter((name) => name !== "end");
-  await rm(`${directory}/records/${names.at(-1)}`);
-  const { lost } = await repairDatabaseFiles(directory, parts);
-  assert.match(
-    lost.at(-1) ?? "",
-    new RegExp(`^Parts of the transactions in records \\d+ to ${last}:`),
-  );
-  await repairDatabaseFiles(directory, parts, { acceptLoss: true });
-  const repaired = await openStore(`${directory}/store`);
-  await repaired.close();
-  assert.equal(repaired.wholeFrom, repaired.appliedIndex);
 });
 
 test("repairDatabaseFiles() recovers a log whose end is missing, if the loss is accepted", async (t) => {

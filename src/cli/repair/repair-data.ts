@@ -7,6 +7,7 @@
  *   store   rewrite or delete damaged rows (repair-rows.ts)
  *   keys    correct inconsistent rows (models/keys/check-keys.ts)
  *   shard   accept a log that is shorter than other shards expect (sharding/links/shard-rollback-detector.ts)
+ *   flush   continue after an interrupted flush whose records are lost (adopt-partial-flush.ts)
  *
  * Rows are changed by ordinary transactions. No background work runs, so no event fires and no key
  * expires. Repairs that lose data run only if the user accepts the loss.
@@ -24,26 +25,15 @@ import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
-import type { Clock } from "../../ports/clock.ts";
-import type { Disk } from "../../ports/disk.ts";
-import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { stagedElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
-import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbVerificationReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairRuns } from "../../store/runs/repair-runs.ts";
+import { adoptPartialFlush, readWholeFrom } from "./adopt-partial-flush.ts";
+import type { RepairDependencies } from "./repair-dependencies.ts";
 import { recoverRowValues, repairRows } from "./repair-rows.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
-
-export interface RepairDependencies {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly verifyStore: (directory: string) => Promise<LmdbVerificationReport>;
-  readonly rebuildStore: (directory: string) => Promise<void>;
-  readonly openStore: (directory: string) => Promise<BaseTree>;
-}
 
 export interface RepairReport {
   /** The faults that were repaired. */
@@ -115,13 +105,19 @@ class DataRepair implements RepairReport {
     // Replay the whole log, which has the correct values of rows written while the store was
     // damaged.
     const isRewound = isRunCut || isRebuilt;
+    // The repairs below write records, which hide that the log has ended early.
+    const wholeFrom = await readWholeFrom(this.#dataDir, this.#deps);
+    let isPartial = false;
     await withOfflineShard(this.#dataDir, { ...this.#deps, isRewound }, async (shard, log) => {
+      isPartial = log.head < wholeFrom;
       const rows = await recoverRowValues(store?.damaged ?? [], log);
       if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
       if (this.#amend !== undefined) await shard.execute(this.#amend);
       await this.#acceptLogEnd(shard);
       if (isRewound) await shard.flush();
     });
+    if (isPartial && this.#acceptLoss)
+      await adoptPartialFlush(this.#dataDir, this.#deps, wholeFrom);
     return this;
   }
 
@@ -167,9 +163,7 @@ class DataRepair implements RepairReport {
 
   /** The rows of an interrupted flush cannot be completed without the log, nor be undone. */
   async #reportPartialRecords(firstLost: number): Promise<void> {
-    const base = await openStoreIfIntact(this.#dataDir, this.#deps);
-    const last = base?.wholeFrom ?? 0;
-    await base?.close();
+    const last = await readWholeFrom(this.#dataDir, this.#deps);
     if (last < firstLost) return;
     this.lost.push(
       `Parts of the transactions in records ${firstLost} to ${last}: the server stopped while ` +
@@ -227,20 +221,6 @@ class DataRepair implements RepairReport {
       for (const step of steps(newId)) await shard.execute(step);
       if (isLoss !== true) this.repaired.push(problem);
     }
-  }
-}
-
-/** Returns undefined for a store that is missing, or that needs repair before it opens. */
-async function openStoreIfIntact(
-  dataDir: string,
-  { disk, openStore }: RepairDependencies,
-): Promise<BaseTree | undefined> {
-  if (!(await disk.exists(`${dataDir}/store/base.mdb`))) return undefined;
-  try {
-    return await openStore(`${dataDir}/store`);
-  } catch (error) {
-    if (isCronosError(error, "CORRUPTION")) return undefined;
-    throw error;
   }
 }
 

@@ -25,7 +25,7 @@ import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts"
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { findConfirmedDuplicateIds } from "../../sharding/documents/confirmed-duplicates.ts";
-import type { RepairDependencies } from "./repair-data.ts";
+import type { RepairDependencies } from "./repair-dependencies.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
 
 /** The number of documents that share one fsync. */

@@ -25,7 +25,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { readShardPlan } from "../../sharding/placement/plan.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { repairDatabaseFiles } from "./repair-data.ts";
-import type { RepairOptions, RepairDependencies, RepairReport } from "./repair-data.ts";
+import type { RepairOptions, RepairReport } from "./repair-data.ts";
+import type { RepairDependencies } from "./repair-dependencies.ts";
 
 const loss =
   "Records that are only in the logs of the cluster, and parts of transactions over shards. " +

@@ -34,8 +34,6 @@ export async function withOfflineShard<T>(
     const tree = await options.openStore(`${dataDir}/store`);
     const base = options.isRewound === true ? new TreeRewoundToLogStart(tree, log.first) : tree;
     try {
-      // A truncated log will reuse the indexes of its lost records.
-      if ((tree.wholeFrom ?? 0) > log.head) await tree.forgetInterruptedWrite?.();
       const { memtableBytes: memtableBytesMax } = resolveEngineSettings({});
       const settings = { epoch: epoch(log.headEpoch), groupCommit: true, memtableBytesMax };
       const shard = await Shard.open({ log, base, clock: options.clock, ...settings });

@@ -52,6 +52,8 @@ export interface RebuildWaitOptions {
   readonly isWhole: boolean;
 }
 
+const OTHER_VERSION = "another version of CronosDB or Node.js wrote them";
+
 export class IndexRebuildScheduler {
   readonly #deps: IndexBuilderDependencies;
   readonly #builder: IndexBuilder;
@@ -78,13 +80,16 @@ export class IndexRebuildScheduler {
     const rebuilt = targets.map(({ index }) => index).filter((index) => index.isRebuilding);
     const ordinary = rebuilt.filter(({ fields }) => fields.length > 0);
     const collated = ordinary.filter(({ collation }) => collation !== undefined).length;
-    const report = (kind: string, count: number): void => {
-      const reason = "another version of CronosDB or Node.js wrote them";
+    const sparse = ordinary.filter(
+      (index) => index.isSparse && index.collation === undefined,
+    ).length;
+    const report = (kind: string, count: number, reason = OTHER_VERSION): void => {
       if (count > 0) warn(`Rebuilding ${kind} in the background, because ${reason}: ${count}`);
     };
     report("indexes with a collation", collated);
-    report("sparse indexes", ordinary.length - collated);
+    report("sparse indexes", sparse);
     report("text and geo indexes", rebuilt.length - ordinary.length);
+    report("indexes", ordinary.length - collated - sparse, "a repair has dropped their entries");
     // The list is consumed from its end. Unique indexes are rebuilt first because writes wait for
     // them.
     targets.sort((a, b) => Number(a.index.isUnique) - Number(b.index.isUnique));

@@ -56,10 +56,12 @@ async function copyRows(from: string, to: string): Promise<void> {
         checkMemoryMapCanGrow(target.file, readMemoryMapUsage(target));
         await nextStorageSlice();
       }
-      const applied = readMetadataNumber(source, "applied");
-      if (applied !== undefined) {
-        target.root.transactionSync(() => putMetadataNumber(target, "applied", applied));
-      }
+      target.root.transactionSync(() => {
+        for (const name of ["applied", "partial"]) {
+          const index = readMetadataNumber(source, name);
+          if (index !== undefined) putMetadataNumber(target, name, index);
+        }
+      });
     } catch (error) {
       throw lmdbError(error, "write to", target.file);
     } finally {
