@@ -51,3 +51,19 @@ test("a node that was killed during a flush serves no part of a transaction", as
   await world.assertEqual();
   assert.deepEqual(served, [parts.length]);
 });
+
+test("a node that begins empty lacks the data until it has read the log", async () => {
+  const world = await ClusterWorld.start();
+  const leader = await world.when(() => world.leader);
+  await world.until(must(leader.engine).keys.set("key", "value"));
+  const follower = must(world.machines.find((machine) => machine !== leader));
+  await follower.stop();
+  follower.loseDisk();
+  await follower.start();
+  follower.hasServers = false;
+  await world.time.advance(1_000);
+  assert.equal(follower.node?.isReadingFirstData, true);
+  follower.hasServers = true;
+  await world.assertEqual();
+  assert.equal(follower.node?.isReadingFirstData, false);
+});

@@ -321,7 +321,8 @@ export class ClusterServer {
       return name === this.#options.config.engine.nodeId;
     })?.role;
     if (role === "diverged") return "This node has records that the NATS servers have lost";
-    return role === "joining" ? "This node is joining, and does not have the data yet" : undefined;
+    const lacksData = role === "joining" || this.#opened?.isReadingFirstData === true;
+    return lacksData ? "This node is joining, and does not have the data yet" : undefined;
   }
 
   get #assignment(): ReplicaAssignment | undefined {
