@@ -62,8 +62,6 @@ export class ClusterNode {
   readonly #election: Election;
   readonly #term: LeaderTerm;
   #isPaused = false;
-  /** For a node that began without data, the end of the log when it first heard from a leader. */
-  #firstLogEnd: number | undefined;
   #timer: Timer | undefined;
   #stopForwarding: (() => void) | undefined;
   #isClosed = false;
@@ -97,7 +95,6 @@ export class ClusterNode {
     this.#disk = new DiskFullMonitor(options.disk, base);
     this.#isolationDetector = new NodeIsolationDetector(clock, this.#members, TICK_MS);
     this.#rows = rows;
-    if (rows.replica.index > 0) this.#firstLogEnd = 0;
     this.#divergence = new ReplicaDivergenceHandler(options, rows, this.#members);
     const shared = {
       timeoutMs,
@@ -175,9 +172,9 @@ export class ClusterNode {
     return { isWhole: this.#rows.isWhole && this.#rows.isChecked, isFull: this.#disk.isFull };
   }
 
-  /** Whether the node began without data, and is still reading it from the log. */
-  get isReadingFirstData(): boolean {
-    return this.index < (this.#firstLogEnd ?? 0);
+  /** Whether the node still lacks records that were written before it joined. */
+  get isCatchingUp(): boolean {
+    return this.index < this.#following.checkedHead;
   }
 
   get capabilities(): ClusterCapabilities {
@@ -351,7 +348,6 @@ export class ClusterNode {
     const { base, peers } = this.#options;
     peers.onBroadcast((bytes) => {
       const heartbeat = this.#members.receive(bytes);
-      if (heartbeat?.role === "leading") this.#firstLogEnd ??= heartbeat.index;
       // When another node announces its takeover, read the lease at once. The lease determines
       // where clients are forwarded, so they would otherwise wait for the next periodic poll.
       const isNewLeader = heartbeat?.role === "taking over" && heartbeat.node !== this.lastLeader;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterWorld } from "../../test/simulation/cluster-world.ts";
+import type { Machine } from "../../test/simulation/cluster-world.ts";
 import { must } from "../base/assert.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
@@ -24,11 +25,8 @@ test("a node serves no rows until it has verified them against the stream", asyn
   assert.deepEqual(world.errors, []);
 });
 
-test("a node that was killed during a flush serves no part of a transaction", async () => {
-  const world = await ClusterWorld.start();
-  const leader = await world.when(() => world.leader);
-  await world.assertEqual();
-  const follower = must(world.machines.find((machine) => machine !== leader));
+/** Kills the follower in the flush of a transaction, and checks what it serves after a restart. */
+async function assertWholeAfterKill(world: ClusterWorld, follower: Machine): Promise<void> {
   const parts = Array.from({ length: 200 }, (_, n) => `part${n}`);
   const countParts = (view: ReadView): number =>
     Array.from(view.range("", undefined)).filter(([key]) => key.includes("part")).length;
@@ -38,7 +36,7 @@ test("a node that was killed during a flush serves no part of a transaction", as
   };
   rows.faults = { sliceRows: 50, beforeSlice: killInFlush };
   await world.until(
-    must(leader.engine).transact((tx) => parts.forEach((key) => tx.keys().set(key, "v"))),
+    must(world.leader?.engine).transact((tx) => parts.forEach((key) => tx.keys().set(key, "v"))),
   );
   await world.when(() => follower.node === undefined);
   rows.faults = {};
@@ -50,20 +48,29 @@ test("a node that was killed during a flush serves no part of a transaction", as
   await follower.start();
   await world.assertEqual();
   assert.deepEqual(served, [parts.length]);
-});
+}
 
-test("a node that begins empty lacks the data until it has read the log", async () => {
+test("a node that was killed during a flush serves no part of a transaction", async () => {
   const world = await ClusterWorld.start();
   const leader = await world.when(() => world.leader);
-  await world.until(must(leader.engine).keys.set("key", "value"));
-  const follower = must(world.machines.find((machine) => machine !== leader));
-  await follower.stop();
-  follower.loseDisk();
-  await follower.start();
-  follower.hasServers = false;
-  await world.time.advance(1_000);
-  assert.equal(follower.node?.isReadingFirstData, true);
-  follower.hasServers = true;
   await world.assertEqual();
-  assert.equal(follower.node?.isReadingFirstData, false);
+  await assertWholeAfterKill(world, must(world.machines.find((machine) => machine !== leader)));
 });
+
+for (const hasDisk of [false, true]) {
+  test(`a node that starts ${hasDisk ? "behind" : "empty"} is catching up until it has read the log`, async () => {
+    const world = await ClusterWorld.start();
+    const leader = await world.when(() => world.leader);
+    await world.until(must(leader.engine).keys.set("old", "value"));
+    await world.assertEqual();
+    const follower = must(world.machines.find((machine) => machine !== leader));
+    await follower.stop();
+    if (!hasDisk) follower.loseDisk();
+    await world.until(must(leader.engine).keys.set("new", "value"));
+    const whenServing: (boolean | undefined)[] = [];
+    follower.onServe = () => whenServing.push(follower.node?.isCatchingUp);
+    await follower.start();
+    await world.assertEqual();
+    assert.deepEqual([...whenServing, follower.node?.isCatchingUp], [true, false]);
+  });
+}

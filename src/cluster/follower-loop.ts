@@ -28,6 +28,8 @@ export interface FollowerLoopDependencies {
 export class FollowerLoop {
   /** The follower that applies the records. It is set only while run() is running. */
   follower: FollowerLogApplier | undefined;
+  /** The log's newest record when the rows were verified, after a start or a copy. */
+  checkedHead = 0;
   readonly #options: ClusterNodeOptions;
   readonly #deps: FollowerLoopDependencies;
   #source: StreamFollower | undefined;
@@ -55,7 +57,9 @@ export class FollowerLoop {
     const serve = (): void => {
       if (rows.isChecked && rows.isWhole) stopServing ??= servers.serve(follower);
     };
-    const onFound = (): void => {
+    const onFound = (head: number): void => {
+      // A later search finds a shorter log if the NATS servers have lost their newest records.
+      this.checkedHead = rows.isChecked ? Math.min(this.checkedHead, head) : head;
       if (rows.isChecked) return;
       rows.isChecked = true;
       onChecked();

@@ -22,6 +22,7 @@ function twoShards() {
     epoch: 1,
     index: logIndex(9),
     holdsLease: false,
+    isCatchingUp: false,
     capabilities: allCapabilities,
     storage: { isWhole: true, isFull: false },
     keepLogFor: () => {},

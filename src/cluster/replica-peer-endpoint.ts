@@ -67,7 +67,7 @@ export interface ReplicaPeerEndpointDependencies {
   readonly node: Pick<
     ClusterNode,
     | ("role" | "checkedRole" | "epoch" | "index" | "holdsLease" | "storage" | "capabilities")
-    | ("transfer" | "holdLog" | "keepLogFor" | "flush")
+    | ("transfer" | "holdLog" | "keepLogFor" | "flush" | "isCatchingUp")
   > & { readonly check: Pick<ReplicaConsistencyChecker, "differing" | "compare"> };
   /** The messaging with the processes of all shards. */
   readonly peers: PeerMessaging;
@@ -251,6 +251,7 @@ export class ReplicaPeerEndpoint {
     return {
       ...replica,
       ...(mongo !== undefined && { mongo }),
+      ...(node.isCatchingUp && { isCatchingUp: true }),
       ...(node.storage.isFull && { isFull: true }),
       ...(differing.length > 0 && { differing }),
       ...(announces && { assignment: this.assignment }),

@@ -37,5 +37,7 @@ test("findShardMissingOnNode() returns a shard that has a leader and that the no
   assert.equal(findShardMissingOnNode(all, "b"), 1);
   assert.equal(findShardMissingOnNode([...all, replica("b", 1, "joining")], "b"), 1);
   assert.equal(findShardMissingOnNode([...all, replica("b", 1, "following")], "b"), undefined);
+  const behind = { ...replica("b", 1, "following"), isCatchingUp: true };
+  assert.equal(findShardMissingOnNode([...all, behind], "b"), 1);
   assert.equal(findShardMissingOnNode(all, "without processes"), undefined);
 });

@@ -29,6 +29,8 @@ export interface ShardReplica {
    * Older CronosDB releases omit this field.
    */
   readonly isCurrent?: boolean;
+  /** See ClusterNode.isCatchingUp. */
+  readonly isCatchingUp?: boolean;
   /** Whether the replica's disk is full. */
   readonly isFull?: boolean;
   readonly zone?: string | undefined;
@@ -125,10 +127,14 @@ export function findShardMissingOnNode(
 ): number | undefined {
   const own = replicas.filter((replica) => replica.node === node);
   const isMissing = ({ shard, role }: ShardReplica): boolean => {
-    const has = own.some((each) => each.shard === shard && !roleHasNoServableData(each.role));
+    const has = own.some((each) => each.shard === shard && hasData(each));
     return role === "leading" && !has && nodeStoresShard(assignment, shard, node);
   };
   return own.length === 0 ? undefined : replicas.find(isMissing)?.shard;
+}
+
+function hasData({ role, isCatchingUp }: ShardReplica): boolean {
+  return !roleHasNoServableData(role) && isCatchingUp !== true;
 }
 
 /** Decodes a heartbeat. Returns undefined if it is malformed. */

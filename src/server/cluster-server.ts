@@ -321,7 +321,7 @@ export class ClusterServer {
       return name === this.#options.config.engine.nodeId;
     })?.role;
     if (role === "diverged") return "This node has records that the NATS servers have lost";
-    const lacksData = role === "joining" || this.#opened?.isReadingFirstData === true;
+    const lacksData = role === "joining" || this.#opened?.isCatchingUp === true;
     return lacksData ? "This node is joining, and does not have the data yet" : undefined;
   }
 

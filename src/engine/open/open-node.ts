@@ -90,8 +90,8 @@ export interface RunningClusterNode {
   readonly leader: string | undefined;
   /** The cluster as this node sees it. */
   readonly view: ClusterView;
-  /** See ClusterNode.isReadingFirstData. */
-  readonly isReadingFirstData: boolean;
+  /** See ClusterNode.isCatchingUp. */
+  readonly isCatchingUp: boolean;
   /**
    * True if a role change now would be graceful and all nodes support resuming client connections.
    */
@@ -269,8 +269,8 @@ function opened(
     get mayResumeClients() {
       return node.holdsLease && node.capabilities.supports("clientHandover");
     },
-    get isReadingFirstData() {
-      return node.isReadingFirstData;
+    get isCatchingUp() {
+      return node.isCatchingUp;
     },
     get view() {
       const { view } = node;

@@ -58,9 +58,9 @@ export interface StreamFollowerOptions {
   readonly history?: LocalRecordHistory | undefined;
   /**
    * Called when the start position is found and the stream is confirmed to match the records that
-   * this node has applied.
+   * this node has applied. `head` is the newest record that the stream had then.
    */
-  readonly onFound?: () => void;
+  readonly onFound?: (head: number) => void;
 }
 
 /**
@@ -82,6 +82,7 @@ export class StreamFollower {
   #position: FollowPosition | undefined;
   #feed: MessageFeed | undefined;
   #behindSince: number | undefined;
+  #foundHead = 0;
   /**
    * The stream's last sequence at the time when the NATS consumer last reported that it had no new
    * messages.
@@ -109,7 +110,7 @@ export class StreamFollower {
       const followPosition = (this.#position ??= await this.#findUnlessClosed());
       if (this.isClosed) return [];
       if (followPosition === undefined) return await this.#pause();
-      this.#options.onFound?.();
+      this.#options.onFound?.(this.#foundHead);
       this.#feed ??= this.#options.stream.follow(followPosition.sequence);
       const messages = await awaitWithTimeout(clock, FEED_SILENCE_MS_MAX, this.#feed.next());
       const { stream } = this.#options;
@@ -200,6 +201,7 @@ export class StreamFollower {
         return this.#isBehind(Math.max(own?.index ?? 0, from - 1), head);
       }
       this.#behindSince = undefined;
+      this.#foundHead = head;
       if (runs === undefined) return { sequence: 1, fence: 0, index: from, before: undefined };
       if (from < runs.first) throw trimmedError(stream, from, runs.first);
       const { sequence: fence } = runs.runOf(from);
