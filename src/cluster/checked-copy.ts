@@ -6,6 +6,7 @@
 import { CronosError } from "../base/errors.ts";
 import { streamHasRecord } from "../log/jetstream/local-history.ts";
 import type { RecordIdentity } from "../log/jetstream/local-history.ts";
+import type { BaseTree } from "../store/base-tree.ts";
 import { initialRowCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
 import type { RowCopyProgress } from "./copy-rows.ts";
 import type { NewestRecordTracker } from "./newest-record-tracker.ts";
@@ -64,5 +65,17 @@ export async function copyVerifiedRows(
     await copyPlace.write(copyProgress);
   };
   const file = { read: () => copyPlace.read(), remove: () => copyPlace.remove(), write };
-  return copyRows({ base, file, ask: throttleRequests(clock, ask), newestIndex: () => newest });
+  return copyRows({
+    base,
+    file,
+    ask: throttleRequests(clock, ask),
+    newestIndex: () => newest,
+    flushWholeFrom: flushWholeFrom(base, history),
+  });
+}
+
+/** Returns the record that completes the last flush, which a crash may have interrupted. */
+export function flushWholeFrom(base: BaseTree, history: NewestRecordTracker): number {
+  // Only the history is checked against the log, so the log may end before a higher index.
+  return Math.min(base.wholeFrom ?? 0, history.newest?.index ?? 0);
 }

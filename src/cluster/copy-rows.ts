@@ -53,6 +53,8 @@ export interface RowCopyOptions {
   readonly ask: (question: Buffer) => Promise<Buffer>;
   /** Returns the index of the newest log record that any node is known to have. */
   readonly newestIndex: () => number;
+  /** The record that completes the rows of the tree's last flush. */
+  readonly flushWholeFrom?: number;
 }
 
 export const initialRowCopyProgress: RowCopyProgress = { next: "", from: undefined, wholeFrom: 0 };
@@ -64,6 +66,11 @@ export async function copyRows(options: RowCopyOptions): Promise<RowCopyProgress
   if (copyProgress === undefined) {
     // Create the progress file first, so that a partial copy is never mistaken for a complete tree.
     copyProgress = initialRowCopyProgress;
+    await file.write(copyProgress);
+  } else if (copyProgress.next === undefined) {
+    // The node has begun to replay the log, and its last flush may have been interrupted.
+    const wholeFrom = Math.max(copyProgress.wholeFrom, options.flushWholeFrom ?? 0);
+    copyProgress = { ...copyProgress, wholeFrom };
     await file.write(copyProgress);
   }
   while (copyProgress.next !== undefined) {

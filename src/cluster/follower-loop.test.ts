@@ -57,6 +57,22 @@ test("a node that was killed during a flush serves no part of a transaction", as
   await assertWholeAfterKill(world, must(world.machines.find((machine) => machine !== leader)));
 });
 
+test("nor does a node that was killed during its first flush after a copy", async () => {
+  const world = await ClusterWorld.start();
+  const leader = await world.when(() => world.leader);
+  for (let n = 0; world.log.firstSequence <= 1; n++) {
+    await world.until(must(leader.engine).keys.set(`key${n}`, "v".repeat(500)));
+    await world.time.advance(500);
+  }
+  const follower = must(world.machines.find((machine) => machine !== leader));
+  await follower.stop();
+  follower.loseDisk();
+  await follower.start();
+  await world.time.advance(20);
+  await world.when(() => follower.node?.storage.isWhole);
+  await assertWholeAfterKill(world, follower);
+});
+
 for (const hasDisk of [false, true]) {
   test(`a node that starts ${hasDisk ? "behind" : "empty"} is catching up until it has read the log`, async () => {
     const world = await ClusterWorld.start();

@@ -11,7 +11,7 @@ import { assert } from "../base/assert.ts";
 import { FollowerLogApplier } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
-import { copyVerifiedRows } from "./checked-copy.ts";
+import { copyVerifiedRows, flushWholeFrom } from "./checked-copy.ts";
 import type { RowCopyPeerSelector } from "./checked-copy.ts";
 import { NewestRecordTracker } from "./newest-record-tracker.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
@@ -45,8 +45,7 @@ export class ReplicaDataManager {
     this.history = history;
     this.#mustCopy = mustCopy;
     this.replica = openReplica(options.base, options.memtableBytesMax);
-    // Only the history is checked against the log, so the log may end before a higher index.
-    this.#flushWholeFrom = Math.min(options.base.wholeFrom ?? 0, history.newest?.index ?? 0);
+    this.#flushWholeFrom = flushWholeFrom(options.base, history);
     this.#persisted = { index: this.replica.index, at: options.clock.monotonic() };
   }
 
