@@ -4,15 +4,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { bsonDocumentFromFields } from "../../bson/types.ts";
 import { open } from "../../engine/open/open.ts";
 import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import { FlushSliceWriter } from "../../store/lmdb/slice-writer.ts";
 import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairDatabaseFiles } from "./repair-data.ts";
+import { repairNodeAsStandalone } from "./repair-node.ts";
 
 const DOCUMENTS = 3_000;
 const disk = new RealDisk();
@@ -26,27 +29,28 @@ const deps = {
 };
 const quiet = { warn: () => {} };
 
-/** Creates a database whose last flush has stopped after one commit, and whose log is lost. */
-async function partlyFlushed(t: TestContext): Promise<string> {
+async function openNew(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-repair-"));
   t.after(() => rm(directory, { recursive: true }));
   const db = await open(directory, quiet);
   await db.series("db").query("CREATE DATABASE db");
   await db.series("db").write("p v=0 0");
-  await db.bucket("b").createIndex({ group: 1 });
-  await db.bucket("b").insertOne({ _id: -1, group: 0 });
-  await db.flush();
-  for (let n = 1; n <= 4; n++) await db.series("db").write(`p v=${n} ${n}`);
-  await db
-    .bucket("b")
-    .insertMany(Array.from({ length: DOCUMENTS }, (_, _id) => ({ _id, group: 1 })));
+  return { db, directory };
+}
+
+/** Stops a flush after that many commits, closes the database, and removes its log. */
+async function interruptFlush(
+  t: TestContext,
+  { db, directory }: Awaited<ReturnType<typeof openNew>>,
+  commits: number,
+): Promise<void> {
   const { putSlice } = FlushSliceWriter.prototype;
   let slices = 0;
   const failing = t.mock.method(
     FlushSliceWriter.prototype,
     "putSlice",
     function (this: FlushSliceWriter, ...args: Parameters<typeof putSlice>) {
-      if (++slices > 1) throw new Error("Killed");
+      if (++slices > commits) throw new Error("Killed");
       putSlice.apply(this, args);
     },
   );
@@ -55,7 +59,31 @@ async function partlyFlushed(t: TestContext): Promise<string> {
   failing.mock.restore();
   for (const name of await readdir(`${directory}/records`))
     if (name !== "end") await rm(`${directory}/records/${name}`);
+}
+
+async function partlyFlushed(t: TestContext): Promise<string> {
+  const { db, directory } = await openNew(t);
+  await db.bucket("b").createIndex({ group: 1 });
+  await db.bucket("b").insertOne({ _id: -1, group: 0 });
+  await db.flush();
+  for (let n = 1; n <= 4; n++) await db.series("db").write(`p v=${n} ${n}`);
+  await db
+    .bucket("b")
+    .insertMany(Array.from({ length: DOCUMENTS }, (_, _id) => ({ _id, group: 1 })));
+  await interruptFlush(t, { db, directory }, 1);
   return directory;
+}
+
+async function assertBucketIsConsistent(directory: string): Promise<void> {
+  const db = await open(directory, quiet);
+  const bucket = db.bucket("b");
+  const stored = (await bucket.find({}).toArray()).length;
+  assert.ok(stored > 1 && stored < DOCUMENTS, `${stored} documents`);
+  // This waits for the rebuild.
+  await bucket.createIndex({ group: 1 });
+  assert.equal(await bucket.countDocuments({ group: 1 }), stored - 1);
+  assert.equal(await bucket.countDocuments({}), stored);
+  await db.close();
 }
 
 test("a repair reports the parts of transactions that an interrupted flush has left", async (t) => {
@@ -66,18 +94,88 @@ test("a repair reports the parts of transactions that an interrupted flush has l
   assert.deepEqual(await repairDatabaseFiles(directory, deps), { repaired: [], lost: [] });
 });
 
+test("so does the dry run for a node with several shards", async (t) => {
+  const { lost } = await repairNodeAsStandalone(await partlyFlushed(t), deps);
+  assert.match(lost.at(-1) ?? "", /^Shard 0: Parts of the transactions in records/);
+});
+
 test("after that repair, indexes and totals match the documents", async (t) => {
   const directory = await partlyFlushed(t);
   await repairDatabaseFiles(directory, deps, { acceptLoss: true });
-  const db = await open(directory, quiet);
-  const bucket = db.bucket("b");
-  const stored = (await bucket.find({}).toArray()).length;
-  assert.ok(stored > 1 && stored < DOCUMENTS, `${stored} documents`);
-  // This waits for the rebuild.
-  await bucket.createIndex({ group: 1 });
-  assert.equal(await bucket.countDocuments({ group: 1 }), stored - 1);
-  assert.equal(await bucket.countDocuments({}), stored);
-  await db.close();
+  await assertBucketIsConsistent(directory);
+});
+
+test("an interrupted repair prevents a start, and the next one completes it", async (t) => {
+  const directory = await partlyFlushed(t);
+  // Each attempt gets one step further, and writes records that hide the gap in the log.
+  const amend = (tx: Transaction): void => tx.put("\xff", Buffer.of(1));
+  for (let opensMax = 1; ; opensMax++) {
+    let opens = 0;
+    const openStore = (path: string) =>
+      ++opens > opensMax ? Promise.reject(new Error("Killed")) : deps.openStore(path);
+    const repair = repairDatabaseFiles(
+      directory,
+      { ...deps, openStore },
+      { acceptLoss: true, amend },
+    );
+    const error: unknown = await repair.then(
+      () => undefined,
+      (thrown: unknown) => thrown,
+    );
+    if (error === undefined) break;
+    assert.match(String(error), /Killed/);
+    await assert.rejects(open(directory, quiet), /repair of .* was interrupted/);
+    assert.match((await repairDatabaseFiles(directory, deps)).lost.join(), /Parts of the/);
+  }
+  await assertBucketIsConsistent(directory);
+});
+
+for (const commits of [1, 2, 3, 4, 5]) {
+  test(`a capped bucket lists and evicts all documents after ${commits} commits of a flush`, async (t) => {
+    const max = 1_500;
+    const { db, directory } = await openNew(t);
+    const others = bsonDocumentFromFields({ capped: true, size: 1e9, max });
+    await db.documents.createBucket(db.openSession().context, "log", { others });
+    const documents = (from: number, length: number) =>
+      Array.from({ length }, (_, n) => ({ _id: from + n }));
+    await db.bucket("log").insertMany(documents(0, 1_000));
+    await db.flush();
+    await db.bucket("log").insertMany(documents(1_000, 1_400));
+    await interruptFlush(t, { db, directory }, commits);
+    await repairDatabaseFiles(directory, deps, { acceptLoss: true });
+
+    const repaired = await open(directory, quiet);
+    const log = repaired.bucket("log");
+    const listed = await log.find({}).toArray();
+    assert.deepEqual(listed, await log.find({}, { sort: { _id: 1 } }).toArray());
+    assert.equal(await log.countDocuments({}), listed.length);
+    await log.insertMany(documents(5_000, max));
+    assert.deepEqual(await log.find({}).toArray(), documents(5_000, max));
+    await repaired.close();
+  });
+}
+
+test("after that repair, new measurements and fields show no points of lost ones", async (t) => {
+  const { db, directory } = await openNew(t);
+  await db.flush();
+  await db.series("db").write("p v=1,lost=2 1\nlost,host=a secret=3 1");
+  await db.series("other").query("CREATE DATABASE other");
+  await db.series("other").write("q v=4 1");
+  await interruptFlush(t, { db, directory }, 0);
+  await repairDatabaseFiles(directory, deps, { acceptLoss: true });
+  const repaired = await open(directory, quiet);
+  const read = async (database: string, query: string) => {
+    const results = await repaired.series(database).query(query);
+    return results.flatMap(({ rows }) => rows.map(({ time: _, ...values }) => values));
+  };
+  await repaired.series("db").write("p added=5 2\nadded v=6 2");
+  await repaired.series("new").query("CREATE DATABASE new");
+  await repaired.series("new").write("q v=7 2");
+  assert.deepEqual(await read("db", "SELECT added FROM p"), [{ added: 5 }]);
+  assert.deepEqual(await read("db", "SELECT * FROM added"), [{ v: 6 }]);
+  assert.deepEqual(await read("new", "SELECT * FROM q"), [{ v: 7 }]);
+  assert.deepEqual(await read("db", "SELECT * FROM p WHERE time = 1"), [{ added: null, v: 1 }]);
+  await repaired.close();
 });
 
 test("after that repair, new points replace none of the interrupted flush", async (t) => {

@@ -6,14 +6,26 @@ import { dropIndexEntries, BucketCatalog } from "../../models/documents/catalog.
 import { addToBucketTotals, readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { withIndex } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
+import { parseCappedLimits, repairInsertionOrder } from "../../models/documents/capped.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
+import { readShardIdentity } from "../../engine/layout/rows.ts";
+import type { PartialRecords } from "../../engine/open/unfinished-repair.ts";
 import { openLogDirectory } from "../../log/segments/log-directory.ts";
 import { planLogTruncation, truncateLog } from "../../log/segments/truncate-log.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { RepairDependencies } from "./repair-dependencies.ts";
+import { reserveUsedSeriesIds } from "./reserve-series-ids.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
+
+export function describePartialFlush({ first, last }: PartialRecords): string {
+  return (
+    `Parts of the transactions in records ${first} to ${last}: the server stopped while ` +
+    "it wrote them to the store, and their other parts remain. A backup or the directory " +
+    "of another node avoids that"
+  );
+}
 
 /** Returns BaseTree.wholeFrom, or 0 for a store that is missing or needs repair before it opens. */
 export async function readWholeFrom(
@@ -47,6 +59,8 @@ export async function adoptPartialFlush(
     await Promise.all(
       buckets.map((bucket) => shard.execute((tx) => rederive(tx, catalog, bucket))),
     );
+    // Only the meta shard has the catalog of time series.
+    if (readShardIdentity(shard.tip) === undefined) await shard.execute(reserveUsedSeriesIds);
     await shard.flush();
   });
   const base = await deps.openStore(`${dataDir}/store`);
@@ -57,8 +71,9 @@ export async function adoptPartialFlush(
   if (cut !== undefined) await truncateLog(disk, { directory, cut, random });
 }
 
-/** Counts the bucket's documents, and makes the next start rebuild its indexes. */
+/** Counts and orders the bucket's documents, and makes the next start rebuild its indexes. */
 function rederive(tx: Transaction, catalog: BucketCatalog, bucket: Bucket): void {
+  if (parseCappedLimits(bucket.settings) !== undefined) repairInsertionOrder(tx, bucket.id);
   const stored = readBucketTotals(tx, bucket.id);
   const missing = { documents: -stored.documents, bytes: -stored.bytes };
   const { start, end } = rowRangeOfPrefix(documentRowPrefix(bucket.id));

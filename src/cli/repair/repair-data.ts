@@ -22,6 +22,8 @@ import {
   readRollbackDetectionState,
 } from "../../sharding/links/shard-rollback-detector.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
+import { unfinishedRepairFile } from "../../engine/open/unfinished-repair.ts";
+import type { PartialRecords } from "../../engine/open/unfinished-repair.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
@@ -30,7 +32,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { stagedElementPrefixes } from "../../sharding/moves/incoming-elements.ts";
 import type { LmdbVerificationReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairRuns } from "../../store/runs/repair-runs.ts";
-import { adoptPartialFlush, readWholeFrom } from "./adopt-partial-flush.ts";
+import { adoptPartialFlush, describePartialFlush, readWholeFrom } from "./adopt-partial-flush.ts";
 import type { RepairDependencies } from "./repair-dependencies.ts";
 import { recoverRowValues, repairRows } from "./repair-rows.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
@@ -80,6 +82,7 @@ class DataRepair implements RepairReport {
   readonly #deps: RepairDependencies;
   readonly #acceptLoss: boolean;
   readonly #amend: RepairOptions["amend"];
+  #partial: PartialRecords | undefined;
 
   constructor(
     dataDir: string,
@@ -93,6 +96,13 @@ class DataRepair implements RepairReport {
   }
 
   async run(): Promise<RepairReport> {
+    const unfinished = unfinishedRepairFile(this.#deps.disk, this.#dataDir);
+    const interrupted = await unfinished.read();
+    if (interrupted !== undefined) {
+      this.#partial = interrupted;
+      this.lost.push(describePartialFlush(interrupted));
+      if (!this.#acceptLoss) return this;
+    }
     const store = await this.#verifyStore();
     const directory = await openLogDirectory(this.#deps.disk, this.#dataDir);
     if (!(await this.#repairLog(directory, store?.appliedIndex ?? 0))) return this;
@@ -105,19 +115,21 @@ class DataRepair implements RepairReport {
     // Replay the whole log, which has the correct values of rows written while the store was
     // damaged.
     const isRewound = isRunCut || isRebuilt;
-    // The repairs below write records, which hide that the log has ended early.
     const wholeFrom = await readWholeFrom(this.#dataDir, this.#deps);
-    let isPartial = false;
     await withOfflineShard(this.#dataDir, { ...this.#deps, isRewound }, async (shard, log) => {
-      isPartial = log.head < wholeFrom;
+      // An older copy of the log is intact, but can end before the store's last flush.
+      await this.#notePartialRecords({ first: log.head + 1, last: wholeFrom });
+      if (log.head < wholeFrom && !this.#acceptLoss) return;
       const rows = await recoverRowValues(store?.damaged ?? [], log);
       if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
       if (this.#amend !== undefined) await shard.execute(this.#amend);
       await this.#acceptLogEnd(shard);
       if (isRewound) await shard.flush();
     });
-    if (isPartial && this.#acceptLoss)
-      await adoptPartialFlush(this.#dataDir, this.#deps, wholeFrom);
+    if (this.#partial !== undefined) {
+      await adoptPartialFlush(this.#dataDir, this.#deps, this.#partial.last);
+      await unfinished.remove();
+    }
     return this;
   }
 
@@ -151,7 +163,8 @@ class DataRepair implements RepairReport {
     if (loss === undefined) return true;
     if (loss.lost !== undefined) {
       this.lost.push(lossText(loss));
-      await this.#reportPartialRecords(loss.lost.first);
+      const last = await readWholeFrom(this.#dataDir, this.#deps);
+      await this.#notePartialRecords({ first: loss.lost.first, last });
     }
     if (loss.lost !== undefined && !this.#acceptLoss) return false;
     if (found !== undefined)
@@ -162,14 +175,12 @@ class DataRepair implements RepairReport {
   }
 
   /** The rows of an interrupted flush cannot be completed without the log, nor be undone. */
-  async #reportPartialRecords(firstLost: number): Promise<void> {
-    const last = await readWholeFrom(this.#dataDir, this.#deps);
-    if (last < firstLost) return;
-    this.lost.push(
-      `Parts of the transactions in records ${firstLost} to ${last}: the server stopped while ` +
-        "it wrote them to the store, and their other parts remain. A backup or the directory " +
-        "of another node avoids that",
-    );
+  async #notePartialRecords(partial: PartialRecords): Promise<void> {
+    if (partial.last < partial.first || this.#partial !== undefined) return;
+    this.lost.push(describePartialFlush(partial));
+    if (!this.#acceptLoss) return;
+    await unfinishedRepairFile(this.#deps.disk, this.#dataDir).write(partial);
+    this.#partial = partial;
   }
 
   /** Returns whether all rows are repaired. */

@@ -24,6 +24,7 @@ import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { readShardPlan } from "../../sharding/placement/plan.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
+import { describePartialFlush } from "./adopt-partial-flush.ts";
 import { repairDatabaseFiles } from "./repair-data.ts";
 import type { RepairOptions, RepairReport } from "./repair-data.ts";
 import type { RepairDependencies } from "./repair-dependencies.ts";
@@ -75,27 +76,30 @@ async function refusePartial(dataDir: string, deps: RepairDependencies): Promise
 
 async function previewLoss(dataDir: string, deps: RepairDependencies): Promise<RepairReport[]> {
   const meta = await readStore(dataDir, deps, metaIn);
-  const lost = [`Shard 0: ${describeLossAfter(meta.index)}`];
+  const lost = (await readStore(dataDir, deps, describeLoss)).map((text) => `Shard 0: ${text}`);
   for (const shard of await listNonMetaShards(deps.disk, dataDir)) {
-    const text = await readLocked(shardDirectory(dataDir, shard), deps, (base) => {
-      return isUnknownToMetaShard(meta, shard, base)
-        ? unknownShardLoss
-        : describeLossAfter(base.appliedIndex);
+    const texts = await readLocked(shardDirectory(dataDir, shard), deps, (base) => {
+      return isUnknownToMetaShard(meta, shard, base) ? [unknownShardLoss] : describeLoss(base);
     });
-    lost.push(`Shard ${shard}: ${text}`);
+    lost.push(...texts.map((text) => `Shard ${shard}: ${text}`));
   }
   return [{ repaired: [], lost }];
 }
 
 const unknownShardLoss = "all of it, because shard 0 is older than this shard";
 
-function describeLossAfter(index: number): string {
-  return index === 0 ? "all of it, because its store is empty" : `records after ${index}, if any`;
+function describeLoss({ appliedIndex, wholeFrom = appliedIndex }: BaseTree): string[] {
+  const partial = { first: appliedIndex + 1, last: wholeFrom };
+  const isEmpty = wholeFrom === 0;
+  const text = isEmpty
+    ? "all of it, because its store is empty"
+    : `records after ${appliedIndex}, if any`;
+  return wholeFrom > appliedIndex ? [text, describePartialFlush(partial)] : [text];
 }
 
 function metaIn(base: BaseTree) {
   const about = { database: databaseId(base), map: decodePlacement(base.get(slotMapKey)) };
-  return { ...about, count: storedShardCount(base), index: base.appliedIndex };
+  return { ...about, count: storedShardCount(base) };
 }
 
 function isUnknownToMetaShard(

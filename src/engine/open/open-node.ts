@@ -52,6 +52,7 @@ import { readStoreFileChunks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 import { processMemory } from "../../ports/memory-gauge.ts";
 import { nominalBytes } from "../common/settings.ts";
+import { refuseUnfinishedRepair } from "./unfinished-repair.ts";
 
 /** The callbacks that the server supplies when it opens a node's engine. */
 export type EngineCallbacks = Pick<EngineDependencies, "metrics" | "warn" | "sendPoints">;
@@ -139,6 +140,7 @@ export async function openNode(
   };
   try {
     await refuseUnfinishedCopy(disk, path);
+    await refuseUnfinishedRepair(disk, path);
     const spillFiles = await SpillFileManager.open(path, { disk, settings, warn });
     closers.push(() => spillFiles.close());
     const openStore = (directory: string) =>

@@ -45,6 +45,7 @@ import { resolveEngineSettings } from "../common/settings.ts";
 import { firstUnsentRecord } from "../backup/continuous/progress-file.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 import { checkUnsharded, readShardIdentity, storedShardCount } from "../layout/rows.ts";
+import { refuseUnfinishedRepair } from "./unfinished-repair.ts";
 
 export type { S3Options };
 
@@ -188,6 +189,7 @@ export async function openDirectory(
   try {
     await removeWorldAccess(disk, path, resolveMetricsAndWarn(options).warn);
     await refuseUnfinishedCopy(disk, path);
+    await refuseUnfinishedRepair(disk, path);
     await refuseWithoutLog(disk, path);
     const spillFiles = await SpillFileManager.open(path, {
       disk,

@@ -140,15 +140,7 @@ export class CappedInsertionOrder {
   }
 
   add(idKey: Key): void {
-    const tx = this.#tx;
-    const id = this.#bucketId;
-    const position = this.#loadedState.next++;
-    tx.put(cappedOrderPrefix(id) + encodeKeyU48(position), keyToBytes(idKey));
-    tx.reserve(cappedPositionPrefix(id) + idKey, NUMBER_BYTES).writeUIntLE(
-      position,
-      0,
-      NUMBER_BYTES,
-    );
+    putPosition(this.#tx, this.#bucketId, { idKey, position: this.#loadedState.next++ });
     this.#removals++;
     this.#isChanged = true;
   }
@@ -211,19 +203,59 @@ export class CappedInsertionOrder {
 
   finish(): void {
     if (!this.#isChanged) return;
-    const { first, next, oldCount, oldFrom } = this.#loadedState;
-    const from = oldCount === 0 ? "" : oldFrom;
-    const row = this.#tx.reserve(
-      cappedPositionPrefix(this.#bucketId),
-      3 * NUMBER_BYTES + from.length,
-    );
-    for (const [at, number] of [first, next, oldCount].entries()) {
-      row.writeUIntLE(number, at * NUMBER_BYTES, NUMBER_BYTES);
-    }
-    row.write(from, 3 * NUMBER_BYTES, "latin1");
-    // Allow the write to use reserved disk space, because deleting must work on a full disk.
-    this.#tx.useReserve(ROW_PREFIX_BYTES + row.length);
+    putState(this.#tx, this.#bucketId, this.#loadedState);
   }
+}
+
+function putState(tx: Transaction, bucketId: number, state: State): void {
+  const { first, next, oldCount, oldFrom } = state;
+  const from = oldCount === 0 ? "" : oldFrom;
+  const row = tx.reserve(cappedPositionPrefix(bucketId), 3 * NUMBER_BYTES + from.length);
+  for (const [at, number] of [first, next, oldCount].entries()) {
+    row.writeUIntLE(number, at * NUMBER_BYTES, NUMBER_BYTES);
+  }
+  row.write(from, 3 * NUMBER_BYTES, "latin1");
+  // Allow the write to use reserved disk space, because deleting must work on a full disk.
+  tx.useReserve(ROW_PREFIX_BYTES + row.length);
+}
+
+/**
+ * Makes the order list exactly the bucket's documents, after a part of its rows was lost. Documents
+ * without a position become the newest, unless the bucket has old documents.
+ */
+export function repairInsertionOrder(tx: Transaction, bucketId: number): void {
+  const [documents, positions] = [documentRowPrefix(bucketId), cappedPositionPrefix(bucketId)];
+  const rowsOf = (prefix: Key) => tx.range(prefix, rowRangeOfPrefix(prefix).end);
+  const state = stateOf(tx, bucketId);
+  const listed = new Set<Key>();
+  for (const [row, value] of Array.from(rowsOf(cappedOrderPrefix(bucketId)))) {
+    const [position, idKey] = [readKeyU48(row, ROW_PREFIX_BYTES), keyFromBytes(asBuffer(value))];
+    const stored = tx.get(positions + idKey);
+    const isInPlace = stored && asBuffer(stored).readUIntLE(0, NUMBER_BYTES) === position;
+    if (isInPlace && tx.get(documents + idKey) !== undefined) listed.add(idKey);
+    else tx.delete(row);
+    state.next = Math.max(state.next, position + 1);
+  }
+  const unlistedOf = (prefix: Key): Key[] =>
+    Array.from(rowsOf(prefix), ([row]) => row.slice(ROW_PREFIX_BYTES)).filter(
+      (idKey) => idKey !== "" && !listed.has(idKey),
+    );
+  for (const idKey of unlistedOf(positions)) tx.delete(positions + idKey);
+  const unlisted = unlistedOf(documents);
+  const oldCount = state.oldCount > 0 ? unlisted.length : 0;
+  for (const idKey of unlisted.slice(oldCount))
+    putPosition(tx, bucketId, { idKey, position: state.next++ });
+  putState(tx, bucketId, { first: 0, next: state.next, oldCount, oldFrom: "" });
+}
+
+function putPosition(
+  tx: Transaction,
+  bucketId: number,
+  { idKey, position }: { readonly idKey: Key; readonly position: number },
+): void {
+  tx.put(cappedOrderPrefix(bucketId) + encodeKeyU48(position), keyToBytes(idKey));
+  const row = tx.reserve(cappedPositionPrefix(bucketId) + idKey, NUMBER_BYTES);
+  row.writeUIntLE(position, 0, NUMBER_BYTES);
 }
 
 const one = { limit: 1 };
