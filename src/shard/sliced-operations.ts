@@ -19,6 +19,7 @@ import { OperationFootprint } from "./operation-footprint.ts";
 import type { RowUnits } from "./operation-footprint.ts";
 import { OperationTransaction } from "./operation.ts";
 import { PausableOperation } from "./pausable-operation.ts";
+import { RecentThreadTime } from "./recent-thread-time.ts";
 import type { Transaction } from "./transaction.ts";
 import type { DraftDependencies } from "./write-draft.ts";
 
@@ -116,6 +117,8 @@ interface Running {
 }
 
 export class SlicedOperationRunner {
+  /** The time that the calls of commits have recently taken without slices. */
+  readonly unsliced = new RecentThreadTime();
   /** Whether the operation that adopts the calls is running. */
   #isCommitting = false;
   readonly #deps: Dependencies;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { asOneStep } from "../../base/steps.ts";
+import { RecentThreadTime } from "../../shard/recent-thread-time.ts";
 import { LongCommitError } from "../../shard/sliced-operations.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { SlicedCalls } from "./sliced-calls.ts";
@@ -9,7 +10,8 @@ import type { SlicedCallsOptions } from "./sliced-calls.ts";
 /** Returns the time after which a commit of these calls is undone, or undefined if it is not. */
 function msUntilSliced(count: number, msOf: (at: number) => number, other?: Promise<void>) {
   let now = 0;
-  const model = { sliced: { isAvailable: true, ended: other }, largeBatches: { backlog: {} } };
+  const sliced = { isAvailable: true, ended: other, unsliced: new RecentThreadTime() };
+  const model = { sliced, largeBatches: { backlog: {} } };
   const options = { model, clock: { monotonic: () => now } };
   const calls = new SlicedCalls<number>(options as unknown as SlicedCallsOptions);
   for (let at = 0; at < count; at++) calls.add(() => asOneStep(() => (now += msOf(at))));

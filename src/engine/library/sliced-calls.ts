@@ -30,6 +30,11 @@ const WORKING_STEP_MS = 0.1;
 const SAMPLE_CALLS = { alone: 64, besideOther: 16 };
 /** The first calls are slower than the others, so a prediction must exceed the limit by this factor. */
 const PREDICTION_MARGIN = 6;
+/**
+ * Shares of the limit. If other commits have just taken `recent`, this one may take only `allowed`,
+ * because their times would add up. It predicts that after `sample`.
+ */
+const CROWDED = { recent: 1 / 2, allowed: 1 / 5, sample: 1 / 20 };
 
 /** It must leave no scan open and no shared buffer filled when it yields. */
 export type SlicedCall<T = void> = (tx: Transaction) => Steps<T>;
@@ -60,7 +65,7 @@ export class SlicedCalls<T = void> {
   #wasRefused = false;
   #adopt: ((tx: Transaction) => SlicedResults<T> | undefined) | undefined;
   #adopted: SlicedResults<T> | undefined;
-  #spent = { steps: 0, ms: 0, longestMs: 0 };
+  #spent = { steps: 0, ms: 0, longestMs: 0, isCrowded: false };
 
   constructor(options: SlicedCallsOptions) {
     this.#options = options;
@@ -82,7 +87,7 @@ export class SlicedCalls<T = void> {
 
   /** The commit must call this for each position in order. It may throw LongCommitError. */
   apply(tx: Transaction, at: number): T {
-    if (at === 0) this.#spent = { steps: 0, ms: 0, longestMs: 0 };
+    if (at === 0) this.#spent = { steps: 0, ms: 0, longestMs: 0, isCrowded: false };
     const index = at - this.#from;
     if (index === 0) this.#adopted = this.#adopt?.(tx);
     if (index >= 0 && this.#adopted !== undefined) {
@@ -118,22 +123,27 @@ export class SlicedCalls<T = void> {
 
   /** Counts a step, and returns whether the commit is long. Slices cannot shorten its longest step. */
   #count(ms: number, at: number): boolean {
+    const { model, clock } = this.#options;
     const spent = this.#spent;
+    const recentMs = model.sliced.unsliced.add(ms, clock.monotonic(), slicedCallLimits.ms);
+    if (spent.steps === 0) spent.isCrowded = recentMs >= CROWDED.recent * slicedCallLimits.ms;
     spent.ms += ms;
     spent.longestMs = Math.max(spent.longestMs, ms);
     // Commits that have waited for a sliced one begin in the same turn, so they must give up sooner.
-    const isEarly = this.#options.model.sliced.ended !== undefined && at * 20 < this.length;
+    const isEarly = model.sliced.ended !== undefined && at * 20 < this.length;
     const isSlow =
       spent.ms - spent.longestMs >= slicedCallLimits.ms / (isEarly ? 5 : 1) || this.#willBeSlow(at);
     return ++spent.steps >= (isSlow ? slicedCallLimits.stepsMin : slicedCallLimits.stepsMax);
   }
 
   #willBeSlow(at: number): boolean {
-    const { steps, ms, longestMs } = this.#spent;
+    const { steps, ms, longestMs, isCrowded } = this.#spent;
     const isAlone = this.#options.model.sliced.ended === undefined;
     // A group does the work of its later calls too, so it predicts nothing.
     if (steps < at || at < (isAlone ? SAMPLE_CALLS.alone : SAMPLE_CALLS.besideOther)) return false;
-    return ((ms - longestMs) / at) * this.length >= PREDICTION_MARGIN * slicedCallLimits.ms;
+    const hasSample = isCrowded && ms - longestMs >= CROWDED.sample * slicedCallLimits.ms;
+    const limitMs = (hasSample ? CROWDED.allowed : PREDICTION_MARGIN) * slicedCallLimits.ms;
+    return ((ms - longestMs) / at) * this.length >= limitMs;
   }
 
   #startAgain(): void {
