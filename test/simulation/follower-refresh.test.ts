@@ -11,7 +11,9 @@ import { defineJob } from "../../src/jobs/define-job.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
 import { WaitingReplacementTracker } from "../../src/models/events/publish/waiting-replacement-tracker.ts";
+import { ChildBacklog } from "../../src/models/events/results/child-backlog.ts";
 import { readPartitionEndOffset } from "../../src/models/events/topics/partition-checkpoint.ts";
+import { ChildSet } from "../../src/models/events/topics/child-set.ts";
 import { nextSlice } from "../../src/ports/scheduler.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
@@ -434,4 +436,27 @@ test("while many topics are loaded, the rows of each one match its state in memo
   await until(look());
   assert.ok([...loadedCounts].filter((count) => count > 0 && count < 100).length >= 2);
   assert.equal((await until(follower.stats())).eventsPending, 200);
+});
+
+test("a follower reads the unpublished children of a large batch in slices", async (t) => {
+  const { clock, leader, follower, catchUp, until } = await startPair(t);
+  for (const name of ["wake", "whenPublished"] as const)
+    t.mock.method(ChildBacklog.prototype, name, () => {});
+  const children = Array.from({ length: 20_000 }, (_, n) => job.call(n));
+  // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+  await until(createLibraryDatabase(leader).jobs.batch("b", children, { then: join.call(0) }));
+  await catchUp();
+  const added = t.mock.method(ChildSet.prototype, "add");
+  const refreshed = follower.refresh();
+  assert.ok(refreshed instanceof Promise);
+  const counts = new Set<number>();
+  const look = async (): Promise<void> => {
+    for (; follower.refresh() === refreshed; await nextSlice(clock))
+      counts.add(added.mock.callCount());
+  };
+  await until(look());
+  assert.ok([...counts].some((count) => count > 0 && count < added.mock.callCount()));
+  const topics = Array.from(follower.shardParts.topics.model.catalog.topics());
+  const chunks = topics.flatMap(({ backlog }) => backlog).flatMap((set) => set.chunks);
+  assert.equal(chunks.length, added.mock.callCount());
 });

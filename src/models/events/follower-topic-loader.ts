@@ -13,7 +13,7 @@ import type { DedupIndexMaintainer } from "./dedup/dedup-index-maintainer.ts";
 import { FollowerIdIndexer } from "./dedup/follower-id-indexer.ts";
 import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
 import type { GroupRegistry } from "./groups/groups.ts";
-import { preloadGroups, preloadScheduleRuns } from "./preloaded-topic.ts";
+import { preloadScheduleRuns } from "./preloaded-topic.ts";
 import type { EventResultStore } from "./results/event-results.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { TopicLifecycle } from "./topic-lifecycle.ts";
@@ -110,7 +110,7 @@ export class FollowerTopicLoader {
       onExpired: () => {},
     };
     for (const [at, topic] of topics.entries()) {
-      const preloaded = { groups: yield* preloadGroups(topic.id, context) };
+      const preloaded = yield* lifecycle.preload(topic, context);
       const hasSchedules = this.changes.hasSchedulesOf(topic.id);
       const runs = hasSchedules ? yield* preloadScheduleRuns(topic.id, context) : undefined;
       showNew(at + 1);

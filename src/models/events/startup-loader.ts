@@ -12,7 +12,7 @@ import { partsOfList } from "../../ports/map-in-slices.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { GroupRegistry } from "./groups/groups.ts";
 import type { PreloadedGroup } from "./groups/preloaded-group.ts";
-import { preloadGroups, preloadScheduleRuns } from "./preloaded-topic.ts";
+import { preloadScheduleRuns } from "./preloaded-topic.ts";
 import type { DueEventScheduler } from "./publish/firing.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { TopicLifecycle } from "./topic-lifecycle.ts";
@@ -50,9 +50,9 @@ export class StartupLoader {
     catalog.load(shard.tip);
     for (const topic of Array.from(catalog.topics())) {
       if (topic.away !== undefined) continue;
-      const groups = yield* preloadGroups(topic.id, context);
-      this.#preloaded.set(topic, groups);
-      lifecycle.loadTopic(shard.tip, topic, { groups });
+      const preloaded = yield* lifecycle.preload(topic, context);
+      this.#preloaded.set(topic, preloaded.groups);
+      lifecycle.loadTopic(shard.tip, topic, preloaded);
       for (const partition of topic.partitions) firing.arm(partition);
       yield;
     }

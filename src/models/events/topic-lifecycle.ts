@@ -2,6 +2,7 @@
  * Loads and unloads the in-memory state of a topic: at startup, after a rollback, when the topic is
  * deleted, and when it moves between shards.
  */
+import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -31,7 +32,8 @@ import type { EventHistory } from "./history/event-history.ts";
 import { deletePartitionsExcept } from "./topics/divided-rows.ts";
 import { encodeGroupPosition } from "./topics/position.ts";
 import type { WorkflowRuns } from "./runs/workflow-runs.ts";
-import type { PreloadedGroup } from "./groups/preloaded-group.ts";
+import type { GroupPreloadContext, PreloadedGroup } from "./groups/preloaded-group.ts";
+import { preloadGroups } from "./preloaded-topic.ts";
 import type { PreloadedTopic } from "./preloaded-topic.ts";
 import type { LargeBatches } from "./results/large-batches.ts";
 
@@ -60,6 +62,11 @@ interface OpenTopicOptions {
   /** Whether this shard's dedup index already has the topic's event ids. */
   readonly hasIds: boolean;
   readonly preloaded?: PreloadedTopic | undefined;
+}
+
+/** The parts of a topic's state that were read in steps. */
+interface PreloadedRows extends Pick<PreloadedTopic, "groups"> {
+  readonly backlog?: Topic["backlog"];
 }
 
 export class TopicLifecycle {
@@ -166,19 +173,25 @@ export class TopicLifecycle {
     if (stale.length > 0) shard.run((tx) => stale.forEach((row) => tx.delete(row)));
   }
 
+  /** Reads in steps what loadTopic() or loadForReads() would otherwise read at once. */
+  *preload(topic: Topic, context: GroupPreloadContext): Steps<PreloadedRows> {
+    const groups = yield* preloadGroups(topic.id, context);
+    return { groups, backlog: yield* this.#parts.largeBatches.backlog.read(topic, context.reader) };
+  }
+
   /** Works like loadForReads(), and queues the work that the topic's rows call for. */
-  loadTopic(view: ReadView, topic: Topic, preloaded?: Pick<PreloadedTopic, "groups">): void {
+  loadTopic(view: ReadView, topic: Topic, preloaded?: PreloadedRows): void {
     this.loadForReads(view, topic, preloaded);
     this.#parts.successors.load(view, topic);
     this.#parts.runs.timers.load(view, topic);
   }
 
   /** Builds the in-memory state of a topic's partitions and groups from their rows. */
-  loadForReads(view: ReadView, topic: Topic, preloaded?: Pick<PreloadedTopic, "groups">): void {
+  loadForReads(view: ReadView, topic: Topic, preloaded?: PreloadedRows): void {
     const { groups, consumers } = this.#parts;
     this.connectPartitions(topic);
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);
-    this.#parts.largeBatches.load(view, topic);
+    this.#parts.largeBatches.load(view, topic, preloaded?.backlog);
     for (const removedGroup of groups.load(view, topic, preloaded?.groups)) {
       consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);
     }

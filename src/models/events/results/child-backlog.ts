@@ -7,6 +7,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { readKeyU32, readKeyU48 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -19,7 +20,8 @@ import type { TopicRef } from "../messages/topic-ref.ts";
 import type { PublisherOptions } from "../publish/publish.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
-import { encodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
+import { encodeJsonRowValue } from "../topics/rows.ts";
+import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import type { Topic } from "../topics/topic.ts";
 import { batchRowKeys } from "./batch-rows.ts";
 import type { BatchNumberAndChildIndex } from "./batch-rows.ts";
@@ -69,19 +71,27 @@ export class ChildBacklog {
     );
   }
 
-  load(view: ReadView, topic: Topic): void {
+  /** `preloaded` is the result of read() for the same rows. */
+  load(view: ReadView, topic: Topic, preloaded?: readonly ChildSet[]): void {
+    topic.backlog = preloaded ?? finishSteps(this.read(topic, new SteppedRowReader(() => view)));
+    if (topic.backlog.length > 0) this.#watch(topic);
+  }
+
+  /** Reads a topic's backlog from its rows, and changes nothing. */
+  *read(topic: Topic, reader: SteppedRowReader): Steps<ChildSet[]> {
     const sets: ChildSet[] = [];
-    topic.backlog = sets;
-    if (topic.jobs.hasBatches !== true) return;
+    if (topic.jobs.hasBatches !== true) return sets;
     const prefix = batchRowKeys.backlog(topic.id);
-    for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
+    const rows: (readonly [Key, Buffer])[] = [];
+    yield* reader.forEach(prefix, ([key, value]) => rows.push([key, Buffer.from(value)]));
+    for (const [key, bytes] of rows) {
       const number = readKeyU48(key, prefix.length);
       if (sets.at(-1)?.number !== number) sets.push(Object.assign(new ChildSet(), { number }));
       const position = readKeyU32(key, prefix.length + BATCH_NUMBER_BYTES);
-      const chunk = { position, bytes: Buffer.from(value) };
-      must(sets.at(-1)).add(chunk, this.#list, this.#deps.clock.now());
+      must(sets.at(-1)).add({ position, bytes }, this.#list, this.#deps.clock.now());
+      yield;
     }
-    if (sets.length > 0) this.#watch(topic);
+    return sets;
   }
 
   /** Publishes what a crash has left, so that no client sees a part of a batch after a restart. */

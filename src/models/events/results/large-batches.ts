@@ -150,9 +150,9 @@ export class LargeBatches {
   }
 
   /** Loads a topic's backlog. Its reservations have not seen these rows, so they end. */
-  load(view: ReadView, topic: Topic): void {
+  load(view: ReadView, topic: Topic, preloaded?: readonly ChildSet[]): void {
     this.#releaseAll(topic.ref);
-    this.backlog.load(view, topic);
+    this.backlog.load(view, topic, preloaded);
   }
 
   /** Ids that are reserved while a commit is paused would not be compared with its own. */
