@@ -8,6 +8,7 @@ import type {
   CompactionStatus,
 } from "../engine/common/compaction.ts";
 import { refuseUnfinishedCopy } from "../engine/backup/unfinished-copy.ts";
+import { refuseUnfinishedRepair } from "../engine/open/unfinished-repair.ts";
 import { listNonMetaShards, shardDirectory } from "../engine/layout/directories.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { openLmdbTree } from "../store/lmdb/lmdb-tree.ts";
@@ -46,6 +47,7 @@ function compactServer(url: string): Promise<CompactionResult> {
 async function compactDirectory(dataDir: string): Promise<CompactionResult> {
   const disk = new RealDisk();
   await refuseUnfinishedCopy(disk, dataDir);
+  await refuseUnfinishedRepair(disk, dataDir);
   if (!(await disk.exists(`${dataDir}/store/base.mdb`)))
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   const total = { bytesBefore: 0, bytesAfter: 0 };

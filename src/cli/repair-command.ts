@@ -57,7 +57,7 @@ function print({ repaired, lost }: RepairReport, acceptLoss: boolean): number {
   const verb = acceptLoss ? "LOST" : "WOULD BE LOST";
   lines.push(...lost.map((loss) => `${verb} ${loss}`));
   if (lost.length > 0 && !acceptLoss) {
-    lines.push("Nothing was changed here. `cronosdb repair --yes` accepts the loss");
+    lines.push("Nothing was removed yet. `cronosdb repair --yes` accepts the loss");
   }
   for (const line of lines) process.stdout.write(`${line}\n`);
   return lines.length;
