@@ -28,6 +28,7 @@ import type {
 import { SnapshotMutationIterator } from "./memtable/snapshot-mutation-iterator.ts";
 import { ChainedRowIterator } from "./chained-rows.ts";
 import type { ScanOpener } from "./chained-rows.ts";
+import type { FlushJournal } from "./flush-journal.ts";
 import type { RowKeyRange } from "./range-tombstones.ts";
 
 export interface PrefixRoutedTreeDependencies {
@@ -35,6 +36,8 @@ export interface PrefixRoutedTreeDependencies {
   readonly routed: BaseTree;
   /** The prefixes of the keys in `routed`. No prefix may start with another one. */
   readonly prefixes: readonly Key[];
+  /** Gets a copy of each flush before the trees change. */
+  readonly journal?: FlushJournal | undefined;
 }
 
 /** A key range and the tree that stores it. */
@@ -102,9 +105,11 @@ export class PrefixRoutedTree implements BaseTree {
   readonly #routed: BaseTree;
   readonly #routes: readonly Route[];
   readonly #view: ReadView;
+  readonly #journal: FlushJournal | undefined;
 
   /** Takes ownership of both trees, so close() closes them. */
-  constructor({ main, routed, prefixes }: PrefixRoutedTreeDependencies) {
+  constructor({ main, routed, prefixes, journal }: PrefixRoutedTreeDependencies) {
+    this.#journal = journal;
     this.#main = main;
     this.#routed = routed;
     this.#routes = routesOf(prefixes);
@@ -137,10 +142,20 @@ export class PrefixRoutedTree implements BaseTree {
     appliedIndex: LogIndex,
     pace?: FlushBatchSizer,
   ): Promise<void> {
+    const journal = this.#journal;
+    if (journal !== undefined) await this.#saveCopy(journal, mutations, appliedIndex);
     const routed = mutationsOf(mutations, this.#routes, true);
     const isTouched = routed[Symbol.iterator]().next().done !== true;
     if (isTouched) await this.#routed.write(routed, appliedIndex);
     await this.#main.write(mutationsOf(mutations, this.#routes, false), appliedIndex, pace);
+    if (journal !== undefined) await journal.remove();
+  }
+
+  /** Other writes, such as the rows of another node, make an earlier copy invalid. */
+  #saveCopy(journal: FlushJournal, mutations: Iterable<Mutation>, to: LogIndex): Promise<void> {
+    const from = this.appliedIndex;
+    const isFlush = mutations instanceof SnapshotMutationIterator && to > from;
+    return isFlush ? journal.save(mutations.unobserved(), { from, to }) : journal.remove();
   }
 
   async forgetInterruptedWrite(): Promise<void> {

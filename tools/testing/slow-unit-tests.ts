@@ -8,6 +8,7 @@ export const slowUnitTests: readonly string[] = [
   "src/bson/extended-json.fuzz.test.ts",
   "src/cli/cluster-command.test.ts",
   "src/cli/repair/adopt-partial-flush.test.ts",
+  "src/cli/repair/complete-flush.test.ts",
   "src/cli/repair/repair-data.test.ts",
   "src/cli/repair/repair-duplicate-ids.test.ts",
   "src/cli/repair/repair-node.test.ts",

@@ -124,7 +124,9 @@ test("an interrupted repair prevents a start, and the next one completes it", as
     );
     if (error === undefined) break;
     assert.match(String(error), /Killed/);
-    await assert.rejects(open(directory, quiet), /repair of .* was interrupted/);
+    // The first attempt has changed nothing yet.
+    const refusal = opensMax === 1 ? /has no log/ : /repair of .* was interrupted/;
+    await assert.rejects(open(directory, quiet), refusal);
     assert.match((await repairDatabaseFiles(directory, deps)).lost.join(), /Parts of the/);
   }
   await assertBucketIsConsistent(directory);

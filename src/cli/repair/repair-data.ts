@@ -103,6 +103,8 @@ class DataRepair implements RepairReport {
       this.lost.push(describePartialFlush(interrupted));
       if (!this.#acceptLoss) return this;
     }
+    // This opens the store, which completes an interrupted flush from its copy.
+    await readWholeFrom(this.#dataDir, this.#deps);
     const store = await this.#verifyStore();
     const directory = await openLogDirectory(this.#deps.disk, this.#dataDir);
     if (!(await this.#repairLog(directory, store?.appliedIndex ?? 0))) return this;

@@ -7,6 +7,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
+import { FlushJournal } from "../../store/flush-journal.ts";
 import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
 import type { LmdbVerificationReport } from "../../store/lmdb/verify-lmdb-tree.ts";
@@ -27,7 +28,16 @@ export function createRepairDependencies(): RepairDependencies {
     disk,
     clock: new RealClock(),
     random: new RealRandom(),
-    openStore: (directory) => openOnDiskBaseTree(disk, directory, { warn }),
+    openStore: async (directory) => {
+      const base = await openOnDiskBaseTree(disk, directory, { warn });
+      try {
+        await new FlushJournal(disk, directory).complete(base);
+        return base;
+      } catch (error) {
+        await base.close();
+        throw error;
+      }
+    },
     verifyStore: verifyLmdbTree,
     rebuildStore: rebuildLmdbTree,
   };

@@ -5,12 +5,14 @@
  *   <directory>/base.mdb   LMDB
  *   <directory>/runs/      runs, with one partition per policy and window of blocks, per kind of
  *                          series index row, and per head's chunks
+ *   <directory>/flush      on a cluster node, a copy of the running flush
  */
 import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { DamagedRowDescriber } from "../../store/storage-damage.ts";
+import { FlushJournal } from "../../store/flush-journal.ts";
 import { PrefixRoutedTree } from "../../store/prefix-routed-tree.ts";
 import { RUN_CACHE_BYTES } from "../../store/runs/run.ts";
 import { requireManifest } from "../../store/runs/missing-files.ts";
@@ -34,6 +36,8 @@ export interface FileTreeOptions {
   readonly warn: (message: string) => void;
   /** Names a damaged row when one is read. */
   readonly nameDamage?: DamagedRowDescriber | undefined;
+  /** Whether the log is on other machines, and so can be lost while the store survives. */
+  readonly hasRemoteLog?: boolean;
 }
 
 /** Opens the tree in `directory`, which must be locked by the caller. */
@@ -66,7 +70,7 @@ export interface RunFilesOptions extends FileTreeOptions {
 /** Returns a tree that routes time-series rows to run files and all other rows to `main`. */
 export async function withSeriesRowsInRunFiles(
   main: BaseTree,
-  { disk, clock, directory, warn, nameDamage, settings }: RunFilesOptions,
+  { disk, clock, directory, warn, nameDamage, settings, hasRemoteLog }: RunFilesOptions,
 ): Promise<BaseTree> {
   const onMergeError = (error: unknown): void => {
     warn(`Runs in ${directory}/runs were not merged: ${toCronosError(error).message}`);
@@ -75,5 +79,11 @@ export async function withSeriesRowsInRunFiles(
   const cacheBytes = sizeInBudget(RUN_CACHE_BYTES, settings);
   const options = { rules, onMergeError, nameDamage, cacheBytes, clock };
   const routed = await openRunTree(disk, `${directory}/runs`, options);
-  return new PrefixRoutedTree({ main, routed, prefixes: rules.map(({ prefix }) => prefix) });
+  const journal = hasRemoteLog === true ? new FlushJournal(disk, directory) : undefined;
+  return new PrefixRoutedTree({
+    main,
+    routed,
+    journal,
+    prefixes: rules.map(({ prefix }) => prefix),
+  });
 }

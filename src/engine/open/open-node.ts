@@ -144,7 +144,7 @@ export async function openNode(
     const spillFiles = await SpillFileManager.open(path, { disk, settings, warn });
     closers.push(() => spillFiles.close());
     const openStore = (directory: string) =>
-      openOnDiskBaseTree(disk, directory, { warn, settings });
+      openOnDiskBaseTree(disk, directory, { warn, settings, hasRemoteLog: true });
     const base = await openStore(`${path}/store`);
     closers.push(() => base.close());
     const connection = await connectWithRetries(() => connectNode(place, warn), options);

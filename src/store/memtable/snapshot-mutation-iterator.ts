@@ -44,6 +44,11 @@ export class SnapshotMutationIterator implements Iterable<Mutation> {
     return new SnapshotMutationIterator(this.#source, spans);
   }
 
+  /** Returns the same mutations without `onMutation`, for a pass that is not the flush itself. */
+  unobserved(): SnapshotMutationIterator {
+    return new SnapshotMutationIterator({ ...this.#source, onMutation: undefined }, this.#spans);
+  }
+
   *[Symbol.iterator](): IterableIterator<Mutation> {
     const { image, onMutation } = this.#source;
     const { hidden, rows } = image;
