@@ -140,6 +140,8 @@ export class ShardStorage {
   mustWaitForFlush(writer: WriterKind): boolean {
     const { frozenCount, activeBytes } = this.#store;
     if (frozenCount === 0) return false;
+    // One slice can exceed the limit of small memtables by itself, and the next would be refused.
+    if (writer === "bulk" && this.#isOverLimit) return true;
     // A memtable that a large commit has frozen early does not count, or jobs would wait for it.
     const counted = this.#store.canStack ? frozenCount : frozenCount - 1;
     const isPressed = this.#pressure?.isHigh === true;
@@ -153,12 +155,13 @@ export class ShardStorage {
 
   /** Throws OVERLOADED if the memtables exceed their limit. */
   checkMemory(): void {
-    const bytes = this.memtableBytes;
+    if (this.#isOverLimit) throw memoryFullError(this.memtableBytes, this.#memoryBytesMax);
+  }
+
+  get #isOverLimit(): boolean {
     // Waive the limit on a full disk. Memtables cannot be flushed then, so only a deletion can free
     // memory, and it must not be rejected.
-    if (bytes > this.#memoryBytesMax && !this.isDiskFull) {
-      throw memoryFullError(bytes, this.#memoryBytesMax);
-    }
+    return this.memtableBytes > this.#memoryBytesMax && !this.isDiskFull;
   }
 
   /** Returns a snapshot of the durable state. */
