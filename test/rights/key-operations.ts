@@ -436,6 +436,7 @@ const namespaces: readonly PermissionRow[] = [
   {
     does: "make, move and remove namespaces",
     needs: "@write, the namespace and those below",
+    isSequence: true,
     resp: [
       "NAMESPACE CREATE {namespace}.new",
       "NAMESPACE MOVE {namespace}.old {namespace}.newer",

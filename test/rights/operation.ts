@@ -21,6 +21,8 @@ export interface PermissionRow {
   readonly does: string;
   /** The required permissions, as defined in requirements.ts. */
   readonly needs: RequirementName;
+  /** Whether the requests depend on each other, so that users must not send them at the same time. */
+  readonly isSequence?: boolean;
   /** RESP commands, such as "GET {key}". */
   readonly resp?: readonly string[];
   /** HTTP requests, each with its method, path and query, and an optional body. */

@@ -98,7 +98,8 @@ for (const [file, table] of files) {
     const faults: string[] = [];
     for (const row of table) {
       const allowed = trialsOf(row, places).filter(({ wanted }) => wanted === "allowed");
-      faults.push(...(await runTrials(server, allowed)));
+      for (const trials of row.isSequence ? allowed.map((trial) => [trial]) : [allowed])
+        faults.push(...(await runTrials(server, trials)));
     }
     assert.deepEqual(faults, []);
   });
