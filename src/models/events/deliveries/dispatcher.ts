@@ -263,7 +263,7 @@ export class DeliveryDispatcher {
    */
   giveBack(delivery: Delivery): void {
     if (delivery.isSettledInTransaction) return;
-    for (const { at, span } of delivery.spans) at.giveBack(span);
+    for (const { at, span, passedOver } of delivery.spans) at.giveBack(span, passedOver);
     for (const { retry } of delivery.retries.toReversed()) retry.owner.giveBack(retry);
     this.drop(delivery);
     this.requestPump(delivery.group);
@@ -370,7 +370,8 @@ export class DeliveryDispatcher {
     // There is nothing to revoke if the transaction that cancelled the event also stored the
     // delivery's outcome.
     if (delivery.isSettledInTransaction) return;
-    for (const { at, span } of delivery.spans) at.giveBackCancelled(span);
+    // The next delivery skips the event, and moves the position past it.
+    for (const { at, span } of delivery.spans) at.giveBack(span, span.count);
     const isRunning = delivery.isOpen && delivery.startedAt !== undefined && !delivery.isSettling;
     if (isRunning) this.cancelledWork.add(delivery);
     this.revoke(delivery, reason);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { openLibrary } from "../../../../test/support/library-database.ts";
+import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { must } from "../../../base/assert.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
 import { EventRangeList } from "../groups/event-range-list.ts";
@@ -32,6 +33,19 @@ test("the pump skips many cancelled events in several deliveries", async (t) => 
     assign.mock.calls.map((call) => call.arguments[1].spans.length),
     [1000, 1000, 500, 1],
   );
+});
+
+test("cancelled events do not count as waiting after their delivery was given back", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { partitions: 1 } });
+  await db.events.createGroup("g", "t");
+  await db.events.publishBatch(["a", "b", "c", "d"].map((id) => db.event(id, db.now)));
+  await db.events.cancel({ topic: "t", ids: ["a", "c"] });
+  const { inbox, member } = await subscribeInbox(db.engine.shardParts.topics.model, {
+    batchSize: 9,
+  });
+  assert.equal(inbox.take(), "b+d@1");
+  db.engine.shardParts.topics.model.dispatcher.requeueUnsent(member, [inbox.idOf(0)]);
+  assert.equal((await db.events.getGroup("g"))[0]?.lag.get(0), 2);
 });
 
 for (const limit of [{ concurrency: 1 }, { ordered: true }]) {

@@ -112,7 +112,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
         // A requeued event precedes the one that was set aside (parked), so deliver it first. Take
         // only that one, because the other queued events come after the parked event.
         const span = must(at.take(1));
-        if (this.#addEvents(at, span)) this.spans.push({ at, span });
+        this.#addRange(at, span);
         this.#isFull = true;
         return;
       }
@@ -127,14 +127,15 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       if (at === undefined || at.isDelayed) return;
       const cancelled = at.takeCancelled(this.#shard.tip);
       if (cancelled !== undefined) {
-        this.spans.push({ at, span: cancelled, isCancelled: true });
+        const passedOver = at.passOver(cancelled.count);
+        this.spans.push({ at, span: cancelled, isCancelled: true, passedOver });
         this.#countSkipped();
         continue;
       }
       const wanted = this.#countMax - this.events.length;
       const span = at.take(this.#limiter?.mayPark === true ? 1 : wanted);
       if (span === undefined) return;
-      if (this.#addEvents(at, span)) this.spans.push({ at, span });
+      this.#addRange(at, span);
     }
   }
 
@@ -177,11 +178,17 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
     this.#isFull = true;
   }
 
+  #addRange(at: GroupPartition, span: GroupEventRange): void {
+    const taken = { at, span, passedOver: 0 };
+    if (this.#addEvents(taken)) this.spans.push(taken);
+  }
+
   /**
    * Adds a range of queued events and requeues any that do not fit. Returns false if no part of the
    * range belongs to the delivery.
    */
-  #addEvents(at: GroupPartition, span: GroupEventRange): boolean {
+  #addEvents(taken: DequeuedEventRange & { passedOver: number }): boolean {
+    const { at, span } = taken;
     for (let k = 0; k < span.count; k++) {
       const offset = span.offset + k;
       // Read the newest state, so that an event is not delivered while its cancellation is being
@@ -190,7 +197,7 @@ export class DeliveryBatchBuilder implements EventsToDeliverOrPark {
       // Skip an event that no longer exists. It stays in the event range (`span`), and is marked as
       // finished with it.
       if (block === undefined || at.isPassedOver(block, offset)) {
-        at.passOver();
+        taken.passedOver += at.passOver();
         this.#countSkipped();
         continue;
       }

@@ -335,9 +335,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     const countMax = Math.min(first.count, block.count - from, CANCELLED_RANGE_EVENTS_MAX);
     let count = 0;
     while (count < countMax && block.length(from + count) === 0) count++;
-    if (count === 0) return undefined;
-    this.#cancelled = Math.max(0, this.#cancelled - count);
-    return this.#spans.take(count);
+    return count === 0 ? undefined : this.#spans.take(count);
   }
 
   /** Takes the event at `sequence` out of the queue, even if it is not at the front. */
@@ -347,9 +345,10 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     return this.#spans.pick(sequence);
   }
 
-  /** Returns a range of delivered events to the queue. */
-  giveBack(span: GroupEventRange): void {
+  /** Returns a range of delivered events to the queue. `cancelled` of them do not count as waiting. */
+  giveBack(span: GroupEventRange, cancelled = 0): void {
     this.#spans.giveBack(span);
+    this.#cancelled += cancelled;
   }
 
   /** Undoes take() for all but the first `count` events of the range. */
@@ -452,16 +451,13 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   /**
-   * Requeues a cancelled event, so that the next delivery skips it and moves the position past it.
+   * Records that a delivery skips queued events that no longer exist. Returns how many of them were
+   * counted as cancelled, for giveBack().
    */
-  giveBackCancelled(span: GroupEventRange): void {
-    this.#spans.giveBack(span);
-    this.#cancelled += span.count;
-  }
-
-  /** Records that a delivery skipped a queued event that no longer exists. */
-  passOver(): void {
-    if (this.#cancelled > 0) this.#cancelled--;
+  passOver(events = 1): number {
+    const counted = Math.min(events, this.#cancelled);
+    this.#cancelled -= counted;
+    return counted;
   }
 
   markSettled(tx: Transaction, span: GroupEventRange): void {

@@ -473,6 +473,8 @@ export interface DequeuedEventRange {
   readonly span: GroupEventRange;
   /** Whether all events of the range were cancelled, so that the group only moves past them. */
   readonly isCancelled?: boolean;
+  /** The result of GroupPartition.passOver() for the events that the range skips. */
+  readonly passedOver?: number;
 }
 
 export interface DequeuedRetry {

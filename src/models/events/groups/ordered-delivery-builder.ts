@@ -164,13 +164,13 @@ export class OrderedDeliveryBuilder implements EventsToDeliverOrPark {
     const { at, partition, offset } = queued;
     const cancelled = at.takeCancelled(shard.tip);
     if (cancelled !== undefined) {
-      this.spans.push({ at, span: cancelled, isCancelled: true });
+      const passedOver = at.passOver(cancelled.count);
+      this.spans.push({ at, span: cancelled, isCancelled: true, passedOver });
       return true;
     }
     const block = at.block(shard.tip, offset);
     if (block === undefined || at.isPassedOver(block, offset)) {
-      at.passOver();
-      this.spans.push({ at, span: must(at.take(1)) });
+      this.spans.push({ at, span: must(at.take(1)), passedOver: at.passOver() });
       return true;
     }
     // If the delivery has already taken cancelled events from the queue, leave this event queued.
