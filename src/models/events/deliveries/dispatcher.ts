@@ -431,13 +431,15 @@ export class DeliveryDispatcher {
     // Only a group with a limiter delivers parked events, and one that is out may still come back.
     const isNeeded = group.isLimited || queues.some(({ waiting, out }) => waiting + out > 0);
     if (group.limiter?.limits.perKey?.tag !== group.limits.perKey?.tag) group.order?.invalidate();
+    const isCounted = isNeeded || group.limiter !== undefined;
     group.limiter = isNeeded ? (group.limiter ?? this.#newLimiter(group)) : undefined;
     group.limiter?.change(group.limits);
     group.limiter?.resetRunningCounts();
     group.order = this.#orderOf(group);
     group.order?.wakeAll();
     if (group.order === undefined) for (const parked of queues) parked.markAllReady();
-    for (const delivery of this.open) if (delivery.group === group) this.count(delivery);
+    for (const delivery of isCounted ? this.open : [])
+      if (delivery.group === group) this.count(delivery);
     this.cancelledWork.countAgain(group);
     for (const member of group.members.values()) member.updateAvailability();
     this.requestPump(group);
