@@ -399,7 +399,11 @@ export class GroupRegistry {
 
   #loadPositions(view: ReadView, group: Group, preloaded: PreloadedGroup | undefined): void {
     const { topic } = group;
-    for (const partition of topic.partitions) {
+    // A rollback removes the partitions of a priority whose first events were lost.
+    const partitions = new Set(topic.partitions);
+    for (const at of group.partitions.values())
+      if (!partitions.has(at.partition)) this.#removePosition(group, at);
+    for (const partition of partitions) {
       const value = view.get(groupPositionKey(topic.id, group.id, partition.number));
       const queues = preloaded?.queues.get(partition.number);
       const known = group.partitions.get(partition.number);
