@@ -20,6 +20,7 @@ import { runSlice } from "../ports/run-slice.ts";
 import { nextUpkeepSlice } from "../ports/scheduler.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
+import { ChangedModelTracker } from "./changed-model-tracker.ts";
 import { OperationTransaction } from "./operation.ts";
 import { openReplica } from "./replica.ts";
 import type { DerivedState, KeepOldRows, Rebuild, WriteListener } from "./shard-options.ts";
@@ -68,10 +69,7 @@ export class FollowerShard extends Shard {
   readonly #arena = new MutationArena();
   #state: SharedSnapshot;
   #index: LogIndex;
-  /** The record of the last complete refresh, or 0 before the first. */
-  #rebuiltAt = 0;
-  /** For each model with a `rowPrefix`, the newest record that has changed its rows. */
-  readonly #writtenAt = new Map<DerivedState, LogIndex>();
+  readonly #changes = new ChangedModelTracker();
   #refreshNotBefore = 0;
   /** The refresh that is running in slices, if any. */
   #refreshing: Promise<void> | undefined;
@@ -131,6 +129,7 @@ export class FollowerShard extends Shard {
    */
   loadModels(onError: (error: unknown) => void): void {
     this.#mustRefresh = true;
+    for (const model of this.#models) this.#changes.add(model, this.#rows.index);
     const endPause = (): void => void (this.#refreshNotBefore = 0);
     this.refresh()?.then(endPause, (error: unknown) => {
       if (!this.#isDraining) onError(error);
@@ -175,20 +174,20 @@ export class FollowerShard extends Shard {
     this.#mustRefresh = true;
     try {
       const rebuilds = new Map<DerivedState, Rebuild>();
-      for (const model of this.#models)
+      const outdated = this.#models.filter((model) => this.#changes.mayBeOutdated(model));
+      for (const model of outdated)
         if (model.prepareRebuild) rebuilds.set(model, yield* model.prepareRebuild(next));
       this.#show(next.retain());
       this.#index = index;
       const keepOldRows: KeepOldRows = (isOld) => this.#show(mixSnapshots(previous, next, isOld));
       let rest: Steps<void> | undefined;
-      for (const model of this.#models) {
+      for (const model of outdated) {
         if (model.rebuildGradually) rest = model.rebuildGradually(next, index, keepOldRows);
-        else if (this.#mayBeOutdated(model))
-          (rebuilds.get(model) ?? model.rebuild.bind(model))(this.#view);
+        else (rebuilds.get(model) ?? model.rebuild.bind(model))(this.#view);
       }
       yield* rest ?? [];
       this.#show(next.retain());
-      this.#rebuiltAt = index;
+      this.#changes.forget(index);
       this.#mustRefresh = false;
     } catch (error) {
       // A mix of two snapshots would become a part of the next mix, and never be released.
@@ -198,10 +197,6 @@ export class FollowerShard extends Shard {
       previous.release();
       next.release();
     }
-  }
-
-  #mayBeOutdated(model: DerivedState): boolean {
-    return model.rowPrefix === undefined || (this.#writtenAt.get(model) ?? 0) > this.#rebuiltAt;
   }
 
   #show(state: SharedSnapshot): void {
@@ -224,14 +219,8 @@ export class FollowerShard extends Shard {
 
   override attach(derived: DerivedState): void {
     this.#models.push(derived);
-    if (derived.onWrite !== undefined) this.#ignoreWrites.push(this.#rows.onWrite(derived.onWrite));
-    const { rowPrefix } = derived;
-    if (rowPrefix === undefined) return;
-    const onWrite: WriteListener = (start, end, index) => {
-      const isAfter = start > rowPrefix && !start.startsWith(rowPrefix);
-      if (!isAfter && (end === undefined || end >= rowPrefix)) this.#writtenAt.set(derived, index);
-    };
-    this.#ignoreWrites.push(this.#rows.onWrite(onWrite));
+    const listener = this.#changes.listenerFor(derived);
+    if (listener !== undefined) this.#ignoreWrites.push(this.#rows.onWrite(listener));
   }
 
   override get durable(): ReadView {

@@ -46,8 +46,9 @@ export interface BatchEvents {
   durable(seal: SealedBatchPosition): void;
   /**
    * Called when an append has failed and all pending batches are lost, before their callers resume.
+   * `mutations` has their encoded writes.
    */
-  lost(cause: CronosError): void;
+  lost(cause: CronosError, mutations: readonly Uint8Array[]): void;
 }
 
 export interface GroupCommitOptions {
@@ -275,8 +276,9 @@ export class GroupCommit {
     this.#open = new GroupCommitBatch(new MutationArena());
     this.#inFlight = 0;
     this.#tipIndex = logIndex(sealOf(lost[0] as GroupCommitBatch).index - 1);
+    const mutations = lost.flatMap(({ arena }) => arena.chunks());
     for (const batch of lost) batch.becomeLost(cause);
-    this.#events.lost(cause);
+    this.#events.lost(cause, mutations);
   }
 }
 

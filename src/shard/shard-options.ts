@@ -123,9 +123,12 @@ export interface DerivedState {
    * from a snapshot as of record `index`. Only one model may have this.
    */
   rebuildGradually?(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void>;
-  /** If the state depends only on rows with this prefix, a follower rebuilds it only if they change. */
+  /** If the state depends only on rows with this prefix, it is rebuilt only if they change. */
   readonly rowPrefix?: Key;
-  /** Called on a follower for each write that it applies. See FollowerLogApplier.onWrite(). */
+  /**
+   * Called before a rebuild, for each write that a follower has applied or a leader has lost. It
+   * replaces `rowPrefix` for a model that rebuilds only the changed parts of its state.
+   */
   readonly onWrite?: WriteListener;
   /** Called when the shard has become read-only, for example because the disk is full. */
   onReadOnly?(): void;

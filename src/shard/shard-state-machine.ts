@@ -12,9 +12,12 @@
 import { assert } from "../base/assert.ts";
 import { toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
+import type { Key } from "../base/key.ts";
+import { decodeMutations } from "../log/mutation-codec.ts";
 import type { Timer } from "../ports/clock.ts";
+import { ChangedModelTracker } from "./changed-model-tracker.ts";
 import { closedError, notWritableError } from "./shard-errors.ts";
-import type { DerivedState, ShardOptions } from "./shard-options.ts";
+import type { DerivedState, ShardOptions, WriteListener } from "./shard-options.ts";
 import type { ShardStorage } from "./shard-storage.ts";
 
 /** How often a read-only shard tries to append again. */
@@ -26,6 +29,8 @@ export class ShardStateMachine {
   readonly #options: ShardOptions;
   readonly #storage: ShardStorage;
   readonly #derived: DerivedState[] = [];
+  readonly #changes = new ChangedModelTracker();
+  readonly #writeListeners: WriteListener[] = [];
   #state: State = "open";
   #cause: CronosError | undefined;
   /** Whether the last call of onStateChange reported the shard as read-only. */
@@ -67,6 +72,8 @@ export class ShardStateMachine {
 
   attach(derived: DerivedState): void {
     this.#derived.push(derived);
+    const listener = this.#changes.listenerFor(derived);
+    if (listener !== undefined) this.#writeListeners.push(listener);
   }
 
   /**
@@ -85,12 +92,16 @@ export class ShardStateMachine {
     throw notWritableError(cause);
   }
 
-  /** Makes the shard read-only and starts recovery. The store must already be rolled back. */
-  appendFailed(cause: CronosError): void {
+  /**
+   * Makes the shard read-only and starts recovery. The store must already be rolled back, and
+   * `mutations` has the encoded writes that were lost.
+   */
+  appendFailed(cause: CronosError, mutations: readonly Uint8Array[]): void {
     if (this.#state !== "open") return;
     this.#state = "read-only";
     this.#cause = cause;
     this.#derivedIsStale = true;
+    this.#reportLostWrites(mutations);
     try {
       this.#rebuildDerived();
     } catch (error) {
@@ -121,9 +132,20 @@ export class ShardStateMachine {
     this.#state = "closed";
   }
 
+  #reportLostWrites(mutations: readonly Uint8Array[]): void {
+    const index = this.#storage.durableIndex;
+    const deleteRange = (start: Key, end: Key | undefined): void => {
+      for (const listener of this.#writeListeners) listener(start, end, index);
+    };
+    const row = (key: Key): void => deleteRange(key, key);
+    for (const chunk of mutations) decodeMutations(chunk, { put: row, delete: row, deleteRange });
+  }
+
   #rebuildDerived(): void {
     if (!this.#derivedIsStale) return;
-    for (const derived of this.#derived) derived.rebuild(this.#storage.durableView);
+    for (const derived of this.#derived)
+      if (this.#changes.mayBeOutdated(derived)) derived.rebuild(this.#storage.durableView);
+    this.#changes.forget(this.#storage.durableIndex);
     this.#derivedIsStale = false;
   }
 

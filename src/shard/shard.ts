@@ -150,7 +150,7 @@ export class Shard {
         return { index, time: this.#lastTime, mark };
       },
       durable: (seal) => this.#becameDurable(seal),
-      lost: (cause) => this.#lost(cause),
+      lost: (cause, mutations) => this.#lost(cause, mutations),
     });
     this.stamps = new CommitStampGenerator(this, this.#commits);
     this.#operation = new OperationTransaction(
@@ -706,12 +706,12 @@ export class Shard {
     this.#storage.flusher.start();
   }
 
-  #lost(cause: CronosError): void {
+  #lost(cause: CronosError, mutations: readonly Uint8Array[]): void {
     this.#storage.rollBack();
     this.watched.deleteRange("", undefined);
     this.drafts.invalidateAll();
     this.sliced.invalidate();
     this.#transactions.lost(cause);
-    this.#status.appendFailed(cause);
+    this.#status.appendFailed(cause, mutations);
   }
 }

@@ -4,169 +4,25 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CronosError } from "../../src/base/errors.ts";
 import { logIndex } from "../../src/base/ids.ts";
-import { noMetrics } from "../../src/engine/common/metrics.ts";
-import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
-import { Engine } from "../../src/engine/engine.ts";
-import { defineJob } from "../../src/jobs/define-job.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
-import { defineWorkflow } from "../../src/jobs/workflows/define-workflow.ts";
 import { WaitingReplacementTracker } from "../../src/models/events/publish/waiting-replacement-tracker.ts";
 import { ChildBacklog } from "../../src/models/events/results/child-backlog.ts";
 import { readPartitionEndOffset } from "../../src/models/events/topics/partition-checkpoint.ts";
 import { ChildSet } from "../../src/models/events/topics/child-set.ts";
 import { nextSlice } from "../../src/ports/scheduler.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
-import { FollowerLogApplier } from "../../src/shard/follower.ts";
-import { openReplica } from "../../src/shard/replica.ts";
-import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
-import { memoryEngine } from "../support/memory-engine.ts";
-import { pick } from "../support/random-event-calls.ts";
+import type { FollowerLogApplier } from "../../src/shard/follower.ts";
 import { seeds } from "../support/torture.ts";
 
-const HOUR_MS = 3_600_000;
-/** Longer than the pause between two refreshes. */
-const REFRESH_MS = 10;
-const NAMESPACES = ["global", "tenant"];
-const IDS = ["n0", "n1", "n2", "n3"];
-
-const job = defineJob<number, number>("j");
-const join = defineJob<number, number>("k");
-const workflow = defineWorkflow("w", async (flow) => {
-  await flow.job("job", job, 1);
-  await flow.sleep("sleep", 30);
-  return flow.waitFor("go");
-});
-
-async function startPair(t: TestContext) {
-  const clock = new SimulatedClock();
-  const { engine: leader, log } = await memoryEngine(clock);
-  leader.shardParts.shard.holdLog(() => logIndex(1));
-  const base = openMemoryTree();
-  const rows = new FollowerLogApplier({ replica: openReplica(base, 200_000), clock });
-  const until = async <T>(work: Promise<T> | T): Promise<T> => {
-    const state = { isDone: false };
-    const result = Promise.resolve(work).finally(() => (state.isDone = true));
-    result.catch(() => {});
-    while (!state.isDone) await clock.advance(0);
-    return result;
-  };
-  const catchUp = async (): Promise<void> => {
-    await clock.advance(REFRESH_MS);
-    for await (const record of log.read(logIndex(rows.index + 1))) {
-      await until(rows.backpressure());
-      await until(rows.applyInSlices(record));
-    }
-  };
-  const follow = (warn: (message: string) => void = assert.fail): Engine => {
-    const deps = { settings: resolveEngineSettings({}), metrics: noMetrics, warn };
-    return Engine.follow({ ...deps, rows, base, clock, random: new SeededRandom(1) });
-  };
-  const follower = follow();
-  t.after(() => until(Promise.all([follower.close(), leader.close()])));
-  return { clock, leader, log, follower, rows, follow, catchUp, until };
-}
-
-async function eventsOf(engine: Engine, namespace: string): Promise<unknown> {
-  const { events, workflows } = createLibraryDatabase(engine).namespace(namespace);
-  const monitor = engine.monitors.of(namespace);
-  const topics = await events.listTopics();
-  const details = topics.map(async ({ topic }) => ({
-    groups: await events.listGroups(topic),
-    schedules: await events.listSchedules(topic),
-    pending: await events.listPending({ topic }),
-    dead: await events.listDeadLetters({ topic }),
-    states: await Promise.all(IDS.map((id) => monitor.eventDetails(topic, id))),
-  }));
-  const now = engine.clock.now();
-  return {
-    topics,
-    details: await Promise.all(details),
-    partitions: await events.listPartitions(),
-    groups: await events.getGroup("g").catch(String),
-    batches: await events.listBatches(),
-    runs: await workflows.list(workflow),
-    status: await monitor.topics(topics.map(({ topic }) => topic)),
-    timeline: await monitor.timeline({
-      limit: 9,
-      from: now - 500,
-      to: now + 500,
-      bins: 4,
-      scale: "linear",
-    }),
-    found: await monitor.search({ order: "oldest" }),
-    errors: await monitor.deadErrors({}),
-    schedules: await monitor.schedules({}),
-  };
-}
-
-async function stateOf(engine: Engine): Promise<unknown> {
-  const { snapshotAgeMsMax: _, ...stats } = await engine.stats();
-  const points = await engine.series("db").query("SELECT * FROM /./ GROUP BY *");
-  const events = await Promise.all(NAMESPACES.map((name) => eventsOf(engine, name)));
-  return { events, stats, points };
-}
-
-function randomChange(
-  leader: Engine,
-  random: SeededRandom,
-  clock: SimulatedClock,
-): Promise<unknown> {
-  const now = clock.now();
-  const namespace = random.below(4) === 0 ? "tenant" : "global";
-  const { events, jobs, workflows } = createLibraryDatabase(leader).namespace(namespace);
-  const topic = pick(random, ["a", "b", "c", job.topic]);
-  const group = pick(random, ["g", "h"]);
-  const name = pick(random, IDS);
-  const publish = (more: object) => {
-    const event = () => {
-      const [id, meta] = [`e${random.below(1e9)}`, { k: `k${random.below(3)}` }];
-      return { topic, id, at: now, payload: "x", meta, ...more };
-    };
-    return events.publishBatch(Array.from({ length: 1 + random.below(5) }, event));
-  };
-  const onFailure = (): void => {};
-  const briefly = async (worker: { close(): Promise<void> }): Promise<void> => {
-    for (let turns = random.below(12); turns > 0; turns--) await nextSlice(clock);
-    await worker.close();
-  };
-  const respond = () =>
-    briefly(
-      events.work({ topic, group, onFailure }, async (event) => {
-        const options = pick(random, [undefined, { delayMs: HOUR_MS }, { final: true }]);
-        if (options !== undefined) await event.nack("failed", options);
-      }),
-    );
-  return pick<() => Promise<unknown>>(random, [
-    () => publish({}),
-    () => publish({ at: now + random.below(200) }),
-    () => publish({ priority: 1 + random.below(3) }),
-    () => events.publish({ topic, id: name, at: now + 20, payload: "x" }, { replace: true }),
-    () => events.runRetention({ maxAgeMs: 0 }),
-    // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
-    () => jobs.batch(`${name}-${now}`, [job.call(1), job.call(2)], { then: join.call(0) }),
-    () => briefly(jobs.work(pick(random, [job, join]), { onFailure }, (value) => value)),
-    () => workflows.start(workflow, name, undefined),
-    () => workflows.signal(workflow, name, "go", 1),
-    () => briefly(workflows.work(workflow, { onFailure })),
-    () => events.configureTopic(topic, { partitions: 2 }),
-    () => events.createGroup(group, topic),
-    respond,
-    respond,
-    respond,
-    () => events.limitGroup(group, topic, { perKey: { tag: "k", ordered: true } }),
-    () =>
-      events.seekGroup(group, topic, { position: pick(random, ["earliest", "latest"] as const) }),
-    () => events.cancel({ topic, prefix: "" }),
-    () => events.redriveDeadLetters({ topic }),
-    () => events.pauseTopic(topic, random.below(3) === 0),
-    () => events.schedule({ topic, name, cron: "0 0 1 1 *", payload: "x" }),
-    () => events.deleteSchedule(topic, name),
-    () => (random.below(3) === 0 ? events.deleteTopic(topic) : events.deleteGroup(group, topic)),
-    () => leader.series("db").write(`${topic},host=${name} ${group}=${random.below(9)} ${now}`),
-    () => leader.series("db").query(`DROP SERIES WHERE host = '${name}'`),
-  ])();
-}
+import {
+  HOUR_MS,
+  job,
+  join,
+  randomChange,
+  REFRESH_MS,
+  startPair,
+  stateOf,
+} from "../support/follower-pair.ts";
 
 for (const seed of seeds(2, 40)) {
   test(`a refreshed follower equals a new one (seed ${seed})`, async (t) => {
@@ -178,7 +34,7 @@ for (const seed of seeds(2, 40)) {
     for (let round = 0; round < 80; round++) {
       for (let left = 1 + random.below(4); left > 0; left--) {
         // A change fails if its topic or group does not exist.
-        await until(randomChange(leader, random, clock)).then(
+        await until(randomChange(leader, random, { clock })).then(
           () => done++,
           () => {},
         );
@@ -188,7 +44,9 @@ for (const seed of seeds(2, 40)) {
       const fresh = follow();
       await until(fresh.refresh());
       // The reference loads its topics with other code, that of a rollback.
-      fresh.shardParts.topics.model.rebuild(fresh.shardParts.series.shard.tip);
+      const { model } = fresh.shardParts.topics;
+      model.onWrite("", undefined, logIndex(1));
+      model.rebuild(fresh.shardParts.series.shard.tip);
       const expected = await until(stateOf(fresh));
       await until(fresh.close());
       assert.deepEqual(await until(stateOf(follower)), expected, `round ${round}`);

@@ -83,7 +83,7 @@ export class SimulatedSchedules {
       },
       onError: (error) => this.errors.push(error),
     });
-    this.runner.load(this.#shard.durable);
+    this.runner.loadTopic(this.#shard.durable, this.topicId);
     this.runner.start();
   }
 

@@ -20,15 +20,15 @@ test("a change is kept until a refresh has included its newest record", () => {
   tracker.add(group, group, 3);
   tracker.addTopic(1, 2);
   assert.deepEqual(
-    [tracker.topicIds(), tracker.hasCatalog, tracker.isAll],
-    [[1, 2, 3], true, false],
+    [tracker.topicIds(), tracker.catalogRows(), tracker.isAll],
+    [[1, 2, 3], [`${globalTopicRowPrefix}t`], false],
   );
   assert.deepEqual(
     [1, 2, 3].map((id) => tracker.hasSchedulesOf(id)),
     [true, true, false],
   );
   tracker.forget(2);
-  assert.deepEqual([tracker.topicIds(), tracker.hasCatalog], [[1], false]);
+  assert.deepEqual([tracker.topicIds(), tracker.catalogRows()], [[1], []]);
   assert.equal(tracker.hasSchedulesOf(2), false);
 });
 
@@ -38,7 +38,9 @@ test("a range over several topics changes all, and rows of no topic change none"
   tracker.add("A", "B", 1);
   tracker.add("F", undefined, 1);
   tracker.add(dedupPagePrefix, prefixUpperBound(dedupPagePrefix), 1);
-  assert.deepEqual([tracker.topicIds(), tracker.hasCatalog], [[], false]);
+  assert.deepEqual([tracker.topicIds(), tracker.catalogRows()], [[], []]);
+  tracker.add(globalTopicRowPrefix, prefixUpperBound(globalTopicRowPrefix), 1);
+  assert.deepEqual([tracker.isAll, tracker.catalogRows()], [false, undefined]);
   const ranges = [
     [groupsPrefix(1), groupsPrefix(3)],
     [allBlocksPrefix, prefixUpperBound(allBlocksPrefix)],

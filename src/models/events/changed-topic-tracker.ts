@@ -1,4 +1,7 @@
-/** Tracks which topics the records of a follower have changed, so that a refresh loads only those. */
+/**
+ * Tracks the topics whose rows were changed by the records that a follower has applied, or that a
+ * leader has lost, so that only those are loaded again.
+ */
 import type { Key } from "../../base/key.ts";
 import {
   eventsPrefix,
@@ -13,7 +16,7 @@ import {
 const KIND_BYTES = schedulesPrefix().length;
 const PREFIX_BYTES = schedulesPrefix(0).length;
 const eventsEnd = prefixUpperBound(eventsPrefix);
-/** Stand for all topics, and for the catalog, in place of a topic's id. */
+/** Stand for all topics, and for the whole catalog, in place of a topic's id. */
 const [ALL, CATALOG] = [-1, -2];
 
 export class ChangedTopicTracker {
@@ -21,6 +24,8 @@ export class ChangedTopicTracker {
   readonly #topics = new Map<number, number>();
   /** The same for the rows of its schedules. */
   readonly #schedules = new Map<number, number>();
+  /** The same for single rows of the catalog. */
+  readonly #catalogRows = new Map<Key, number>();
 
   /** Records a write of the keys from `start` up to `end`. For one row, both are its key. */
   add(start: Key, end: Key | undefined, index: number): void {
@@ -32,9 +37,10 @@ export class ChangedTopicTracker {
       start === end ||
       (end !== undefined && prefix.length === length && end <= prefixUpperBound(prefix));
     if (!isWithin) this.addAll(index);
-    else if (prefix === globalTopicRowPrefix || prefix === namespacedTopicPrefix)
-      this.#topics.set(CATALOG, index);
-    else if (topicId !== undefined) {
+    else if (prefix === globalTopicRowPrefix || prefix === namespacedTopicPrefix) {
+      if (start === end) this.#catalogRows.set(start, index);
+      else this.#topics.set(CATALOG, index);
+    } else if (topicId !== undefined) {
       this.#topics.set(topicId, index);
       if (prefix.startsWith(schedulesPrefix())) this.#schedules.set(topicId, index);
     }
@@ -56,8 +62,10 @@ export class ChangedTopicTracker {
     return this.#topics.has(ALL);
   }
 
-  get hasCatalog(): boolean {
-    return this.isAll || this.#topics.has(CATALOG);
+  /** Returns the keys of the changed rows of the catalog, or undefined if any may have changed. */
+  catalogRows(): Key[] | undefined {
+    if (this.isAll || this.#topics.has(CATALOG)) return undefined;
+    return Array.from(this.#catalogRows.keys());
   }
 
   topicIds(): number[] {
@@ -70,7 +78,8 @@ export class ChangedTopicTracker {
 
   /** Forgets the changes of the records up to `index`. */
   forget(index: number): void {
-    for (const changes of [this.#topics, this.#schedules])
+    const all: Map<number | Key, number>[] = [this.#topics, this.#schedules, this.#catalogRows];
+    for (const changes of all)
       for (const [id, newest] of changes) if (newest <= index) changes.delete(id);
   }
 }

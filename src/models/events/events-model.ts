@@ -69,6 +69,8 @@ import { topicRefNamespaceId } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { EventHistory } from "./history/event-history.ts";
+import { ChangedTopicTracker } from "./changed-topic-tracker.ts";
+import { reloadRolledBackTopics } from "./reload-rolled-back-topics.ts";
 import { FollowerTopicLoader } from "./follower-topic-loader.ts";
 import { StartupLoader } from "./startup-loader.ts";
 import { TopicLifecycle } from "./topic-lifecycle.ts";
@@ -181,6 +183,7 @@ export class EventsModel implements DerivedState {
   readonly #unanswered: CleanupQueue;
   readonly #successors: WaitingReplacementTracker;
   readonly #unflushedBytesMax: number | undefined;
+  readonly #changedTopics = new ChangedTopicTracker();
   readonly #following: FollowerTopicLoader;
 
   constructor(options: EventsModelOptions) {
@@ -282,7 +285,8 @@ export class EventsModel implements DerivedState {
       successors: this.#successors,
     });
     const onRemoved = (topic: Topic): void => this.#topicRemoved(topic);
-    this.#following = new FollowerTopicLoader({ ...this, clock, onRemoved });
+    const changedTopics = this.#changedTopics;
+    this.#following = new FollowerTopicLoader({ ...this, clock, changedTopics, onRemoved });
     shard.attach(this);
   }
 
@@ -458,7 +462,7 @@ export class EventsModel implements DerivedState {
   #start(loader: StartupLoader): void {
     const left = this.inWork.load();
     this.#alarm.release();
-    this.#findLeftOverWork(this.#shard.tip);
+    this.#findLeftOverWork(this.#shard.tip, this.allGroups());
     this.#shard.run((tx) => {
       this.consumers.forgetUnused(tx);
       for (const topic of this.catalog.topics()) this.groups.clampPositions(tx, topic);
@@ -474,20 +478,25 @@ export class EventsModel implements DerivedState {
     this.largeBatches.backlog.finishAtStart();
   }
 
-  /** Rebuilds all in-memory state after the shard rolled back writes that were not durable. */
+  /** Rebuilds the in-memory state after the shard rolled back the writes that onWrite() has got. */
   rebuild(view: ReadView): void {
-    this.#reload(view);
+    const topics = reloadRolledBackTopics(view, {
+      ...this,
+      changedTopics: this.#changedTopics,
+      firing: this.#firing,
+      onRemoved: (topic) => this.#topicRemoved(topic),
+    });
+    const groups = topics.flatMap((topic) => Array.from(this.groups.of(topic).values()));
+    this.#findLeftOverWork(view, groups);
     this.dispatcher.rebuilt(view);
     this.dedup.rolledBack(view);
     this.changes.rolledBack();
     this.results.waiters.wakeAll();
-    for (const group of this.allGroups()) {
-      this.dispatcher.applyLimits(group);
-      this.dispatcher.requestPump(group);
-    }
+    for (const group of groups) this.dispatcher.applyLimits(group);
+    this.#changedTopics.forget(Number.POSITIVE_INFINITY);
   }
 
-  readonly onWrite: WriteListener = (...write) => this.#following.changes.add(...write);
+  readonly onWrite: WriteListener = (...write) => this.#changedTopics.add(...write);
 
   rebuildGradually(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
     return this.#following.begin(snapshot, index, keepOldRows);
@@ -616,22 +625,9 @@ export class EventsModel implements DerivedState {
     for (const topic of this.catalog.topics()) yield* this.groups.of(topic).values();
   }
 
-  #reload(view: ReadView): void {
-    const before = new Set(this.catalog.topics());
-    this.catalog.load(view);
-    for (const topic of this.catalog.topics()) {
-      before.delete(topic);
-      if (topic.away === undefined) this.lifecycle.loadTopic(view, topic);
-      for (const partition of topic.partitions) this.#firing.arm(partition);
-    }
-    for (const topic of before) this.#topicRemoved(topic);
-    this.schedules.load(view);
-    this.#findLeftOverWork(view);
-  }
-
   /** Finds the ended subscriptions, the tasks of batches and the messages that the rows contain. */
-  #findLeftOverWork(view: ReadView): void {
-    this.consumers.reload(this.allGroups());
+  #findLeftOverWork(view: ReadView, groups: Iterable<Group>): void {
+    this.consumers.reload(groups);
     this.results.batches.maintenance.load(view);
     this.results.outbox.load(view);
   }

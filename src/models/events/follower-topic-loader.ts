@@ -8,7 +8,7 @@ import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { KeepOldRows } from "../../shard/shard-options.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { ChangedTopicTracker } from "./changed-topic-tracker.ts";
+import type { ChangedTopicTracker } from "./changed-topic-tracker.ts";
 import type { DedupIndexMaintainer } from "./dedup/dedup-index-maintainer.ts";
 import { FollowerIdIndexer } from "./dedup/follower-id-indexer.ts";
 import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
@@ -24,6 +24,7 @@ import type { Topic } from "./topics/topic.ts";
 
 interface FollowerTopicLoaderDependencies {
   readonly clock: Clock;
+  readonly changedTopics: ChangedTopicTracker;
   readonly catalog: TopicCatalog;
   readonly groups: GroupRegistry;
   readonly lifecycle: TopicLifecycle;
@@ -35,7 +36,7 @@ interface FollowerTopicLoaderDependencies {
 }
 
 export class FollowerTopicLoader {
-  readonly changes = new ChangedTopicTracker();
+  readonly #changes: ChangedTopicTracker;
   readonly #unloaded = new WeakSet<Topic>();
   readonly #deps: FollowerTopicLoaderDependencies;
   readonly #ids: FollowerIdIndexer;
@@ -43,13 +44,14 @@ export class FollowerTopicLoader {
 
   constructor(deps: FollowerTopicLoaderDependencies) {
     this.#deps = deps;
+    this.#changes = deps.changedTopics;
     this.#ids = new FollowerIdIndexer(deps.dedup, deps.catalog);
   }
 
   /** Makes the next refresh load all topics as of record `index`. */
   startFrom(index: LogIndex): void {
     this.#isStarting = true;
-    this.changes.addAll(index);
+    this.#changes.addAll(index);
   }
 
   /** Whether a new follower still lacks some of its topics. */
@@ -65,11 +67,11 @@ export class FollowerTopicLoader {
   /** Loads the catalog as of record `index`, and returns the steps that load the changed topics. */
   begin(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
     const { catalog, dedup } = this.#deps;
-    if (this.changes.hasCatalog) this.#loadCatalog(snapshot, index);
+    this.#loadCatalog(snapshot, index);
     dedup.index.reload(snapshot);
-    const changed = this.changes.isAll
+    const changed = this.#changes.isAll
       ? Array.from(catalog.topics())
-      : this.changes.topicIds().flatMap((id) => catalog.byId(id) ?? []);
+      : this.#changes.topicIds().flatMap((id) => catalog.byId(id) ?? []);
     const topics = changed.filter(({ away }) => away === undefined);
     const positions = new Map<number | undefined, number>(topics.map(({ id }, at) => [id, at]));
     const showNew = (count: number): void =>
@@ -80,12 +82,10 @@ export class FollowerTopicLoader {
 
   #loadCatalog(snapshot: ReadView, index: LogIndex): void {
     const { catalog, onRemoved } = this.#deps;
-    const removed = new Set(catalog.topics());
-    catalog.load(snapshot);
+    const { added, removed } = catalog.load(snapshot, this.#changes.catalogRows());
     // A topic that has moved is a new object, even if none of its other rows has changed.
-    for (const topic of catalog.topics()) {
-      if (removed.delete(topic)) continue;
-      this.changes.addTopic(topic.id, index);
+    for (const topic of added) {
+      this.#changes.addTopic(topic.id, index);
       this.#unloaded.add(topic);
     }
     for (const topic of removed) {
@@ -111,7 +111,7 @@ export class FollowerTopicLoader {
     };
     for (const [at, topic] of topics.entries()) {
       const preloaded = yield* lifecycle.preload(topic, context);
-      const hasSchedules = this.changes.hasSchedulesOf(topic.id);
+      const hasSchedules = this.#changes.hasSchedulesOf(topic.id);
       const runs = hasSchedules ? yield* preloadScheduleRuns(topic.id, context) : undefined;
       showNew(at + 1);
       lifecycle.loadForReads(snapshot, topic, preloaded);
@@ -126,7 +126,7 @@ export class FollowerTopicLoader {
     }
     yield* this.#ids.dropCovered(snapshot);
     results.waiters.wakeAll();
-    this.changes.forget(index);
+    this.#changes.forget(index);
     this.#isStarting = false;
   }
 }

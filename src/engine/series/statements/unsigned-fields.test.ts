@@ -29,7 +29,7 @@ test("unsigned fields keep all 64 bits in heads, chunks and blocks", async () =>
   const many = Array.from({ length: 100 }, (_, i) => `many u=${i}u ${i}`);
   const lines = ["m u=17u 1", `m u=${MAX}u 2`, `m u=${HALF}u 3`, "m u=0u 4", ...many];
   const { ask, models, shard } = await openQueryFixture(lines.join("\n"));
-  const stages = [() => {}, () => models.storage.rebuild(shard.tip), () => models.storage.seal()];
+  const stages = [() => {}, () => models.storage.load(shard.tip), () => models.storage.seal()];
   for (const stage of stages) {
     await stage();
     for (const [text, expected] of cases) assert.equal(valuesIn(await ask(text)), expected, text);

@@ -283,13 +283,11 @@ export class ConsumerManager {
     for (const delivery of Array.from(this.#dispatcher.open)) this.#dispatcher.drop(delivery);
   }
 
-  /**
-   * Rebuilds the set of ephemeral groups to remove, after the groups were loaded from their rows.
-   */
+  /** Notes which of these groups are ephemeral and have ended, after they were loaded from their rows. */
   reload(groups: Iterable<Group>): void {
-    this.#endedGroups.clear();
     for (const group of groups) {
       if (group.ephemeral && group.members.size === 0) this.#endedGroups.add(group);
+      else this.#endedGroups.delete(group);
     }
   }
 

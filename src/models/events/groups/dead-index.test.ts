@@ -56,10 +56,14 @@ test("indexDeadLetters() indexes the dead letters that an earlier version stored
     const row = { id: group.id, createdAt: 1, ephemeral: false };
     tx.put(groupRowKey(group.topic.id, "g"), encodeJsonRowValue(row));
   });
-  model.rebuild(shard.tip);
+  const reload = (): void => {
+    model.onWrite("", undefined, shard.durableIndex);
+    model.rebuild(shard.tip);
+  };
+  reload();
   assert.equal(group.isIndexed, false);
   await indexDeadLetters({ shard, clock, catalog: model.catalog, groups: model.groups }, [group]);
-  model.rebuild(shard.tip);
+  reload();
   assert.deepEqual([entries().length, group.isIndexed], [1200, true]);
 });
 

@@ -21,7 +21,7 @@ test("ScheduleRunner publishes each instant when it comes, once", async () => {
   assert.equal(simulated.read("n")?.runs, 4);
 });
 
-test("ScheduleRunner.load() handles missed instants according to each schedule's policy", async () => {
+test("ScheduleRunner.loadTopic() handles missed instants according to each schedule's policy", async () => {
   const simulated = new SimulatedSchedules();
   for (const missed of ["skip", "fire-once", "fire-all"] as const) {
     await simulated.put({ ...input, name: missed, missed });

@@ -166,20 +166,14 @@ export class ScheduleRunner {
 
   /**
    * Starts recomputing the stored next run times, which are wrong if the clock was set back or the
-   * time zone database changed. Call it once, after load().
+   * time zone database changed. Call it once, after the schedules were added.
    */
   start(): void {
     this.#corrector.wake();
   }
 
-  /** Loads all schedules from their rows, at startup and after a rollback. */
-  load(view: ReadView): void {
-    for (const key of this.#entries.keys()) this.#forget(key);
-    this.loadTopic(view, undefined);
-  }
-
-  /** Loads the schedules of a topic, or of all topics if `topicId` is undefined. */
-  loadTopic(view: ReadView, topicId: number | undefined): void {
+  /** Loads the schedules of a topic from their rows. */
+  loadTopic(view: ReadView, topicId: number): void {
     const prefix = schedulesPrefix(topicId);
     const nextRuns: NextScheduleRun[] = [];
     for (const row of view.range(prefix, prefixUpperBound(prefix))) {

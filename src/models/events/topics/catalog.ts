@@ -4,9 +4,10 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { encodeKeyU32 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
 import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { TOPIC_CHARACTERS_MAX } from "../messages/event-error.ts";
 import {
   catalogCountersKey,
@@ -20,7 +21,11 @@ import {
   topicRowKey,
   globalTopicRowPrefix,
 } from "./rows.ts";
-import { GLOBAL_TOPIC_NAMESPACE_ID, topicRefName } from "../messages/topic-ref.ts";
+import {
+  GLOBAL_TOPIC_NAMESPACE_ID,
+  topicRefName,
+  topicRefNamespaceId,
+} from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "./partition.ts";
 import type { ProvisionalTopicState, TopicJobSettings, TopicRow, TopicSettings } from "./topic.ts";
@@ -47,6 +52,13 @@ export interface TopicCatalogHooks {
   onRemoving?(tx: Transaction, topic: Topic): boolean;
   /** Called in the operation that adds partitions for a new priority to the topic. */
   onPartitions(tx: Transaction, topic: Topic, partitions: readonly Partition[]): void;
+}
+
+/** The result of TopicCatalog.load(). A topic that has changed shards is removed and added. */
+export interface ReloadedTopics {
+  readonly updated: readonly Topic[];
+  readonly added: readonly Topic[];
+  readonly removed: readonly Topic[];
 }
 
 export class TopicCatalog {
@@ -315,32 +327,30 @@ export class TopicCatalog {
   }
 
   /**
-   * Reloads all topics from storage. An existing Topic object is updated in place, unless the topic
-   * or its partitions changed shards.
+   * Reloads the topics with these row keys, or else all. An existing Topic object is updated in
+   * place, unless the topic or its partitions changed shards.
    */
-  load(view: ReadView): void {
-    const known = new Map(Array.from(this.topics(), (topic) => [topic.id, topic]));
-    this.#topics.clear();
-    this.#scoped.clear();
-    this.#namespaces.clear();
-    this.#byId.clear();
-    for (const prefix of [globalTopicRowPrefix, namespacedTopicPrefix]) {
-      for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
-        const row = decodeJsonRowValue<TopicRow>(value);
-        const same = known.get(row.id);
-        const before = same !== undefined && hasSamePlacement(same, row) ? same : undefined;
-        if (before !== undefined) {
-          before.settings = topicSettingsOfRow(row);
-          before.isPaused = row.paused ?? false;
-          before.awaited = row.awaited;
-          before.homes = row.homes;
-          before.jobs = row.jobs ?? {};
-          before.isKeyless = row.keyless ?? false;
-          before.setPriorities(row.priorities ?? []);
-        }
-        this.#remember(before ?? new Topic(decodeTopicRowKey(key), row));
-      }
+  load(view: ReadView, rowKeys?: readonly Key[]): ReloadedTopics {
+    const named = (ref: TopicRef): Topic | undefined =>
+      this.#named(topicRefNamespaceId(ref))?.get(topicRefName(ref));
+    const removed = new Set(
+      rowKeys?.flatMap((key) => named(decodeTopicRowKey(key)) ?? []) ?? this.topics(),
+    );
+    const updated: Topic[] = [];
+    const added: Topic[] = [];
+    for (const [key, value] of topicRows(view, rowKeys)) {
+      const row = decodeJsonRowValue<TopicRow>(value);
+      const ref = decodeTopicRowKey(key);
+      const known = named(ref);
+      if (known?.id === row.id && hasSamePlacement(known, row)) {
+        updateFromRow(known, row);
+        removed.delete(known);
+        updated.push(known);
+      } else added.push(new Topic(ref, row));
     }
+    for (const topic of removed) this.#forget(topic);
+    for (const topic of added) this.#remember(topic);
+    return { updated, added, removed: Array.from(removed) };
   }
 
   #named(namespaceId: number): Map<string, Topic> | undefined {
@@ -403,6 +413,28 @@ export class TopicCatalog {
   #put(tx: Transaction, topic: Topic): void {
     tx.put(topicRowKey(topic.ref), encodeJsonRowValue(topic.row));
   }
+}
+
+function* topicRows(view: ReadView, rowKeys: readonly Key[] | undefined): Iterable<Row> {
+  if (rowKeys === undefined) {
+    for (const prefix of [globalTopicRowPrefix, namespacedTopicPrefix])
+      yield* view.range(prefix, prefixUpperBound(prefix));
+    return;
+  }
+  for (const key of rowKeys) {
+    const value = view.get(key);
+    if (value !== undefined) yield [key, value];
+  }
+}
+
+function updateFromRow(topic: Topic, row: TopicRow): void {
+  topic.settings = topicSettingsOfRow(row);
+  topic.isPaused = row.paused ?? false;
+  topic.awaited = row.awaited;
+  topic.homes = row.homes;
+  topic.jobs = row.jobs ?? {};
+  topic.isKeyless = row.keyless ?? false;
+  topic.setPriorities(row.priorities ?? []);
 }
 
 function hasSamePlacement({ away, held }: Topic, row: TopicRow): boolean {

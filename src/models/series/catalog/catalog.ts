@@ -16,6 +16,7 @@ import type { CatalogIdCounters, DatabaseRow, MeasurementRow } from "./catalog-r
 import {
   catalogIdCountersKey,
   databaseKey,
+  catalogPrefix,
   databasePrefix,
   fieldKey,
   measurementFieldsPrefix,
@@ -66,6 +67,7 @@ export interface SeriesDatabase {
 }
 
 export class Catalog implements DerivedState {
+  readonly rowPrefix = catalogPrefix;
   readonly #databases = new Map<string, SeriesDatabase>();
   /** The measurements, keyed by database id and then by name. */
   readonly #measurements = new Map<number, Map<string, Measurement>>();

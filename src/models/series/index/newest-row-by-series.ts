@@ -51,6 +51,21 @@ export class NewestRowBySeries {
     return NO_ROW;
   }
 
+  /** Sets the newest row of every series that has one, and returns whether any still has a row. */
+  replaceRows(replacement: (row: number) => number): boolean {
+    const rows = this.#rows;
+    let hasRows = false;
+    this.#presorted = undefined;
+    for (let slot = 0; slot < rows.length; slot++) {
+      const before = rows[slot] as number;
+      if (before <= 0) continue;
+      const row = replacement(before - 1);
+      rows[slot] = row + 1;
+      hasRows ||= row !== NO_ROW;
+    }
+    return hasRows;
+  }
+
   /** Returns the ids of the series that have a row, in ascending order. */
   sortedIds(): Uint32Array {
     return this.#presorted ?? this.#sortedIdsOfSlots(0, this.#ids.length);

@@ -32,6 +32,7 @@ import { readUnmergedHashes, SeriesHashIndex } from "./hash-index.ts";
 import type { UnmergedHashes } from "./hash-index.ts";
 import {
   indexCountersKey,
+  indexPrefix,
   segmentPrefix,
   seriesCountPrefix,
   measurementIndexPrefixes,
@@ -114,6 +115,7 @@ export interface DraftedIndex {
 }
 
 export class SeriesIndex implements DerivedState {
+  readonly rowPrefix = indexPrefix;
   readonly observers = new Set<SeriesIndexObserver>();
   readonly #counts = new Map<number, LiveAndDeletedSeriesCounts>();
   readonly #new = new NewSeriesBuffer();
@@ -155,7 +157,7 @@ export class SeriesIndex implements DerivedState {
     return this.#generation;
   }
 
-  /** Changes whenever series are created or removed, a tag is renamed, or the tip rolls back. */
+  /** Changes whenever series are created or removed, a tag is renamed, or such a change is lost. */
   get version(): number {
     return this.#version;
   }

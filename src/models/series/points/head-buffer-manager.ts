@@ -52,6 +52,7 @@ export class HeadBufferManager {
   /** The log record of the newest chunk, and the number of chunks in that record. */
   #record = 0;
   #chunkIndex = 0;
+  #rollbacks = 0;
 
   /** A head is frozen when it reaches `bytesMax`, and `onFrozen` is then called. */
   constructor(shard: Pick<Shard, "nextIndex">, options: HeadBufferManagerOptions) {
@@ -64,6 +65,11 @@ export class HeadBufferManager {
 
   get all(): readonly HeadBuffer[] {
     return this.#all;
+  }
+
+  /** The number of calls of rollBack(). Steps of sealing may have been lost before each. */
+  get rollbacks(): number {
+    return this.#rollbacks;
   }
 
   get bytes(): number {
@@ -122,6 +128,15 @@ export class HeadBufferManager {
       heads.push(new HeadBuffer(Math.max(next, readSealedHeadWatermark(view).nextHead)));
     }
     this.#all = heads;
+    this.#wakeWriters();
+  }
+
+  /** Removes the points that were lost in a failed append. */
+  rollBack(): void {
+    const { active } = this;
+    this.#rollbacks++;
+    for (const head of this.#all) head.dropUndurableRows();
+    this.#all = this.#all.filter((head) => head.rowCount > 0 || head === active);
     this.#wakeWriters();
   }
 

@@ -174,6 +174,17 @@ export class HeadBuffer {
     for (const key of [...this.#windows.keys()].slice(mark.windows)) this.#windows.delete(key);
   }
 
+  /** Removes the rows that are not durable. Their values keep their memory until the head is sealed. */
+  dropUndurableRows(): void {
+    const end = this.durableRows;
+    if (this.#rowCount === end) return;
+    for (const [key, { series }] of this.#windows) {
+      const hasRows = series.replaceRows((row) => this.#newestBefore(row, end));
+      if (!hasRows) this.#windows.delete(key);
+    }
+    this.#rowCount = end;
+  }
+
   offsetOf(row: number): number {
     return (this.#rows[row >>> ROW_BITS] as RowSegment).offsets[row & ROW_MASK] as number;
   }

@@ -227,6 +227,7 @@ export class StorageMaintenance {
 
   async #seal(head: HeadBuffer): Promise<void> {
     const { heads, drops, shard, newestMin } = this.#options;
+    const { rollbacks } = heads;
     // Run an empty operation as a barrier. A frozen head accepts no writes, so all its points are
     // durable once that operation is.
     await this.step(() => undefined);
@@ -236,7 +237,7 @@ export class StorageMaintenance {
       while (sorting.next().done !== true) await this.step(() => undefined);
     }
     const sealer = new HeadBufferSealer(head, shard.tip, drops);
-    for (let isDone = false; !isDone && heads.all.includes(head);) {
+    for (let isDone = false; !isDone && heads.rollbacks === rollbacks;) {
       isDone = await this.freeingStep((tx) => {
         const isLast = sealer.seal(tx, newestMin);
         if (isLast) tx.onDurable(() => heads.forget(head));

@@ -108,20 +108,27 @@ export class SeriesStorage implements DerivedState {
       drops: this.#drops,
       newestMin: pointsToCacheNewest(headBytesMax, options.nominalHeadBytes),
     });
-    this.rebuild(shard.tip, options.heads);
+    this.load(shard.tip, options.heads);
     shard.attach(this);
     this.#background.start();
   }
 
-  rebuild(view: ReadView, heads?: HeadBuffer[]): void {
+  /** Builds the state from the rows. `heads` is the result of readHeads() for the same rows. */
+  load(view: ReadView, heads?: HeadBuffer[]): void {
     this.written.invalidate();
     this.#drops.load(view);
     this.#heads.load(view, this.#drops, heads);
   }
 
+  rebuild(view: ReadView): void {
+    this.written.invalidate();
+    this.#drops.load(view);
+    this.#heads.rollBack();
+  }
+
   *prepareRebuild(snapshot: ReadView): Steps<Rebuild> {
     const heads = yield* readHeads(snapshot);
-    return (view) => this.rebuild(view, heads);
+    return (view) => this.load(view, heads);
   }
 
   /** The memory of the points that are not sealed yet. */
