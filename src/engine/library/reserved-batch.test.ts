@@ -6,8 +6,17 @@ import { CrashableDatabase } from "../../../test/support/crashable-database.ts";
 import { LARGE_BATCH_CHILDREN as COUNT, largeBatch } from "../../../test/support/large-batch.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
 import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
+import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { until } from "../../../test/support/until.ts";
 import { must } from "../../base/assert.ts";
-import type { Engine } from "../engine.ts";
+import { epoch, logIndex } from "../../base/ids.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { SeededRandom } from "../../ports/seeded-random.ts";
+import { openReplica } from "../../shard/replica.ts";
+import { openMemoryTree } from "../../store/memory/memory-tree.ts";
+import { noMetrics } from "../common/metrics.ts";
+import { resolveEngineSettings } from "../common/settings.ts";
+import { Engine } from "../engine.ts";
 import type { BatchInput } from "../events/results-api.ts";
 
 const lastId = `b-${COUNT - 1}`;
@@ -173,6 +182,40 @@ test("a quota counts unpublished children, and refuses a whole batch", async (t)
   await Promise.all([first.commit(), assert.rejects(second.commit(), refused)]);
   const pending = (await engine.events.listTopics()).map((topic) => topic.pending);
   assert.deepEqual(pending, [COUNT, 1]);
+});
+
+test("a new leader publishes the remaining children in slices", async (t) => {
+  const clock = new RealClock();
+  const { engine: first, log } = await memoryEngine(clock);
+  t.mock.method(first.shardParts.topics.model.largeBatches.backlog, "wake", () => {});
+  const session = first.converse();
+  t.after(() => first.close({ timeoutMs: 0 }));
+  await session.begin();
+  await session.eventsIn("global").startBatch(largeBatch("b"));
+  const { backlog } = first.shardParts.topics.model.largeBatches;
+  t.mock.method(backlog, "whenPublished", () => undefined);
+  await session.commit().finally(() => session.close());
+
+  const base = openMemoryTree();
+  const replica = openReplica(base, 10_000_000);
+  const leadership = { isHeld: true };
+  const engine = await Engine.start({
+    log,
+    base,
+    clock,
+    leading: { epoch: epoch(1), replica, leadership, othersNeedFrom: () => logIndex(1) },
+    random: new SeededRandom(1),
+    settings: resolveEngineSettings({}),
+    metrics: noMetrics,
+    warn: assert.fail,
+    release: async () => {},
+    freeBytes: async () => 0,
+  });
+  t.after(() => engine.close({ timeoutMs: 0 }));
+  assert.equal(must(engine.shardParts.topics.model.catalog.find("t")).backlog.length, 1);
+  assert.ok(engine.isKnownEvent("t", lastId, 0));
+  await until(() => engine.shardParts.topics.model.largeBatches.backlog.isEmpty);
+  assert.equal((await storedIds(engine)).length, COUNT);
 });
 
 test("after a kill at any moment, a large batch is complete or absent", async (t) => {

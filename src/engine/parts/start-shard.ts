@@ -58,6 +58,8 @@ async function recoverAndBuild<T>(
     const startModel = await runInSlices(model.load(), clock);
     const start = (): T => {
       startModel();
+      // After a takeover, jobs are waiting, so the children are published in slices as usual.
+      if (leading === undefined) model.largeBatches.backlog.finishAtStart();
       return build({ shard, model, fireLag, preloaded });
     };
     return leadership === undefined ? start() : leadership.during(start);

@@ -475,7 +475,6 @@ export class EventsModel implements DerivedState {
     restoreMissingDedupIds({ ...this, shard: this.#shard }, this.#clock.now());
     this.retention.start();
     this.lifecycle.indexGroups(this.allGroups());
-    this.largeBatches.backlog.finishAtStart();
   }
 
   /** Rebuilds the in-memory state after the shard rolled back the writes that onWrite() has got. */
