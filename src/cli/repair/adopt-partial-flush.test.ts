@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { interruptFlushAfter } from "../../../test/support/interrupted-flush.ts";
 import { bsonDocumentFromFields } from "../../bson/types.ts";
 import { open } from "../../engine/open/open.ts";
 import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
@@ -11,7 +12,6 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { FlushSliceWriter } from "../../store/lmdb/slice-writer.ts";
 import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairDatabaseFiles } from "./repair-data.ts";
@@ -44,19 +44,9 @@ async function interruptFlush(
   { db, directory }: Awaited<ReturnType<typeof openNew>>,
   commits: number,
 ): Promise<void> {
-  const { putSlice } = FlushSliceWriter.prototype;
-  let slices = 0;
-  const failing = t.mock.method(
-    FlushSliceWriter.prototype,
-    "putSlice",
-    function (this: FlushSliceWriter, ...args: Parameters<typeof putSlice>) {
-      if (++slices > commits) throw new Error("Killed");
-      putSlice.apply(this, args);
-    },
+  await interruptFlushAfter(t, commits, () =>
+    db.flush().finally(() => db.close().catch(() => undefined)),
   );
-  await assert.rejects(db.flush());
-  await db.close().catch(() => undefined);
-  failing.mock.restore();
   for (const name of await readdir(`${directory}/records`))
     if (name !== "end") await rm(`${directory}/records/${name}`);
 }

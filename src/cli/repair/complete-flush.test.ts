@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { interruptFlushAfter } from "../../../test/support/interrupted-flush.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { logIndex } from "../../base/ids.ts";
 import { createRepairDependencies } from "./repair-dependencies.ts";
@@ -12,7 +13,6 @@ import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { BaseTree, Mutation } from "../../store/base-tree.ts";
-import { FlushSliceWriter } from "../../store/lmdb/slice-writer.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { Memtable } from "../../store/memtable.ts";
 import { iterateSnapshotMutations } from "../../store/memtable/snapshot-mutation-iterator.ts";
@@ -49,18 +49,7 @@ async function interruptFlush(t: TestContext, { seed = 1, commits = 1, freeBytes
   await expected.write(second, logIndex(9));
   await tree.write(first, logIndex(5));
   assert.equal(existsSync(`${directory}/flush`), false);
-  const { putSlice } = FlushSliceWriter.prototype;
-  let slices = 0;
-  const failing = t.mock.method(
-    FlushSliceWriter.prototype,
-    "putSlice",
-    function (this: FlushSliceWriter, ...args: Parameters<typeof putSlice>) {
-      if (++slices > commits) throw new Error("Killed");
-      putSlice.apply(this, args);
-    },
-  );
-  await assert.rejects(tree.write(second, logIndex(9)), /Killed/);
-  failing.mock.restore();
+  await interruptFlushAfter(t, commits, () => tree.write(second, logIndex(9)));
   return { directory, tree, expected };
 }
 
