@@ -8,7 +8,7 @@ import type {
   CompactionStatus,
 } from "../engine/common/compaction.ts";
 import { refuseUnfinishedCopy } from "../engine/backup/unfinished-copy.ts";
-import { refuseUnfinishedRepair } from "../engine/open/unfinished-repair.ts";
+import { refuseUnfinishedRepair } from "../engine/layout/unfinished-repair.ts";
 import { listNonMetaShards, shardDirectory } from "../engine/layout/directories.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { openLmdbTree } from "../store/lmdb/lmdb-tree.ts";

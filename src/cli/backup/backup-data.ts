@@ -16,6 +16,7 @@ import {
   finishDirectoryCopy,
   unfinishedLogPath,
 } from "../../engine/backup/unfinished-copy.ts";
+import { refuseUnfinishedRepair } from "../../engine/layout/unfinished-repair.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -47,6 +48,7 @@ export async function backupDataDirectory(
   deps: BackupDependencies,
 ): Promise<number> {
   const { disk } = deps;
+  await refuseUnfinishedRepair(disk, dataDir);
   const directory = await findLogDirectory(disk, dataDir);
   if (directory === undefined && !(await disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });

@@ -6,7 +6,7 @@ import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
-import { refuseUnfinishedRepair } from "../../engine/open/unfinished-repair.ts";
+import { refuseUnfinishedRepair } from "../../engine/layout/unfinished-repair.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";

@@ -14,6 +14,7 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
+import { backupToDirectory, backupToFile } from "../backup/make-backup.ts";
 import { repairDatabaseFiles } from "./repair-data.ts";
 import { repairNodeAsStandalone } from "./repair-node.ts";
 
@@ -117,6 +118,11 @@ test("an interrupted repair prevents a start, and the next one completes it", as
     // The first attempt has changed nothing yet.
     const refusal = opensMax === 1 ? /has no log/ : /repair of .* was interrupted/;
     await assert.rejects(open(directory, quiet), refusal);
+    if (opensMax > 1) {
+      const to = join(directory, "backup");
+      await assert.rejects(backupToDirectory(directory, to), refusal);
+      await assert.rejects(backupToFile({ from: directory, to }), refusal);
+    }
     assert.match((await repairDatabaseFiles(directory, deps)).lost.join(), /Parts of the/);
   }
   await assertBucketIsConsistent(directory);

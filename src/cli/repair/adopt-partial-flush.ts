@@ -11,7 +11,7 @@ import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows
 import { isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import { readShardIdentity } from "../../engine/layout/rows.ts";
-import type { PartialRecords } from "../../engine/open/unfinished-repair.ts";
+import type { PartialRecords } from "../../engine/layout/unfinished-repair.ts";
 import { openLogDirectory } from "../../log/segments/log-directory.ts";
 import { planLogTruncation, truncateLog } from "../../log/segments/truncate-log.ts";
 import type { Transaction } from "../../shard/transaction.ts";

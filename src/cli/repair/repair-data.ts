@@ -22,8 +22,8 @@ import {
   readRollbackDetectionState,
 } from "../../sharding/links/shard-rollback-detector.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
-import { unfinishedRepairFile } from "../../engine/open/unfinished-repair.ts";
-import type { PartialRecords } from "../../engine/open/unfinished-repair.ts";
+import { unfinishedRepairFile } from "../../engine/layout/unfinished-repair.ts";
+import type { PartialRecords } from "../../engine/layout/unfinished-repair.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";

@@ -8,6 +8,7 @@
  */
 import { resolve } from "node:path";
 import { CronosError } from "../../base/errors.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { readShutdownPosition } from "../../cluster/stopped-node.ts";
 import { PinnedSegments } from "../../log/segments/pinned-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
@@ -17,7 +18,8 @@ import { encodeBackup } from "./encode-backup.ts";
 import { checkSameShards, incrementalBackupBlocks } from "./increment.ts";
 import type { BackupEndPosition } from "./increment.ts";
 import { readStoreFileChunks } from "./store-blocks.ts";
-import { listNonMetaShards, isShardedNode } from "../layout/directories.ts";
+import { listNonMetaShards, isShardedNode, shardDirectory } from "../layout/directories.ts";
+import { refuseUnfinishedRepair } from "../layout/unfinished-repair.ts";
 import { logRecordBackupBlocks } from "./record-blocks.ts";
 import type { BackupDependencies } from "./record-blocks.ts";
 import { localShardBackupBlocks } from "./shard-blocks.ts";
@@ -41,6 +43,8 @@ export async function createBackup(
     throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
   }
   const further = await listNonMetaShards(deps.disk, dataDir);
+  for (const shard of [META_SHARD, ...further])
+    await refuseUnfinishedRepair(deps.disk, shardDirectory(dataDir, shard));
   const directory = await findLogDirectory(deps.disk, dataDir);
   if (further.length > 0 || (await isShardedNode(deps.disk, dataDir))) {
     if (directory === undefined && (await deps.disk.exists(`${dataDir}/node`))) {

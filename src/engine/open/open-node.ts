@@ -52,7 +52,7 @@ import { readStoreFileChunks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 import { processMemory } from "../../ports/memory-gauge.ts";
 import { nominalBytes } from "../common/settings.ts";
-import { refuseUnfinishedRepair } from "./unfinished-repair.ts";
+import { refuseUnfinishedRepair } from "../layout/unfinished-repair.ts";
 
 /** The callbacks that the server supplies when it opens a node's engine. */
 export type EngineCallbacks = Pick<EngineDependencies, "metrics" | "warn" | "sendPoints">;

@@ -45,7 +45,7 @@ import { resolveEngineSettings } from "../common/settings.ts";
 import { firstUnsentRecord } from "../backup/continuous/progress-file.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 import { checkUnsharded, readShardIdentity, storedShardCount } from "../layout/rows.ts";
-import { refuseUnfinishedRepair } from "./unfinished-repair.ts";
+import { refuseUnfinishedRepair } from "../layout/unfinished-repair.ts";
 
 export type { S3Options };
 
