@@ -49,24 +49,38 @@ export class FlushJournal {
     }
   }
 
-  /** A file that remains is harmless, because it applies only to its own flush. */
+  /** Ignores errors: a file that remains applies only to its own records of the cluster's log. */
   async remove(): Promise<void> {
     await this.#disk.remove(this.#path).catch(() => undefined);
   }
 
-  /** Finishes the tree's interrupted flush, if the file is an intact copy of it. */
+  /**
+   * Finishes the tree's interrupted flush, if the file is an intact copy of it. The file is removed
+   * even if it is not: after a repair, other records have the same indexes.
+   */
   async complete(base: BaseTree): Promise<void> {
-    const { appliedIndex, wholeFrom = appliedIndex } = base;
-    if (wholeFrom <= appliedIndex || !(await this.#disk.exists(this.#path))) return;
+    if (!(await this.#disk.exists(this.#path))) return;
+    await this.replay({ of: base, into: base });
+    await this.#disk.remove(this.#path);
+    await this.#disk.syncDirectory(this.#directory);
+  }
+
+  /**
+   * Writes the interrupted flush of one tree into a tree with the same rows. Returns false if the
+   * file is not an intact copy of such a flush.
+   */
+  async replay({ of, into }: { readonly of: BaseTree; readonly into: BaseTree }): Promise<boolean> {
+    const { appliedIndex, wholeFrom = appliedIndex } = of;
+    if (wholeFrom <= appliedIndex || !(await this.#disk.exists(this.#path))) return false;
     const bytes = await readWholeFile(this.#disk, this.#path);
     const crcAt = bytes.length - CRC_BYTES;
     if (crcAt < 2 * INDEX_BYTES || crc32(bytes.subarray(0, crcAt)) !== bytes.readUInt32LE(crcAt))
-      return;
+      return false;
     const to = bytes.readUIntLE(INDEX_BYTES, INDEX_BYTES);
-    if (bytes.readUIntLE(0, INDEX_BYTES) !== appliedIndex || to < wholeFrom) return;
+    if (bytes.readUIntLE(0, INDEX_BYTES) !== appliedIndex || to < wholeFrom) return false;
     const body = bytes.subarray(2 * INDEX_BYTES, crcAt);
-    await base.write({ [Symbol.iterator]: () => decodeMutations(body) }, logIndex(to));
-    await this.remove();
+    await into.write({ [Symbol.iterator]: () => decodeMutations(body) }, logIndex(to));
+    return true;
   }
 }
 

@@ -7,8 +7,9 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { interruptFlushAfter } from "../../../test/support/interrupted-flush.ts";
 import { seeds } from "../../../test/support/torture.ts";
-import { logIndex } from "../../base/ids.ts";
+import { epoch, logIndex } from "../../base/ids.ts";
 import { createRepairDependencies } from "./repair-dependencies.ts";
+import { startStandaloneLog } from "../../engine/open/leave-cluster.ts";
 import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -38,8 +39,9 @@ function randomFlush(random: SeededRandom): Iterable<Mutation> {
 
 /** Completes one flush, and stops the second after that many commits. */
 async function interruptFlush(t: TestContext, { seed = 1, commits = 1, freeBytes = 2 * GIB }) {
-  const directory = await mkdtemp(join(tmpdir(), "cronosdb-journal-"));
-  t.after(() => rm(directory, { recursive: true }));
+  const path = await mkdtemp(join(tmpdir(), "cronosdb-journal-"));
+  t.after(() => rm(path, { recursive: true }));
+  const directory = join(path, "store");
   const disk = new RealDisk();
   t.mock.method(disk, "freeBytes", async () => freeBytes);
   const tree = await openOnDiskBaseTree(disk, directory, { warn: assert.fail, hasRemoteLog: true });
@@ -50,7 +52,7 @@ async function interruptFlush(t: TestContext, { seed = 1, commits = 1, freeBytes
   await tree.write(first, logIndex(5));
   assert.equal(existsSync(`${directory}/flush`), false);
   await interruptFlushAfter(t, commits, () => tree.write(second, logIndex(9)));
-  return { directory, tree, expected };
+  return { path, directory, tree, expected };
 }
 
 async function openForRepair(directory: string) {
@@ -95,5 +97,30 @@ test("the copy is not used after other rows were written", async (t) => {
 test("a flush on a nearly full disk has no copy", async (t) => {
   const { directory, tree } = await interruptFlush(t, { freeBytes: GIB / 2 });
   await tree.close();
+  assert.equal(existsSync(`${directory}/flush`), false);
+});
+
+const disk = new RealDisk();
+const openStore = (directory: string) => openOnDiskBaseTree(disk, directory, { warn: assert.fail });
+
+test("a copy that a repair has not used never completes a later flush", async (t) => {
+  const { directory, tree } = await interruptFlush(t, { commits: 0 });
+  // This is the state of a node that was killed before its flush had changed the store.
+  await tree.forgetInterruptedWrite?.();
+  await tree.close();
+  assert.deepEqual((await openForRepair(directory)).indexes, [5, 5]);
+  const standalone = await openStore(directory);
+  const flush = () => standalone.write(randomFlush(new SeededRandom(2)), logIndex(8));
+  await interruptFlushAfter(t, 1, flush);
+  await standalone.close();
+  assert.deepEqual((await openForRepair(directory)).indexes, [5, 8]);
+});
+
+test("detaching a killed node removes the copy", async (t) => {
+  const { path, directory, tree } = await interruptFlush(t, {});
+  await tree.close();
+  const position = { index: logIndex(9), chain: 0, time: 0, epoch: epoch(0) };
+  const options = { disk, random: new SeededRandom(1), info: () => {}, warn: assert.fail };
+  await startStandaloneLog(path, { position, newest: 9 }, options);
   assert.equal(existsSync(`${directory}/flush`), false);
 });

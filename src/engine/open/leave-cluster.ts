@@ -29,6 +29,7 @@ import { FollowerLogApplier } from "../../shard/follower.ts";
 import { openReplica } from "../../shard/replica.ts";
 import type { Replica } from "../../shard/replica.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
+import { FlushJournal } from "../../store/flush-journal.ts";
 import { explainDirectoryErrors } from "../common/data-directory.ts";
 import { storedShardCount } from "../layout/rows.ts";
 
@@ -125,6 +126,8 @@ export async function startStandaloneLog(
   { position, newest }: ShutdownPosition,
   { disk, random, info, warn }: Pick<DetachOptions, "disk" | "random" | "info" | "warn">,
 ): Promise<void> {
+  // A killed node can have left this file, and a standalone server would never remove it.
+  await new FlushJournal(disk, `${path}/store`).remove();
   await createEmptyLogAfter(disk, { directory: `${path}/records`, before: position, random });
   info(`${path} is detached from its cluster, with all records up to ${position.index}`);
   if (newest !== position.index) warn(missingText(path, position.index, newest));
