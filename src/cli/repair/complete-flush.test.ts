@@ -8,7 +8,9 @@ import type { TestContext } from "node:test";
 import { interruptFlushAfter } from "../../../test/support/interrupted-flush.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
+import { repairDatabaseFiles } from "./repair-data.ts";
 import { createRepairDependencies } from "./repair-dependencies.ts";
+import { saveDivergedRows } from "../../engine/open/diverged-rows.ts";
 import { startStandaloneLog } from "../../engine/open/leave-cluster.ts";
 import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
@@ -123,4 +125,20 @@ test("detaching a killed node removes the copy", async (t) => {
   const options = { disk, random: new SeededRandom(1), info: () => {}, warn: assert.fail };
   await startStandaloneLog(path, { position, newest: 9 }, options);
   assert.equal(existsSync(`${directory}/flush`), false);
+});
+
+test("the saved rows of a diverged node have the whole interrupted flush", async (t) => {
+  const { path, tree, expected } = await interruptFlush(t, {});
+  const saved = await saveDivergedRows(path, { disk, base: tree, openStore });
+  await tree.close();
+  const state = await openForRepair(`${saved}/store`);
+  assert.deepEqual(state, { indexes: [9, 9], rows: rowsOf(expected) });
+});
+
+test("without a copy, their repair reports the parts of transactions", async (t) => {
+  const { path, tree } = await interruptFlush(t, { freeBytes: GIB / 2 });
+  const saved = await saveDivergedRows(path, { disk, base: tree, openStore });
+  await tree.close();
+  const { lost } = await repairDatabaseFiles(saved, createRepairDependencies());
+  assert.match(lost.join(), /Parts of the transactions in records 6 to 9/);
 });

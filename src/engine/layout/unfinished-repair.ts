@@ -1,6 +1,7 @@
 /**
  * The file `repairing` exists while `cronosdb repair` makes a store usable that has only parts of
- * some lost records. The store itself does not show that the repair was interrupted.
+ * some lost records. The store itself does not show that the repair was interrupted. The saved rows
+ * of a diverged node have the file from the start if they need such a repair.
  */
 import { CronosError } from "../../base/errors.ts";
 import { createStateFile } from "../../cluster/state-file.ts";

@@ -9,6 +9,8 @@ import { nodeStateFile } from "../../cluster/node-file.ts";
 import { encodeRowPage } from "../../cluster/row-pages.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
+import { FlushJournal } from "../../store/flush-journal.ts";
+import { unfinishedRepairFile } from "../layout/unfinished-repair.ts";
 
 export interface DivergedRowsDependencies {
   readonly disk: Disk;
@@ -36,6 +38,13 @@ export async function saveDivergedRows(
   try {
     const ask = async (question: Buffer): Promise<Buffer> => encodeRowPage(base, question);
     await copyRows({ base: copy, file, ask, newestIndex: () => base.appliedIndex });
+    // The node may have been killed during a flush, which the copied rows alone do not show.
+    const { appliedIndex, wholeFrom = appliedIndex } = base;
+    const journal = new FlushJournal(disk, `${path}/store`);
+    if (wholeFrom > appliedIndex && !(await journal.replay({ of: base, into: copy }))) {
+      const partial = { first: appliedIndex + 1, last: wholeFrom };
+      await unfinishedRepairFile(disk, directory).write(partial);
+    }
   } finally {
     await copy.close();
   }
