@@ -6,8 +6,10 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { interruptFlushAfter } from "../../../test/support/interrupted-flush.ts";
 import { bsonDocumentFromFields } from "../../bson/types.ts";
+import type { Engine } from "../../engine/engine.ts";
 import { open } from "../../engine/open/open.ts";
 import { openOnDiskBaseTree } from "../../engine/open/open-file-tree.ts";
+import { headBufferChunksKeyRange } from "../../models/series/catalog/rows.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
@@ -189,4 +191,46 @@ test("after that repair, new points replace none of the interrupted flush", asyn
     series?.rows.map(({ v }) => v),
     [0, 1, 2, 3, 40, 5],
   );
+});
+
+async function valuesOf(db: Engine, query: string) {
+  const results = await db.series("db").query(query);
+  return results.flatMap(({ rows }) => rows.map(({ time: _, ...values }) => values));
+}
+
+/** Interrupts the next flush after its run files, repairs the directory, and opens it. */
+async function reopenRepaired(t: TestContext, opened: Awaited<ReturnType<typeof openNew>>) {
+  await interruptFlush(t, opened, 0);
+  await repairDatabaseFiles(opened.directory, deps, { acceptLoss: true });
+  return open(opened.directory, quiet);
+}
+
+test("points that the interrupted flush has sealed can be read and replaced", async (t) => {
+  const { db, directory } = await openNew(t);
+  await db.flush();
+  for (const line of ["p v=1 1", "p v=2 2"]) {
+    await db.series("db").write(line);
+    await db.seriesModels.storage.seal();
+  }
+  const repaired = await reopenRepaired(t, { db, directory });
+  assert.deepEqual(await valuesOf(repaired, "SELECT v FROM p"), [{ v: 0 }, { v: 1 }, { v: 2 }]);
+  await repaired.series("db").write("p v=20 2");
+  assert.deepEqual(await valuesOf(repaired, "SELECT v FROM p WHERE time = 2"), [{ v: 20 }]);
+  await repaired.close();
+});
+
+test("so can the points of a head that it has sealed in part", async (t) => {
+  const { db, directory } = await openNew(t);
+  await db.flush();
+  const { shard } = db.shardParts.series;
+  const { start, end } = headBufferChunksKeyRange(1);
+  const chunks = [...shard.tip.range(start, end)];
+  await db.seriesModels.storage.seal();
+  // The chunks remain until the last step of sealing.
+  await shard.execute((tx) => chunks.forEach(([key, value]) => tx.put(key, value)));
+  const repaired = await reopenRepaired(t, { db, directory });
+  await repaired.series("db").write("p v=10 0\np v=11 1000000000000");
+  await repaired.seriesModels.storage.seal();
+  assert.deepEqual(await valuesOf(repaired, "SELECT v FROM p"), [{ v: 10 }, { v: 11 }]);
+  await repaired.close();
 });

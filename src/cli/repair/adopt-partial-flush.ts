@@ -16,6 +16,7 @@ import { openLogDirectory } from "../../log/segments/log-directory.ts";
 import { planLogTruncation, truncateLog } from "../../log/segments/truncate-log.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { RepairDependencies } from "./repair-dependencies.ts";
+import { recountWindows } from "./recount-windows.ts";
 import { reserveUsedSeriesIds } from "./reserve-series-ids.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
 
@@ -59,6 +60,7 @@ export async function adoptPartialFlush(
     await Promise.all(
       buckets.map((bucket) => shard.execute((tx) => rederive(tx, catalog, bucket))),
     );
+    await recountWindows(shard);
     // Only the meta shard has the catalog of time series.
     if (readShardIdentity(shard.tip) === undefined) await shard.execute(reserveUsedSeriesIds);
     await shard.flush();

@@ -177,6 +177,11 @@ export function blockKeyInWindow(
   return joinKey(windowPrefixKey, position);
 }
 
+/** Tells blocks from newest-point rows, which have the same prefix. */
+export function isBlockKey(key: Key): boolean {
+  return key.length === BLOCK_KEY_BYTES;
+}
+
 export function readBlockKey(key: Key): BlockKeyFields {
   assert(key.length === BLOCK_KEY_BYTES, "A block's key has 26 bytes");
   return {

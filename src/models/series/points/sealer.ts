@@ -206,12 +206,27 @@ function finishHead(tx: Transaction, head: HeadBuffer): void {
   for (const [key] of tx.range(start, end, { reverse: true, limit: 1 })) {
     record = Math.max(record, decodePointChunkRowKey(key).record);
   }
-  const writer = new SeriesByteWriter();
-  writer.integer(nextHead);
-  writer.integer(record);
-  tx.put(sealedHeadWatermarkKey, writer.written());
+  putSealedHeadWatermark(tx, { nextHead, record });
   tx.deleteRange(start, end);
   tx.delete(headSealProgressKey(head.sequence));
+}
+
+/**
+ * Makes new points go to a later head than `head`, which has blocks, so that they win against its
+ * points. A repair calls this, because the rows that record the sealing can be lost.
+ */
+export function closeHead(tx: Transaction, head: number): void {
+  const { start, end } = headBufferChunksKeyRange(head);
+  const [chunk] = tx.range(start, end, { limit: 1 });
+  if (chunk === undefined) {
+    const sealed = readSealedHeadWatermark(tx);
+    if (sealed.nextHead <= head) putSealedHeadWatermark(tx, { ...sealed, nextHead: head + 1 });
+  } else if (tx.get(headSealProgressKey(head)) === undefined) {
+    // A head with a progress row is frozen. No policy has the id 0, so sealing starts over.
+    const writer = new SeriesByteWriter();
+    for (const policyWindowAndSeries of [0, 0, -1]) writer.integer(policyWindowAndSeries);
+    tx.put(headSealProgressKey(head), writer.written());
+  }
 }
 
 /** The high-water marks of the heads that have been sealed. */
@@ -228,4 +243,11 @@ export function readSealedHeadWatermark(view: ReadView): SealedHeadWatermark {
   const reader = new SeriesByteReader(bytes);
   const nextHead = reader.integerInRange(1, U32_MAX);
   return { nextHead, record: reader.left === 0 ? 0 : reader.integerInRange(0, KEY_U48_MAX) };
+}
+
+function putSealedHeadWatermark(tx: Transaction, { nextHead, record }: SealedHeadWatermark): void {
+  const writer = new SeriesByteWriter();
+  writer.integer(nextHead);
+  writer.integer(record);
+  tx.put(sealedHeadWatermarkKey, writer.written());
 }
