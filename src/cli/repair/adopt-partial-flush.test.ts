@@ -205,6 +205,20 @@ async function reopenRepaired(t: TestContext, opened: Awaited<ReturnType<typeof 
   return open(opened.directory, quiet);
 }
 
+test("after that repair, a new field shows no sealed points of a lost one", async (t) => {
+  const { db, directory } = await openNew(t);
+  await db.seriesModels.storage.seal();
+  await db.flush();
+  await db.series("db").write('p lost=1,text="lost" 1');
+  await db.seriesModels.storage.seal();
+  const repaired = await reopenRepaired(t, { db, directory });
+  await repaired.series("db").write("p added=2,more=3 2");
+  await repaired.seriesModels.storage.seal();
+  await repaired.seriesModels.storage.merge();
+  assert.deepEqual(await valuesOf(repaired, "SELECT added, more FROM p"), [{ added: 2, more: 3 }]);
+  await repaired.close();
+});
+
 test("points that the interrupted flush has sealed can be read and replaced", async (t) => {
   const { db, directory } = await openNew(t);
   await db.flush();

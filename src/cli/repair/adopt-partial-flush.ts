@@ -17,7 +17,7 @@ import { planLogTruncation, truncateLog } from "../../log/segments/truncate-log.
 import type { Transaction } from "../../shard/transaction.ts";
 import type { RepairDependencies } from "./repair-dependencies.ts";
 import { recountWindows } from "./recount-windows.ts";
-import { reserveUsedSeriesIds } from "./reserve-series-ids.ts";
+import { UsedSeriesIds } from "./used-series-ids.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
 
 export function describePartialFlush({ first, last }: PartialRecords): string {
@@ -45,8 +45,9 @@ export async function readWholeFrom(
 }
 
 /**
- * Derives the indexes and totals of buckets from their documents again, and continues the log after
- * record `wholeFrom`. The rows of new points contain the index of their record, so none may be reused.
+ * Derives indexes, totals and counters from the documents and points again, and continues the log
+ * after record `wholeFrom`. The rows of new points contain the index of their record, so none may be
+ * reused.
  */
 export async function adoptPartialFlush(
   dataDir: string,
@@ -62,7 +63,11 @@ export async function adoptPartialFlush(
     );
     await recountWindows(shard);
     // Only the meta shard has the catalog of time series.
-    if (readShardIdentity(shard.tip) === undefined) await shard.execute(reserveUsedSeriesIds);
+    if (readShardIdentity(shard.tip) === undefined) {
+      const used = new UsedSeriesIds(shard.tip);
+      used.addPointsOf(shard.tip);
+      await shard.execute((tx) => used.reserve(tx));
+    }
     await shard.flush();
   });
   const base = await deps.openStore(`${dataDir}/store`);

@@ -508,9 +508,7 @@ export class SeriesIndex implements DerivedState {
   }
 
   #putCounters(tx: Transaction): void {
-    const bytes = tx.reserve(indexCountersKey, 8);
-    bytes.writeUInt32LE(this.#nextId, 0);
-    bytes.writeUInt32LE(this.#nextSegment, 4);
+    putCounters(tx, [this.#nextId, this.#nextSegment]);
   }
 
   #nextSegmentOf(tx: Transaction): number {
@@ -566,7 +564,26 @@ export class SeriesIndex implements DerivedState {
   }
 }
 
-function readCounters(value: Uint8Array | undefined): [nextId: number, nextRun: number] {
+/** Returns the highest id that a series has had, or 0. */
+export function readLastSeriesId(view: ReadView): number {
+  return readCounters(view.get(indexCountersKey))[0] - 1;
+}
+
+/** Makes new series get ids above `lastId`. No index may be open on the shard. */
+export function skipSeriesIds(tx: Transaction, lastId: number): void {
+  const [nextId, nextSegment] = readCounters(tx.get(indexCountersKey));
+  if (nextId <= lastId) putCounters(tx, [lastId + 1, nextSegment]);
+}
+
+type IndexCounters = readonly [nextId: number, nextSegment: number];
+
+function putCounters(tx: Transaction, [nextId, nextSegment]: IndexCounters): void {
+  const bytes = tx.reserve(indexCountersKey, 8);
+  bytes.writeUInt32LE(nextId, 0);
+  bytes.writeUInt32LE(nextSegment, 4);
+}
+
+function readCounters(value: Uint8Array | undefined): IndexCounters {
   if (value === undefined) return [1, 1];
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return [bytes.readUInt32LE(0), bytes.readUInt32LE(4)];
