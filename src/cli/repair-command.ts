@@ -31,7 +31,10 @@ export async function repairDirectory(dataDir: string, acceptLoss: boolean): Pro
     ]);
   const parts = createRepairDependencies();
   const run = (await isShardedNode(parts.disk, dataDir)) ? node.repairNodeAsStandalone : repairData;
-  return run(dataDir, parts, { acceptLoss });
+  const report = await run(dataDir, parts, { acceptLoss });
+  if (!acceptLoss) return report;
+  const { reserveIdsOfOtherShards } = await import("./repair/reserve-shard-ids.ts");
+  return { ...report, lost: [...report.lost, ...(await reserveIdsOfOtherShards(dataDir, parts))] };
 }
 
 async function repair(dataDir: string, acceptLoss: boolean): Promise<number> {

@@ -12,6 +12,7 @@ export const slowUnitTests: readonly string[] = [
   "src/cli/repair/repair-data.test.ts",
   "src/cli/repair/repair-duplicate-ids.test.ts",
   "src/cli/repair/repair-node.test.ts",
+  "src/cli/repair/reserve-shard-ids.test.ts",
   "src/cli/shell/words/bulk-changes.test.ts",
   "src/cli/transfer/checkpoint.test.ts",
   "src/cli/transfer/export-documents.fuzz.test.ts",

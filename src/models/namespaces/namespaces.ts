@@ -366,6 +366,11 @@ function allocateId(tx: Transaction): number {
   return id;
 }
 
+/** Makes new namespaces get ids above `lastId`. */
+export function skipNamespaceIds(tx: Transaction, lastId: number): void {
+  if (nextNamespaceId(tx) <= lastId) tx.reserve(nextNamespaceIdKey, 4).writeUInt32LE(lastId + 1, 0);
+}
+
 /** Returns the id that the next namespace will get. All lower ids have been assigned. */
 export function nextNamespaceId(view: ReadView): number {
   const bytes = view.get(nextNamespaceIdKey);
