@@ -2,10 +2,12 @@
 /** Starts `cronosdb`, or says what is missing: this file is there even when nothing was built. */
 import { existsSync } from "node:fs";
 
-// The kernel discards signals for process 1, as in a container, unless it has a handler. This one
-// acts until the command installs its own; it comes first because loading the program takes time.
-if (process.pid === 1) {
-  const isServer = (process.argv[2] ?? "serve") === "serve";
+// A server that is stopped while the program loads exits with 0, as it does later. Other commands
+// need a handler only as process 1, as in a container, for which the kernel otherwise discards
+// signals. This handler acts until the command installs its own.
+// The process of a shard is left out, because its status 0 means that it has closed its shard.
+const isServer = (process.argv[2] ?? "serve") === "serve" && !("CRONOSDB_SHARD" in process.env);
+if (isServer || process.pid === 1) {
   for (const [signal, status] of Object.entries({ SIGTERM: 143, SIGINT: 130 })) {
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(isServer ? 0 : status);

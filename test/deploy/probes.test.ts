@@ -5,6 +5,7 @@ import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { CertificateAuthority, writePemFiles } from "../support/certificates.ts";
 import { freePort } from "../support/real-server.ts";
@@ -57,9 +58,8 @@ test("cronosdb health reads the server's port and TLS setting from its ready fil
   assert.ok(!existsSync(file));
 });
 
-test("as process 1, every command exits on a SIGTERM that arrives while it loads", (t) => {
-  const asProcess1 = ["--user", "--map-root-user", "--pid", "--fork", "--kill-child"];
-  if (spawnSync("unshare", [...asProcess1, "true"]).status !== 0) return t.skip("No namespaces");
+/** Returns a copy of the launcher, with a program that gets SIGTERM while it loads. */
+function launcherOfSignalledProgram(t: TestContext): string {
   const { folder } = shardedServers(t);
   const bin = join(folder, "bin/cronosdb.js");
   const main = join(folder, "dist/src/cli/main.js");
@@ -67,6 +67,22 @@ test("as process 1, every command exits on a SIGTERM that arrives while it loads
   copyFileSync(join(projectRoot, "bin/cronosdb.js"), bin);
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
   writeFileSync(main, "process.kill(process.pid); setTimeout(process.exit, 10_000, 99);");
+  return bin;
+}
+
+test("a server exits with 0 on a SIGTERM that arrives while it loads", (t) => {
+  const bin = launcherOfSignalledProgram(t);
+  const ends = ["serve", "backup"].map((command) => spawnSync(process.execPath, [bin, command]));
+  assert.deepEqual(
+    ends.map(({ status, signal }) => status ?? signal),
+    [0, "SIGTERM"],
+  );
+});
+
+test("as process 1, every command exits on a SIGTERM that arrives while it loads", (t) => {
+  const asProcess1 = ["--user", "--map-root-user", "--pid", "--fork", "--kill-child"];
+  if (spawnSync("unshare", [...asProcess1, "true"]).status !== 0) return t.skip("No namespaces");
+  const bin = launcherOfSignalledProgram(t);
   const statusOf = (command: string) => {
     return spawnSync("unshare", [...asProcess1, process.execPath, bin, command]).status;
   };
