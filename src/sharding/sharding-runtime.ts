@@ -17,7 +17,6 @@ import { namespacePathsById } from "../models/namespaces/namespaces.ts";
 import type { Random } from "../ports/random.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { allKeysReadWriteSet } from "../shard/retry-priorities.ts";
-import { createNamespaceShardLookup } from "./documents/namespace-shards.ts";
 import { ShardedDocumentService } from "./documents/sharded-documents.ts";
 import { ShardedTopicService } from "./topics/sharded-topics.ts";
 import type { LocalEventDependencies } from "./topics/routing/topic-dependencies.ts";
@@ -214,7 +213,7 @@ export class ShardingRuntime implements CrossShardServices {
       fetch: (namespaceId, keys) => mover.fetch(namespaceId, keys),
       finishers: documents.finishers,
       onRecovered: () => documents.rowsChanged(),
-      documentShardsOf: createNamespaceShardLookup(buckets, shard.tip),
+      documentShardsOf: (namespaceId) => this.documents.layouts.shardsOf(namespaceId),
     }));
     const arriving: MovingKeyElementStager = new MovingKeyElementStager(own);
     const mover: KeyMover = new KeyMover(this.#host, arriving);

@@ -73,8 +73,6 @@ export type DefinitionListener = (definitionKey: Key, bucket?: Bucket) => void;
 export type BucketFinder = (test: (bucket: Bucket) => boolean) => Bucket[];
 
 export class BucketCatalog {
-  /** Grows whenever a definition has been saved. */
-  revision = 0;
   readonly #cache = new Map<Key, CachedDefinition>();
   readonly #onChanged: DefinitionListener;
   readonly onRemoved: () => void;
@@ -172,10 +170,7 @@ export class BucketCatalog {
     const key = bucketDefinitionKey(bucket.namespaceId, bucket.name);
     tx.checkRow?.(key);
     tx.put(key, encodeBucket(bucket));
-    tx.onApplied(() => {
-      this.revision++;
-      this.#onChanged(key, bucket);
-    });
+    tx.onApplied(() => this.#onChanged(key, bucket));
   }
 
   /**

@@ -33,6 +33,7 @@ import { sleep } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
+import { BucketLayoutIndex } from "./bucket-layout-index.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
 import type { WorkflowBucketChanges } from "./workflow-bucket-list.ts";
@@ -69,6 +70,7 @@ export class CatalogReplicator {
    */
   wasSent = false;
   readonly workflowBuckets: WorkflowBucketList;
+  readonly layouts: BucketLayoutIndex;
   readonly #host: Host;
   readonly #copy: CatalogCopy<Messages>;
   /**
@@ -79,12 +81,12 @@ export class CatalogReplicator {
   #scopes: readonly WatchedScope[] = [];
   #histories: readonly HistoryPlacement[] = [];
   #isStoring = false;
-  #hasRemoteBuckets: boolean | undefined;
 
   constructor(host: Host) {
     this.#host = host;
     const { feed, shard } = host;
-    shard.attach({ rebuild: () => void (this.#hasRemoteBuckets = undefined) });
+    this.layouts = new BucketLayoutIndex(shard.tip);
+    shard.attach({ rebuild: () => this.layouts.reset() });
     const workflowKeys: Key[] = [];
     if (feed.isSource) {
       for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
@@ -139,14 +141,7 @@ export class CatalogReplicator {
 
   /** Whether some bucket has documents outside of the meta shard, or is about to. */
   get hasRemoteBuckets(): boolean {
-    return this.#isStoring || (this.#hasRemoteBuckets ??= this.#scanForRemote());
-  }
-
-  #scanForRemote(): boolean {
-    const { parts, shard } = this.#host;
-    for (const bucket of parts.buckets.catalog.list(shard.tip))
-      if (isRemoteBucket(bucket)) return true;
-    return false;
+    return this.#isStoring || this.layouts.hasRemote;
   }
 
   /**
@@ -161,6 +156,7 @@ export class CatalogReplicator {
       if (!key.startsWith(definitions.start)) return;
       const old = this.#host.shard.tip.get(key);
       const row = operation.get(key);
+      this.layouts.update(key, row);
       if (!old !== !row && isWorkflowBucketKey(key)) {
         (workflows ??= new Map()).set(key, row !== undefined);
         rows ??= new Map();
@@ -174,10 +170,7 @@ export class CatalogReplicator {
     };
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
-    if (rows.size > 0) {
-      this.#hasRemoteBuckets = undefined;
-      this.wasSent = true;
-    }
+    if (rows.size > 0) this.wasSent = true;
     const histories = readHistoryPlacements(operation);
     const update = { rows, scopes: readWatchedScopes(operation), histories, isAll: false };
     return async () => {
@@ -310,9 +303,11 @@ export class CatalogReplicator {
       // The definitions were stored without quota accounting, so have the namespaces' usage
       // measured again.
       if (this.#rows.size > 0) namespaces.touch();
-      for (const [key] of rows) this.#rows.delete(key);
+      for (const [key, row] of rows) {
+        this.#rows.delete(key);
+        this.layouts.update(key, row);
+      }
       this.#isStoring = this.#rows.size > 0;
-      this.#hasRemoteBuckets = undefined;
     });
   };
 

@@ -17,7 +17,6 @@ import type { PlacementServices } from "../placement/placement-services.ts";
 import type { BucketShardDependencies } from "./bucket-shard-server.ts";
 import type { ChangeHistoryStarter } from "./change-history-starter.ts";
 import type { HistoryCopyCalls } from "./history-copier.ts";
-import { createNamespaceShardLookup } from "./namespace-shards.ts";
 
 /** Changes of the catalog often come in bursts, which one check covers. */
 const CHECK_DELAY_MS = 250;
@@ -31,7 +30,6 @@ type Host = BucketShardDependencies &
 
 export class HistoryPlacer {
   readonly #host: Host;
-  readonly #documentShardsOf: (namespaceId: number) => ReadonlySet<number>;
   #lastRound: Promise<unknown> = Promise.resolve();
   #isCheckWanted = false;
   #isChecking = false;
@@ -39,7 +37,6 @@ export class HistoryPlacer {
 
   constructor(host: Host) {
     this.#host = host;
-    this.#documentShardsOf = createNamespaceShardLookup(host.parts.buckets.catalog, host.shard.tip);
     host.routes.onChange(this.checkSoon);
     host.links.onUp(this.checkSoon);
   }
@@ -158,7 +155,7 @@ export class HistoryPlacer {
 
   #shardsOf(namespace: string): number[] {
     const id = this.#idOf(namespace);
-    return id === undefined ? [] : [...this.#documentShardsOf(id)];
+    return id === undefined ? [] : [...this.#host.documentShardsOf(id)];
   }
 
   #idOf(namespace: string): number | undefined {

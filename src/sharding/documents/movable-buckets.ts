@@ -17,6 +17,7 @@ import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import type {
   Destination,
+  ItemFilter,
   ItemName,
   ItemUsage,
   MeasuredItem,
@@ -25,6 +26,7 @@ import type {
   PlacedModel,
 } from "../placement/placed-model.ts";
 import type { PlacementServices } from "../placement/placement-services.ts";
+import type { BucketName } from "./bucket-layout-index.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import type { HistoryPlacer } from "./history-placer.ts";
 import { cancelBucketMoves, moveBucket } from "./move-bucket.ts";
@@ -36,7 +38,6 @@ const BALANCED_BYTES_MAX = 1024 ** 3;
 export const MEASURED_BUCKETS_PER_SLICE = 500;
 
 type Host = BucketMoveDependencies & PlacementServices & { readonly historyPlacer: HistoryPlacer };
-type BucketName = Pick<Bucket, "namespaceId" | "name">;
 
 export class MovableBuckets implements PlacedModel {
   readonly kind = "bucket";
@@ -48,7 +49,10 @@ export class MovableBuckets implements PlacedModel {
     this.#host = host;
     host.itemPlacer.register(this);
     // Release 0.2.0 stores a move only in the bucket's definition.
-    for (const bucket of this.buckets) this.#queueOnce(bucket, bucket.placement?.move);
+    for (const name of host.catalog.layouts.select(({ isMoving }) => isMoving)) {
+      const bucket = must(this.#named(name));
+      this.#queueOnce(bucket, must(bucket.placement?.move));
+    }
     this.#cleanedUp = cancelBucketMoves(host);
     host.routes.onChange(() => this.#redistribute());
     host.links.onUp(() => this.#redistribute());
@@ -79,8 +83,10 @@ export class MovableBuckets implements PlacedModel {
     void itemPlacer.moveNew(itemOf(bucket), shard);
   }
 
-  list(): readonly PlacedItem[] {
-    return this.buckets.map(itemOf);
+  *list(isWanted: ItemFilter): Iterable<ItemName> {
+    const { layouts } = this.#host.catalog;
+    for (const { namespaceId, name, uuid } of layouts.select(() => true, isWanted))
+      yield { kind: "bucket", namespaceId, name, id: uuid };
   }
 
   find(name: ItemName): PlacedItem | undefined {
@@ -162,23 +168,26 @@ export class MovableBuckets implements PlacedModel {
   }
 
   #redistribute(): void {
-    for (const bucket of this.buckets) {
-      const now = placementOf(bucket);
-      if (now.key && String(now.shards) !== String(this.#owners)) this.#queueOnce(bucket, now);
+    const owners = String(this.#owners);
+    const outdated = this.#host.catalog.layouts.select(({ isDivided, shards }) => {
+      return isDivided && String(shards) !== owners;
+    });
+    for (const name of outdated) {
+      const bucket = this.#named(name);
+      if (bucket !== undefined) this.#queueOnce(bucket, placementOf(bucket));
     }
   }
 
-  #queueOnce(bucket: Bucket, layout: BucketShardLayout | undefined): void {
+  #queueOnce(bucket: Bucket, layout: BucketShardLayout): void {
     const { itemPlacer } = this.#host;
-    if (layout === undefined || itemPlacer.isQueued(itemOf(bucket))) return;
+    if (itemPlacer.isQueued(itemOf(bucket))) return;
     itemPlacer.move(itemOf(bucket), destinationOf(layout)).catch(() => {});
   }
 
   /** Also finds a bucket that was renamed since its move was queued. */
-  #find(name: ItemName): Bucket | undefined {
-    const isMeant = (bucket: Bucket | undefined) => bucket?.uuid.toString("hex") === name.id;
-    const named = this.#named(name);
-    return isMeant(named) ? named : this.buckets.find(isMeant);
+  #find({ id }: ItemName): Bucket | undefined {
+    const name = this.#host.catalog.layouts.find(id);
+    return name && this.#named(name);
   }
 
   #named({ namespaceId, name }: BucketName): Bucket | undefined {

@@ -69,18 +69,16 @@ export async function moveBucket(
 }
 
 /** Cancels all unfinished bucket moves, drops their copies, and lets paused calls continue. */
-export function cancelBucketMoves(host: DocumentShardDependencies): Promise<void> {
-  const {
-    shard,
-    parts: {
-      buckets: { catalog },
-    },
-  } = host;
-  const moving = (view: ReadView) => [...catalog.list(view)].filter((each) => each.placement?.move);
+export function cancelBucketMoves(host: BucketShardDependencies): Promise<void> {
+  const { shard, parts, catalog } = host;
+  const moving = () => [...catalog.layouts.select(({ isMoving }) => isMoving)];
   return host.tasks.retryUntilDone("Cancelling moves of buckets", async () => {
-    if (moving(shard.tip).length === 0) return;
+    if (moving().length === 0) return;
     await executeWithoutQuotas(shard, (tx) => {
-      for (const bucket of moving(tx)) replace(host, tx, withMove(bucket, undefined));
+      for (const { namespaceId, name } of moving()) {
+        const bucket = must(parts.buckets.catalog.find(tx, namespaceId, name));
+        replace(host, tx, withMove(bucket, undefined));
+      }
     });
   });
 }

@@ -28,7 +28,7 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { canBucketChangeShards } from "../../models/documents/placement-rules.ts";
-import { isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
+import { isOnlyOnShard } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
@@ -144,6 +144,10 @@ export class ShardedDocumentService implements DocumentRouter {
     return this.#host.catalog.workflowBuckets;
   }
 
+  get layouts(): CatalogReplicator["layouts"] {
+    return this.#host.catalog.layouts;
+  }
+
   /** Whether commands on documents may need other shards than the meta shard. */
   get hasRemoteBuckets(): boolean {
     return this.#host.catalog.hasRemoteBuckets;
@@ -154,8 +158,7 @@ export class ShardedDocumentService implements DocumentRouter {
    * shard.
    */
   countOn(shard: number): number {
-    const { buckets } = must(this.placer);
-    return buckets.filter((bucket) => placementOf(bucket).shards.includes(shard)).length;
+    return [...this.layouts.select(({ shards }) => shards.includes(shard))].length;
   }
 
   /**

@@ -72,6 +72,11 @@ export class MoveQueue {
     return [...this.#entries].some(({ request }) => request.item.id === id);
   }
 
+  /** Returns the ids of all queued items. */
+  ids(): ReadonlySet<string> {
+    return new Set(Array.from(this.#entries, ({ request }) => request.item.id));
+  }
+
   /** Resolves when the move that is running now has ended. */
   async current(): Promise<void> {
     await this.#running;
@@ -95,10 +100,13 @@ export class MoveQueue {
     });
   }
 
-  /** Queues moves atomically with the change that causes them. */
-  addWithin(tx: Transaction, requests: readonly MoveRequest[]): void {
-    const room = Math.max(0, QUEUED_MAX - this.#entries.size);
-    const entries = requests.slice(0, room).map((request) => this.#entryOf(request));
+  /** Queues moves home atomically with the change that causes them, as many as fit. */
+  addWithin(tx: Transaction, items: Iterable<ItemName>, isNeeded: boolean): void {
+    const entries: Entry[] = [];
+    for (const item of items) {
+      if (this.#entries.size + entries.length >= QUEUED_MAX) break;
+      entries.push(this.#entryOf({ item, to: "home", isNeeded }));
+    }
     for (const entry of entries) this.#store(tx, entry);
     tx.onDurable(() => {
       for (const entry of entries) this.#entries.add(entry);

@@ -19,6 +19,12 @@ export interface PlacedItem extends ItemName {
   canLeaveMeta(): boolean;
 }
 
+/** Selects the items of a namespace that are in one location. */
+export type ItemFilter = (
+  namespaceId: number,
+  location: Pick<PlacedItem, "shards" | "isDivided">,
+) => boolean;
+
 /** A shard, which may get only some partitions of a topic, or all shards by a bucket's key. */
 export type Destination =
   | { readonly shard: number; readonly partitions?: readonly number[] | undefined }
@@ -52,7 +58,8 @@ export interface MeasuredItem {
 
 export interface PlacedModel {
   readonly kind: ItemKind;
-  list(): readonly PlacedItem[];
+  /** The result must be consumed without a pause. */
+  list(isWanted: ItemFilter): Iterable<ItemName>;
   find(name: ItemName): PlacedItem | undefined;
   /** Makes one attempt. It does nothing if the item is already there. */
   move(item: ItemName, to: Destination, options: MoveOptions): Promise<void>;

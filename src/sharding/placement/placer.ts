@@ -13,8 +13,11 @@ import type { LocalShardServices } from "../links/local-shard.ts";
 import { plannedHomeOf } from "./homes.ts";
 import { MoveQueue } from "./move-queue.ts";
 import type { MoveRequest } from "./move-queue.ts";
-import type { Destination, ItemKind, ItemName, PlacedItem, PlacedModel } from "./placed-model.ts";
+import type { Destination, ItemKind, ItemName, PlacedModel } from "./placed-model.ts";
 import { readShardPlan } from "./plan.ts";
+
+/** The number of items that a drain lists at a time. */
+const EVACUATED_ITEMS_MAX = 1_000;
 
 export interface PlacerDependencies extends LocalShardServices {
   /** Returns the shards that own hash slots both now and in the shard plan. */
@@ -84,23 +87,26 @@ export class Placer {
   followHomes(tx: Transaction, moved: ShardPlacement): void {
     // A plan without homes is from an earlier release, whose placements stay as they are.
     if (this.#deps.isOff() || readShardPlan(tx).homes === undefined) return;
-    this.#sendHome(tx, false, (item) => {
-      return item.shards[0] === moved.maps.sourceOf(homeSlotOf(item.namespaceId));
-    });
+    for (const model of this.models) {
+      const items = model.list((namespaceId, { shards, isDivided }) => {
+        return !isDivided && shards[0] === moved.maps.sourceOf(homeSlotOf(namespaceId));
+      });
+      this.#queueOf(model).addWithin(tx, items, false);
+    }
   }
 
   /** Queues moves that bring a namespace's undivided items to its planned home. */
   gather(tx: Transaction, namespaceId: number, home: number): void {
     const slot = homeSlotOf(namespaceId);
-    this.#sendHome(tx, true, (item) => {
-      if (homeSlotOf(item.namespaceId) !== slot) return false;
-      return item.shards[0] !== home || this.isQueued(item);
-    });
+    for (const model of this.models) {
+      const queue = this.#queueOf(model);
+      queue.addWithin(tx, itemsToGather(model, { slot, home }, queue.ids()), true);
+    }
   }
 
   /** Moves all items off the shards that are being drained. Rejects if that is not possible now. */
   async evacuate(): Promise<void> {
-    const drainedShardOf = ({ shards }: PlacedItem, owners = this.#deps.owners()) => {
+    const drainedShardOf = (shards: readonly number[], owners = this.#deps.owners()) => {
       return shards.find((shard) => shard !== META_SHARD && !owners.includes(shard));
     };
     for (const model of this.models) {
@@ -109,27 +115,19 @@ export class Placer {
         // A move that began before the drain was requested may have a drained shard as its target.
         await Promise.all([queue.current(), model.idle()]);
         const owners = this.#deps.owners();
-        const left = model.list().filter((item) => drainedShardOf(item, owners) !== undefined);
+        const left: ItemName[] = [];
+        const all = model.list((_, { shards }) => drainedShardOf(shards, owners) !== undefined);
+        for (const name of all) if (left.push(name) === EVACUATED_ITEMS_MAX) break;
         if (left.length === 0) break;
         for (const name of left) {
           const item = model.find(name);
-          const shard = item && drainedShardOf(item);
+          const shard = item && drainedShardOf(item.shards);
           if (item === undefined || shard === undefined) continue;
           const to = item.isDivided ? model.withoutShard(item, shard) : "home";
           await queue.add({ item, to, isNeeded: true });
         }
       }
       await model.evacuated?.();
-    }
-  }
-
-  #sendHome(tx: Transaction, isNeeded: boolean, isChosen: (item: PlacedItem) => boolean): void {
-    for (const model of this.models) {
-      const items = model.list().filter((item) => !item.isDivided && isChosen(item));
-      this.#queueOf(model).addWithin(
-        tx,
-        items.map((item) => ({ item, to: "home", isNeeded })),
-      );
     }
   }
 
@@ -182,4 +180,18 @@ export class Placer {
   #queueOf({ kind }: Pick<ItemName, "kind">): MoveQueue {
     return must(this.#queues.get(kind));
   }
+}
+
+/** Yields the undivided items of a home slot that are elsewhere, or may be about to leave. */
+function* itemsToGather(
+  model: PlacedModel,
+  { slot, home }: { readonly slot: number; readonly home: number },
+  queued: ReadonlySet<string>,
+): Iterable<ItemName> {
+  const list = (isAtHome: boolean): Iterable<ItemName> =>
+    model.list((namespaceId, { shards, isDivided }) => {
+      return !isDivided && homeSlotOf(namespaceId) === slot && (shards[0] === home) === isAtHome;
+    });
+  yield* list(false);
+  if (queued.size > 0) for (const item of list(true)) if (queued.has(item.id)) yield item;
 }

@@ -165,7 +165,7 @@ test("a requested move waits for a frozen shard without holding its tenant's cal
   must(world.all.processes[2]).clock.pause();
   for (const kind of ["bucket", "topic"] as const) {
     const model = must(world.all.shards(0).placer.models.find((each) => each.kind === kind));
-    const item = must(model.list().find(({ shards }) => shards[0] === 1));
+    const item = must([...model.list((_, { shards }) => shards[0] === 1)][0]);
     void world.all.shards(0).placer.move(item, { shard: 0 });
   }
   // A move to a given shard does not wait for the end of transactions.
@@ -180,7 +180,7 @@ test("a shard that freezes while a bucket is copied does not stall its tenant re
   await db.run({ insert: "x", documents: keyedDocuments(3_100, 1), $db: "t2" });
   const { placer } = all.shards(0);
   const model = must(placer.models.find(({ kind }) => kind === "bucket"));
-  const item = must(model.list().find(({ shards }) => shards[0] === 1));
+  const item = must([...model.list((_, { shards }) => shards[0] === 1)][0]);
   await all.until(placer.move(item, { shard: 0 }));
   const moving = t.mock.method(model, "move");
   void placer.moveNew(item, 1);

@@ -12,6 +12,7 @@ import type { Timer } from "../../../ports/clock.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type {
   Destination,
+  ItemFilter,
   ItemName,
   ItemUsage,
   MeasuredItem,
@@ -137,9 +138,10 @@ export class MovableTopics implements PlacedModel {
     itemPlacer.move(item, { shard: to, partitions }).catch(() => {});
   }
 
-  list(): readonly PlacedItem[] {
+  list(isWanted: ItemFilter): readonly PlacedItem[] {
     const assigned = [...this.#deps.model.catalog.topics()].filter(({ awaited }) => !awaited);
-    return assigned.map((topic) => this.#itemOf(topic));
+    const items = assigned.map((topic) => this.#itemOf(topic));
+    return items.filter((item) => isWanted(item.namespaceId, item));
   }
 
   find({ id }: ItemName): PlacedItem | undefined {
