@@ -9,6 +9,8 @@ import {
   updateCommand,
 } from "../../../test/support/sharded-buckets.ts";
 import { must } from "../../base/assert.ts";
+import { RowLockTable } from "../locks/row-locks.ts";
+import { CHECKED_BUCKETS_MAX } from "./namespace-transactions.ts";
 
 const isolations = ["serializable", "snapshot"] as const;
 const other = { $db: "other" };
@@ -42,6 +44,21 @@ test("a transaction uses only the shard of its database, through whichever proce
     begins.map(({ mock }) => mock.callCount()),
     [0, 0],
   );
+});
+
+test("beside a prepared transaction, a new one reads a limited number of definitions", async (t) => {
+  const db = await start(t);
+  const { catalog } = db.all.engine(1).documents.shardParts.parts.buckets;
+  const bucket = must(catalog.find(db.all.engine(1).shardParts.shard.tip, 0, "b"));
+  t.mock.getter(RowLockTable.prototype, "isEmpty", () => false);
+  let count = 0;
+  t.mock.method(catalog, "list", function* () {
+    while (++count < 2 * CHECKED_BUCKETS_MAX) yield bucket;
+  });
+  await db.run({ ...increment, ...first });
+  await db.run(commit);
+  assert.equal(count, CHECKED_BUCKETS_MAX + 1);
+  assert.deepEqual(cursorBatchOf(await db.run(read)), [{ _id: 1, n: 1 }]);
 });
 
 test("any process finds the outcome of a commit after its coordinator has restarted", async (t) => {

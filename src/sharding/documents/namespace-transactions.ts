@@ -26,6 +26,8 @@ import { createCoordinatedTransaction } from "./document-transactions.ts";
 /** How long transactions begin on a further shard after the last one has used it. */
 const EXPECTED_MS = 600_000;
 const NAMESPACES_MAX = 10_000;
+/** With more buckets in a namespace, any prepared write on the shard counts as one of its own. */
+export const CHECKED_BUCKETS_MAX = 1_000;
 const SINGLE_USE_TOKEN_BYTES = 20;
 
 export class NamespaceTransactions {
@@ -96,7 +98,9 @@ export class NamespaceTransactions {
     const { held, parts, shard } = this.#host;
     if (held.isEmpty) return false;
     const rows = new DocumentReadWriteSet();
+    let count = 0;
     for (const { id } of parts.buckets.catalog.list(shard.tip, namespaceId)) {
+      if (++count > CHECKED_BUCKETS_MAX) return true;
       const { start, end } = rowRangeOfPrefix(documentRowPrefix(id));
       rows.reads.deleteRange(start, end);
     }
