@@ -73,7 +73,7 @@ export const pointReadHandlers = {
     const cost = { series: 0, cachedValues: 0, blocks: 0, bytes: 0, files: 0 };
     for (const seriesId of request.seriesIds) {
       if (pacer.isDue()) await pacer.pause();
-      const found = view.costOf({ policyId, measurementId, seriesId }, request);
+      const found = await pacer.run(view.costOf({ policyId, measurementId, seriesId }, request));
       cost.series += found.windows;
       cost.cachedValues += found.cachedValues;
       cost.blocks += found.blocks;

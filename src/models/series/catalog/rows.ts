@@ -137,6 +137,12 @@ export function blockDurationClassOf(distance: number): number {
   return span;
 }
 
+/** Returns an offset beyond the points of this block, and of the earlier ones in its class. */
+export function offsetBeyondBlock(key: Key): number {
+  const { span, first } = readBlockKey(key);
+  return first + (spanLengths[span] as number) + 1;
+}
+
 /** Returns the key prefix of all blocks of a window. */
 export function windowBlocksPrefix(at: TimeWindowId): Key {
   return pointBlockPrefix + windowPart(at);

@@ -2,6 +2,7 @@
  * Reads the block rows of a series, and writes and removes blocks while keeping the window
  * statistics up to date.
  */
+import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -30,6 +31,7 @@ import {
   windowBlocksPrefix,
   readBlockKey,
   blockDurationClassOf,
+  offsetBeyondBlock,
 } from "../catalog/rows.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { WINDOW_OFFSET_END_NS } from "../catalog/series-time.ts";
@@ -48,8 +50,16 @@ const BLOCK_TEXT_MAX = (BLOCK_BYTES_MAX * 7) / 8;
  */
 export const BLOCK_BYTES_PER_OPERATION = 512 * 1024;
 
-/** The size of the blocks that readLeadingBlocks() reads in each class of block duration. */
-const READ_BYTES = 4 * 1024 * 1024;
+/** The cost of the blocks that one step reads in each class of block duration. */
+export const READ_BYTES = 4 * 1024 * 1024;
+/** Reading a small block takes about as long as reading this many bytes. */
+const BLOCK_OVERHEAD_BYTES = 2048;
+/** How often readOverlappingBlocks() extends its range. */
+const EXTENSIONS_MAX = 2;
+
+export function readCostOf(block: { readonly byteLength: number }): number {
+  return block.byteLength + BLOCK_OVERHEAD_BYTES;
+}
 
 /** A block together with its row key. */
 export interface StoredBlock {
@@ -70,6 +80,24 @@ export function readBlocks(
   const blocks: StoredBlock[] = [];
   for (const { start, end } of blockKeyRangesForTimeRange(at, range)) {
     for (const [key, bytes] of view.range(start, end)) blocks.push(openStoredBlock(key, bytes));
+  }
+  return blocks;
+}
+
+/** Works like readBlocks(), but gives up after a few megabytes. */
+export function readBlocksIfFew(
+  view: ReadView,
+  at: SeriesWindowId,
+  range: { readonly from: number; readonly to: number; readonly spans: number },
+): StoredBlock[] | undefined {
+  const blocks: StoredBlock[] = [];
+  let bytes = 0;
+  for (const { start, end } of blockKeyRangesForTimeRange(at, range)) {
+    for (const [key, value] of view.range(start, end)) {
+      if (bytes >= READ_BYTES) return undefined;
+      blocks.push(openStoredBlock(key, value));
+      bytes += readCostOf(value);
+    }
   }
   return blocks;
 }
@@ -98,29 +126,57 @@ export function readLeadingBlocks(
       // A read passes earlier blocks again, so it must gain at least as much, or the cost is quadratic.
       if (bytes >= Math.max(READ_BYTES, earlierBytes) && firstOffset > range.from) {
         // The keys of a whole window are not in time order. From 1 on, each class has its own range.
-        if (range.from <= 0) return readLeadingBlocks(view, at, { ...range, from: 1 });
+        if (range.from <= 0 && range.to >= WINDOW_OFFSET_END_NS)
+          return readLeadingBlocks(view, at, { ...range, from: 1 });
         end = Math.min(end, firstOffset);
         break;
       }
       blocks.push(block);
-      if (lastOffset < range.from) earlierBytes += value.length;
-      else bytes += value.length;
+      if (lastOffset < range.from) earlierBytes += readCostOf(value);
+      else bytes += readCostOf(value);
     }
   }
   return { blocks, end };
 }
 
-/** Returns the size in bytes of each block that readBlocks() would return. */
-export function readBlockByteSizes(
+/**
+ * Works like readLeadingBlocks() from the end of the range. The result has all blocks that may have
+ * points from `start` on, which is within the range.
+ */
+export function readTrailingBlocks(
   view: ReadView,
   at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
-): number[] {
-  const sizes: number[] = [];
-  for (const { start, end } of blockKeyRangesForTimeRange(at, range)) {
-    for (const [, bytes] of view.range(start, end)) sizes.push(bytes.length);
+): { readonly blocks: StoredBlock[]; readonly start: number } {
+  const blocks: StoredBlock[] = [];
+  let start = range.from;
+  for (const keys of blockKeyRangesForTimeRange(at, { ...range, from: Math.max(1, range.from) })) {
+    // The blocks before `next` begin where no unread block of this class has points.
+    let next = blocks.length;
+    let gainedBytes = 0;
+    let bytes = 0;
+    for (const [key, value] of view.range(keys.start, keys.end, { reverse: true })) {
+      const beyond = offsetBeyondBlock(key);
+      while ((blocks[next]?.source.firstOffset ?? -1) >= beyond)
+        gainedBytes += readCostOf((blocks[next++] as StoredBlock).source);
+      if (gainedBytes >= Math.max(READ_BYTES, bytes - gainedBytes)) start = Math.max(start, beyond);
+      if (beyond <= start) break;
+      blocks.push(openStoredBlock(key, value));
+      bytes += readCostOf(value);
+    }
   }
-  return sizes;
+  return { blocks, start };
+}
+
+/** Yields the size in bytes of each block that readBlocks() would return. */
+export function* readBlockByteSizes(
+  view: ReadView,
+  at: SeriesWindowId,
+  range: { readonly from: number; readonly to: number; readonly spans: number },
+): Iterable<number> {
+  for (const { start, end } of blockKeyRangesForTimeRange(at, range)) {
+    for (const [, bytes] of view.range(start, end)) yield bytes.length;
+  }
 }
 
 /** Returns the earliest-starting block that overlaps the range, or undefined if there is none. */
@@ -165,9 +221,15 @@ export function latestBlockStartOffset(
   return last;
 }
 
+/** The blocks that reach into the offsets from `start` to `end` (exclusive). */
+export interface BlocksInSpan extends LeadingBlocks {
+  readonly start: number;
+}
+
 /**
- * Returns the leading blocks of a series that overlap the range, plus all blocks that overlap those,
- * transitively. Only blocks with a sequence number up to `range.head` are considered.
+ * Returns the leading blocks of a series that overlap the range. If that takes only a few small
+ * reads, the span is extended until no block reaches beyond it. Only blocks with a sequence number
+ * up to `range.head` are considered.
  */
 export function readOverlappingBlocks(
   view: ReadView,
@@ -178,23 +240,34 @@ export function readOverlappingBlocks(
     readonly spans: number;
     readonly head: number;
   },
-): LeadingBlocks {
+): BlocksInSpan {
   const { spans, head } = range;
   const leading = readLeadingBlocks(view, at, range);
   let read = leading.blocks;
   let { from } = range;
   let to = Math.min(range.to, leading.end - 1);
-  for (;;) {
-    const blocks = read.filter(({ source }) => {
-      return source.sequence <= head && source.lastOffset >= from && source.firstOffset <= to;
-    });
-    const first = Math.min(...blocks.map(({ source }) => source.firstOffset));
-    const last = Math.max(...blocks.map(({ source }) => source.lastOffset));
-    if (first >= from && last <= to) return { blocks, end: to < range.to ? to + 1 : Infinity };
-    from = Math.min(first, from);
-    to = Math.max(last, to);
-    read = readBlocks(view, at, { from, to, spans });
+  for (let extensions = 0; ; extensions++) {
+    const blocks = blocksReaching(read, from, to).filter(({ source }) => source.sequence <= head);
+    const found = { blocks, start: from, end: to + 1 };
+    if (leading.end < Infinity || extensions === EXTENSIONS_MAX) return found;
+    for (const { source } of blocks) {
+      from = Math.min(from, source.firstOffset);
+      to = Math.max(to, source.lastOffset);
+    }
+    if (from === found.start && to + 1 === found.end) return found;
+    const wider = readBlocksIfFew(view, at, { from, to, spans });
+    if (wider === undefined) return found;
+    read = wider;
   }
+}
+
+/** Returns the blocks that reach into the inclusive range of offsets. */
+export function blocksReaching(
+  blocks: readonly StoredBlock[],
+  from: number,
+  to: number,
+): StoredBlock[] {
+  return blocks.filter(({ source }) => source.lastOffset >= from && source.firstOffset <= to);
 }
 
 export function openStoredBlock(key: Key, bytes: Uint8Array): StoredBlock {
@@ -304,8 +377,12 @@ export class WindowBlockEditor {
     if (known === undefined ? count < this.#newestMin : known.lastOffset > from) return;
     // Each class of block duration costs a seek per series, so search only those that are in use.
     const range = { from, to: WINDOW_OFFSET_END_NS, spans: this.#stats.spans | this.#spans };
-    const others = known === undefined ? readBlocks(this.#tx, at, range) : [{ source: known }];
-    const rivals = others.flatMap(({ source }) => (source.lastOffset >= from ? [source] : []));
+    const read = known === undefined ? readLeadingBlocks(this.#tx, at, range) : undefined;
+    // The row is optional, so a late point does not search a large series for its newest one.
+    if (read !== undefined && read.end < Infinity) return;
+    const others = known === undefined ? must(read).blocks.map(({ source }) => source) : [known];
+    const newest = others.reduce((last, { lastOffset }) => Math.max(last, lastOffset), from);
+    const rivals = others.filter(({ lastOffset }) => lastOffset === newest);
     this.#hasNewest = true;
     if (rivals.length === 0) return putNewestPoint(this.#tx, at, sealed);
     const source = new MergedPointSource([sealed.source, ...rivals]);

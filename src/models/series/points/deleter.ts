@@ -119,10 +119,11 @@ export class PointDeleter implements WindowTask {
     const { window, to, head } = this.#delete;
     const range = { from, to, spans: allBlockDurationsMask, head };
     const scanned = at.rows?.map((row) => openStoredBlock(...row));
-    const { blocks, end: unread } =
-      scanned === undefined
+    const own = scanned?.filter(({ source }) => source.sequence <= head);
+    const { blocks, ...known } =
+      own === undefined
         ? readOverlappingBlocks(at.tx, { ...window, seriesId }, range)
-        : { blocks: scanned.filter(({ source }) => source.sequence <= head), end: Infinity };
+        : { blocks: own, start: -Infinity, end: Infinity };
     const bySource = new Map<PointSource, StoredBlock>();
     for (const block of blocks) bySource.set(block.source, block);
     let removed = 0;
@@ -130,7 +131,10 @@ export class PointDeleter implements WindowTask {
       const first = (cluster[0] as PointSource).firstOffset;
       if (first > to || cluster.every(({ lastOffset }) => lastOffset < from)) continue;
       const parts = splitOverlap(cluster).filter(({ start, end }) => end > from && start <= to);
-      for (const part of parts) {
+      for (const whole of parts) {
+        // Outside of the known span, blocks that were not read may overlap these.
+        const start = Math.max(whole.start, known.start);
+        const part = { ...whole, start, end: Math.min(whole.end, known.end) };
         const next = Math.max(first, from, part.start);
         if (isUsedUp(at.budget, at.edit)) return { removed, next };
         const rest = this.#survivorsOf(pointsInPart(part), seriesId);
@@ -148,10 +152,10 @@ export class PointDeleter implements WindowTask {
           at.edit.put(seriesId, source, { start: 0, end: source.count });
         }
         // The next part may share blocks with this one, so they must be read again.
-        if (part !== parts.at(-1)) return { removed, next: part.end };
+        if (whole !== parts.at(-1)) return { removed, next: part.end };
       }
     }
-    return { removed, next: unread <= to ? unread : undefined };
+    return { removed, next: known.end <= to ? known.end : undefined };
   }
 
   /** Returns the surviving points of overlapping sources, or undefined if nothing is deleted. */
@@ -159,6 +163,7 @@ export class PointDeleter implements WindowTask {
     cluster: readonly PointSource[],
     seriesId: number,
   ): { readonly removed: number; readonly sources: readonly PointSource[] } | undefined {
+    if (cluster.length === 0) return undefined;
     const { from, to, where, fieldIds } = this.#delete;
     const isInside = cluster.every((each) => each.firstOffset >= from && each.lastOffset <= to);
     const [only] = cluster as [PointSource];

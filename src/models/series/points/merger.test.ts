@@ -137,6 +137,18 @@ test("BlockMerger rewrites only a few hundred small blocks in one step", async (
   await close();
 });
 
+test("BlockMerger passes only a few megabytes of long strings in one step", async (t) => {
+  const { storage, write, close } = await opened();
+  for (const first of [1, 4, 7, 10]) {
+    const points = Array.from({ length: 3 }, (_, i) => series(first + i, 1, () => 0)).flat();
+    await write(points.map((point) => ({ ...point, fields: { 1: "x".repeat(900_000) } })));
+  }
+  const step = t.mock.method(BlockMerger.prototype, "step");
+  await storage.merge();
+  assert.ok(step.mock.callCount() >= 2);
+  await close();
+});
+
 function overwrite(points: readonly TestPoint[], value: bigint, textLength = 0): TestPoint[] {
   return points.map((point) => {
     const text = textLength > 0 ? { 2: `${point.time} ${value}`.padEnd(textLength, "x") } : {};
@@ -150,7 +162,8 @@ test("BlockMerger keeps the newer values of blocks that an earlier merge has lef
   await write(overwrite(points, 1n, 8000));
   await write(overwrite(points.slice(20), 2n, 8000));
   await storage.merge();
-  assert.equal(storage.windows(1)[0]?.stats.points, 780);
+  // Only the blocks of the last read are small enough to be merged.
+  assert.equal(storage.windows(1)[0]?.stats.points, 628);
   for (const value of [3n, 4n]) await write(overwrite(points.slice(0, 1), value));
   await storage.merge();
   check(1);

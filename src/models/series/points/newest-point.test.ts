@@ -5,6 +5,7 @@ import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { WindowBlockEditor, readPointSourceColumns, readBlocks } from "./block-rows.ts";
+import { BlockPointSource } from "./block.ts";
 import { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { POINTS_TO_CACHE_NEWEST_MIN, readNewestPoint } from "./newest-point.ts";
@@ -80,6 +81,17 @@ test("the newest point is found in the blocks after its row was deleted", async 
   assert.deepEqual(newest(parts), [29, { 0: 1 }]);
   const range = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
   assert.equal(readBlocks(parts.shard.tip, at, range).length, 2, "blocks are apart from it");
+  await parts.shard.close();
+});
+
+test("the search for the newest point decodes only the blocks that have it", async (t) => {
+  const parts = await openTestShard();
+  seal(parts, 1, { from: 0, count: 5000, field: 0 });
+  parts.shard.run((tx) => new WindowBlockEditor(tx, at).forgetNewest(4));
+  const decoded = t.mock.method(BlockPointSource.prototype, "offsets").mock;
+  seal(parts, 2, { from: 10, count: 10, field: 1 });
+  assert.equal(new Set(decoded.calls.map((call) => call.this)).size, 1);
+  assert.deepEqual(newest(parts), [4999, { 0: 1 }]);
   await parts.shard.close();
 });
 

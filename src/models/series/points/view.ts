@@ -4,6 +4,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { sortAndDeduplicateIds } from "../index/series-id-union.ts";
@@ -16,7 +17,9 @@ import {
   readEarliestBlockInRange,
   latestBlockStartOffset,
   readBlocks,
+  readBlocksIfFew,
   readLeadingBlocks,
+  readTrailingBlocks,
 } from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
 import type { DropMarkerRegistry } from "./drop-markers.ts";
@@ -153,13 +156,18 @@ export class SeriesStorageReadView implements SeriesReadView {
         if (descending) part.to = end.from - 1;
         else part.from = end.to + 1;
       }
-      while (part.to >= part.from) {
+      for (let isFirst = true; part.to >= part.from; isFirst = false) {
         this.#assertOpen();
-        const next = descending ? undefined : this.#leadingPart(series, window, part);
-        const last = next?.to ?? part.to;
-        const sources = next?.sources ?? this.#sourcesOf(series, window, part);
-        yield* scanPointSources(sources, last === part.to ? part : { ...part, to: last });
-        part.from = last + 1;
+        const next = descending
+          ? this.#trailingPart(series, window, { ...part, isFirst })
+          : this.#leadingPart(series, window, part);
+        const isAll = next.from === part.from && next.to === part.to;
+        yield* scanPointSources(
+          next.sources,
+          isAll ? part : { ...part, from: next.from, to: next.to },
+        );
+        if (descending) part.to = next.from - 1;
+        else part.from = next.to + 1;
       }
     }
   }
@@ -235,10 +243,12 @@ export class SeriesStorageReadView implements SeriesReadView {
 
   #hasPointIn(series: SeriesInPolicy, window: WindowParts, part: WindowScanOptions): boolean {
     const near = window.ahead?.blocksOf(series.seriesId)?.map(({ source }) => source);
-    const sources =
+    const { sources, to } =
       near === undefined
-        ? this.#sourcesOf(series, window, part)
-        : [...near, ...headSources(window, series.seriesId, part)];
+        ? this.#leadingPart(series, window, part)
+        : { sources: [...near, ...headSources(window, series.seriesId, part)], to: part.to };
+    // A read ends early only before a block that begins within the range.
+    if (to < part.to) return true;
     // Merging the sources would not change the answer.
     return sources.some((source) => scanPointSources([source], part).next().done !== true);
   }
@@ -249,20 +259,24 @@ export class SeriesStorageReadView implements SeriesReadView {
   }
 
   /** Estimates the cost of reading a series. */
-  costOf(
+  *costOf(
     { policyId, seriesId }: SeriesLocation,
     { fieldIds, startHours, from, to }: ReadCostEstimateRequest,
-  ): ReadCostEstimate {
+  ): Steps<ReadCostEstimate> {
     const cost = { windows: 0, cachedValues: 0, sealedWindows: 0, blocks: 0, blockBytes: 0 };
     const range = { from: 0, to: WINDOW_OFFSET_END_NS };
     for (const { startHour, spans, heads } of this.#windowsOf(policyId)) {
       if (!startHours.has(startHour)) continue;
       const at = { policyId, startHour, seriesId };
-      const blocks = spans === 0 ? [] : readBlockByteSizes(this.#snapshot, at, { ...range, spans });
-      let hasPoints = blocks.length > 0;
-      cost.sealedWindows += blocks.length > 0 ? 1 : 0;
-      cost.blocks += blocks.length;
-      for (const bytes of blocks) cost.blockBytes += bytes;
+      const sizes = spans === 0 ? [] : readBlockByteSizes(this.#snapshot, at, { ...range, spans });
+      const earlierBlocks = cost.blocks;
+      yield* forEachInSteps(sizes, (bytes) => {
+        cost.blocks++;
+        cost.blockBytes += bytes;
+        return bytes;
+      });
+      let hasPoints = cost.blocks > earlierBlocks;
+      cost.sealedWindows += hasPoints ? 1 : 0;
       for (const { part, window } of heads) {
         const whole = { seriesId, end: part.rows, ...range };
         if (HeadBufferPointSource.of(part.head, window, whole) === undefined) continue;
@@ -306,7 +320,7 @@ export class SeriesStorageReadView implements SeriesReadView {
   }
 
   /** Returns as much of the start of the range as one step may read. */
-  #leadingPart(series: SeriesLocation, window: WindowParts, part: WindowScanOptions): PartEnd {
+  #leadingPart(series: SeriesInPolicy, window: WindowParts, part: WindowScanOptions): PartEnd {
     const { policyId, seriesId } = series;
     const { startHour, spans } = window;
     const { from } = part;
@@ -321,6 +335,24 @@ export class SeriesStorageReadView implements SeriesReadView {
     const to = Math.min(part.to, end - 1);
     const heads = headSources(window, seriesId, { from, to });
     return { from, to, sources: [...blocks.map(({ source }) => source), ...heads] };
+  }
+
+  /** Returns as much of the end of the range as one step may read. */
+  #trailingPart(
+    { policyId, seriesId }: SeriesInPolicy,
+    window: WindowParts,
+    { from, to, isFirst }: WindowScanOptions & { readonly isFirst: boolean },
+  ): PartEnd {
+    const { startHour, spans } = window;
+    const at = { policyId, startHour, seriesId };
+    const range = { from, to, spans };
+    // Most series fit in one read, which takes fewer seeks in ascending order.
+    const few = spans === 0 ? [] : isFirst && readBlocksIfFew(this.#snapshot, at, range);
+    const { blocks, start } = few
+      ? { blocks: few, start: from }
+      : readTrailingBlocks(this.#snapshot, at, range);
+    const heads = headSources(window, seriesId, { from: start, to });
+    return { from: start, to, sources: [...blocks.map(({ source }) => source), ...heads] };
   }
 
   /**
@@ -339,8 +371,7 @@ export class SeriesStorageReadView implements SeriesReadView {
     const first =
       spans === 0 ? undefined : readEarliestBlockInRange(this.#snapshot, at, { from, to, spans });
     if (first === undefined || first.lastOffset >= to) return undefined;
-    const range = { from, to: first.lastOffset };
-    return { ...range, sources: this.#sourcesOf(series, window, range) };
+    return this.#leadingPart(series, window, { ...part, to: first.lastOffset });
   }
 
   #newestPart(

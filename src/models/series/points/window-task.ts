@@ -11,7 +11,7 @@ export interface OperationBudget {
   lookups: number;
   /** Points of blocks that are rewritten or removed. */
   points: number;
-  /** Bytes of new blocks. */
+  /** Bytes of new blocks, and of those that are removed from a large series. */
   bytes: number;
 }
 
