@@ -61,7 +61,6 @@ const untested: Readonly<Record<string, string>> = {
   "src/protocols/resp/scripts/": "commands/scripts.test.ts",
   "src/server/processes/messages.ts": "test/server/handovers.test.ts, real processes",
   "src/shard/write-index.ts": "write-overlay.fuzz.test.ts",
-  "src/store/lmdb/slice-writer.ts": "lmdb-tree.test.ts",
   "src/store/memtable/": "memtable.fuzz.test.ts",
   "src/store/packed-key.ts": "memtable.fuzz.test.ts",
   "src/client/remote-acks.ts": "remote-subscription.test.ts",

@@ -337,7 +337,7 @@ export class LmdbTree implements BaseTree {
           if (writer.isDone) putMetadataNumber(this.#environment, "applied", appliedIndex);
           else if (appliedIndex > this.#partialIndex)
             putMetadataNumber(this.#environment, "partial", appliedIndex);
-        });
+        }, writer.oversizedBytes);
         if (!writer.isDone) this.#partialIndex = Math.max(this.#partialIndex, appliedIndex);
         await copy?.repeat(written);
       });
@@ -374,9 +374,10 @@ export class LmdbTree implements BaseTree {
     this.#unavailable = undefined;
   }
 
-  async #commit(batch: () => void): Promise<void> {
+  async #commit(batch: () => void, oversizedBytes = 0): Promise<void> {
     const { rows, file } = this.#environment;
-    checkMemoryMapCanGrow(file, readMemoryMapUsage(this.#environment));
+    const { mapBytes, usedBytes } = readMemoryMapUsage(this.#environment);
+    checkMemoryMapCanGrow(file, { mapBytes, usedBytes: usedBytes + oversizedBytes });
     // Open a read transaction before writing, because after a failed commit only an existing read
     // transaction can serve reads.
     const before = this.#hold();

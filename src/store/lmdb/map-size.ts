@@ -17,7 +17,7 @@ import type { AddressSpaceUsage } from "../../ports/address-space.ts";
  */
 const mapBytesMin = 2 ** 30;
 const headroomFactor = 4;
-/** The amount by which one commit may extend the file, given that a row can have 32 MB. */
+/** The amount by which one commit may extend the file, given that a usual row can have 32 MB. */
 const growthBytesMin = 64 * 1024 * 1024;
 /** Map sizes are rounded up to this unit, because LMDB needs a multiple of the page size. */
 const unitBytes = 1024 * 1024;

@@ -19,6 +19,8 @@ import type { RowCache, RowChange } from "./row-cache.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
 const SLICE_BYTES_MAX = 1024 * 1024;
+/** Only a prepared transaction with a large removal has a larger row. */
+const USUAL_ROW_BYTES_MAX = 32 * 1024 * 1024;
 /** Opening a cursor for a range deletion counts as this many rows towards a commit's row limit. */
 const RANGE_ROWS = 4;
 
@@ -54,6 +56,13 @@ export class FlushSliceWriter {
     return this.#next.done === true && this.#rangeLeft === undefined;
   }
 
+  /** The size of the next row if it is oversized, or else 0. Such a row begins a slice. */
+  get oversizedBytes(): number {
+    const next = this.#next;
+    const bytes = next.done !== true && next.value.kind === "put" ? next.value.value.length : 0;
+    return bytes > USUAL_ROW_BYTES_MAX ? bytes : 0;
+  }
+
   /**
    * Whether the latest batch of writes may change the row, in which case its old value must not be
    * cached.
@@ -75,7 +84,10 @@ export class FlushSliceWriter {
     while (this.#rowsLeft > 0 && this.#bytes < SLICE_BYTES_MAX) {
       if (this.#rangeLeft !== undefined) {
         this.#removeRange(this.#rangeLeft);
-      } else if (this.#next.done === true) {
+      } else if (
+        this.#next.done === true ||
+        (this.#rowsLeft < rowsMax && this.oversizedBytes > 0)
+      ) {
         break;
       } else {
         this.#apply(this.#next.value);
