@@ -72,6 +72,7 @@ class FileRows implements ReadView {
       onUndone: () => {},
       onDurable: (hook) => void hooks.push(hook),
       useReserve: () => {},
+      exempt: () => {},
       consume: () => {},
       savepoint: (run) => run(),
       atCommit: (run) => run(tx),

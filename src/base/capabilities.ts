@@ -53,6 +53,8 @@ export const announcedCapabilities = [
   "keyCaches",
   /** Batches of jobs are published, cancelled and deleted in steps, and RESP has EVENT.BATCH. */
   "largeBatches",
+  /** A log record can have more than 64 MiB, and a prepared transaction more than 32 MiB. */
+  "largeRecords",
   /** A shard stores the rows of a renamed key ahead of the transaction, a hash's under an id. */
   "largeRenames",
   /** A transaction begins on a shard when it first uses that shard. */

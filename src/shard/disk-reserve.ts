@@ -149,6 +149,17 @@ export class DiskReserve {
     return Math.max(0, left - this.#loggedBytes - space.reserveBytes / 2);
   }
 
+  /**
+   * Returns whether the log and the base tree can take a large record without the space that is kept
+   * for deleting. If not, it measures the disk again for the next attempt.
+   */
+  checkRoomForRecord(bytes: number): boolean {
+    if (this.#measurement === undefined) return true;
+    const hasRoom = (1 + BASE_FACTOR) * bytes <= this.consumerRoomBytes;
+    if (!hasRoom) void this.check();
+    return hasRoom;
+  }
+
   /** Whether all rows in memory can be flushed without the space that is kept for deleting. */
   get fitsRowsInMemory(): boolean {
     return BASE_FACTOR * this.#options.memoryBytes() < this.consumerRoomBytes;

@@ -26,6 +26,7 @@ import type { RequestTraceSpan } from "./batch-spans.ts";
 import { GroupCommitBatch } from "./batch.ts";
 import type { SealedBatchPosition } from "./batch.ts";
 
+const OPERATION_BYTES_MAX = 32 * 1024 * 1024;
 /**
  * A batch of this size is worth its own write, so it is sealed (closed and sent to the log) even
  * while earlier records are still being appended.
@@ -56,15 +57,18 @@ export interface GroupCommitOptions {
   readonly clock: Clock;
   readonly epoch: Epoch;
   readonly groupCommit: boolean;
+  readonly operationBytesMax?: number | undefined;
   readonly onCommit?: ((durationMs: number, operations: number) => void) | undefined;
 }
 
 export class GroupCommit {
   /**
-   * The size limit of one operation. It is half of the largest log record, so that the batch being
-   * collected plus one more operation always fits into a record.
+   * The size limit of one operation. It is at most half of the largest log record, so that the batch
+   * being collected plus one more operation always fits into a record.
    */
   readonly operationBytesMax: number;
+  /** The rest of a record, which only removals may use (removal-allowance.ts). */
+  readonly exemptBytesMax: number;
   /**
    * If the batch being collected exceeds this size, it is closed and the next operation starts a
    * new one.
@@ -90,8 +94,10 @@ export class GroupCommit {
     this.#events = events;
     this.#tipIndex = options.log.head;
     const { bodyBytesMax, batchBytesMax = bodyBytesMax } = options.log;
-    this.operationBytesMax = Math.floor(bodyBytesMax / 2);
-    this.#openBytesMax = Math.floor(batchBytesMax / 2);
+    const { operationBytesMax = OPERATION_BYTES_MAX } = options;
+    this.operationBytesMax = Math.min(operationBytesMax, Math.floor(bodyBytesMax / 2));
+    this.exemptBytesMax = bodyBytesMax - 2 * this.operationBytesMax;
+    this.#openBytesMax = Math.min(this.operationBytesMax, Math.floor(batchBytesMax / 2));
     options.log.onSync((durationMs) => this.#synced(durationMs));
   }
 

@@ -2,6 +2,7 @@
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { ReadTrackerDependencies } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
+import type { RemovalAllowanceDependencies } from "./removal-allowance.ts";
 import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
 import type { CommitStager } from "./staged-commits.ts";
 
@@ -9,6 +10,8 @@ export interface InteractiveTransactionOptions {
   readonly bytesMax?: number | undefined;
   /** Whether it does the work of one operation in slices, and so must accept as much. */
   readonly replacesOperation?: boolean;
+  /** Whether removals count toward its limits, because the caller has a cheaper way for large ones. */
+  readonly countsRemovals?: boolean | undefined;
   /** Whether its calls come from another process, with a round trip between them. */
   readonly isRemote?: boolean;
   readonly idleTimeoutMs?: number;
@@ -45,6 +48,7 @@ export interface InteractiveTransactionServices extends ReadTrackerDependencies 
   readonly now: ShardTimeMs;
   /** The maximum number of bytes that one operation, such as a commit, may write. */
   readonly writtenBytesMax: number;
+  readonly removals: RemovalAllowanceDependencies;
   readonly isMemoryExhausted: (grownBytes: number) => boolean;
   readonly execute: CommitRunner;
   /** Returns the position in the log that the running operation's writes will have. */

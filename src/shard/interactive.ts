@@ -39,6 +39,7 @@ import type {
   InteractiveTransactionOptions,
 } from "./interactive-host.ts";
 import { isInternalError } from "./operation.ts";
+import { RemovalAllowance } from "./removal-allowance.ts";
 import { STAGED_WRITES_MIN } from "./staged-commits.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import { TransactionHooks } from "./transaction-hooks.ts";
@@ -140,6 +141,7 @@ export class InteractiveTransaction implements Transaction {
         options.bytesMax ?? (replacesOperation ? OPERATION_MEMORY_MAX : TRANSACTION_BYTES_MAX),
       replacesOperation,
       writtenBytesMax: host.writtenBytesMax,
+      allowance: new RemovalAllowance(options.countsRemovals ? undefined : host.removals),
       isMemoryExhausted: host.isMemoryExhausted,
       onTooLarge: (error) => this.end(error),
     });
@@ -430,6 +432,10 @@ export class InteractiveTransaction implements Transaction {
 
   useReserve(bytes = Number.POSITIVE_INFINITY): void {
     this.atCommit((tx) => tx.useReserve(bytes), 0);
+  }
+
+  exempt(bytes: number): void {
+    this.#size.exempt(bytes);
   }
 
   consume(bytes: number): void {

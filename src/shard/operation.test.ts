@@ -147,9 +147,9 @@ test("OperationTransaction with a key that is too long is undone, and the shard 
   assert.equal(formatRows(shard.durable), "b=1");
 });
 
-test("OperationTransaction over half a record is TOO_LARGE, before it allocates the memory", async () => {
-  const { shard, log } = await openTestShard();
-  const bytesMax = log.bodyBytesMax / 2;
+test("OperationTransaction over 32 MB is TOO_LARGE, before it allocates the memory", async () => {
+  const { shard } = await openTestShard();
+  const bytesMax = 32 * 1024 * 1024;
   const isTooLarge = hasCode("TOO_LARGE");
   assert.throws(() => shard.run((tx) => tx.reserve("a", bytesMax + 1)), isTooLarge);
   assert.throws(() => shard.run((tx) => tx.reserve("a", 2 ** 40)), isTooLarge);

@@ -7,7 +7,7 @@
  * Each write is validated when it is made, because a failure in finish() could not be undone.
  */
 import { assert, AssertionError } from "../base/assert.ts";
-import { CronosError, isCronosError } from "../base/errors.ts";
+import { isCronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import { MUTATION_OVERHEAD_BYTES_MAX } from "../log/mutation-arena.ts";
@@ -18,6 +18,7 @@ import type { Memtable } from "../store/memtable.ts";
 import { checkRowKey } from "../store/store.ts";
 import { isSpaceFreedByWrites, netAddedBytes } from "./frees-space.ts";
 import { ObservedView } from "./observed-view.ts";
+import { exemptBytesOfDeletion, RemovalAllowance } from "./removal-allowance.ts";
 import { addEarlierWrites } from "./staged-writes.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import type { OperationObserver, RowMergeFunction, Transaction } from "./transaction.ts";
@@ -37,6 +38,8 @@ export class OperationTransaction implements Transaction {
   consumedBytes: number | undefined;
   /** The parts that other shards have prepared, if the operation decides their transaction. */
   preparedUsage: UsageByShard | undefined;
+  /** Only the operations that a shard applies may exceed their limit. */
+  allowance = new RemovalAllowance();
   /** The writes, or those that follow the staged ones. */
   #overlay = new WriteOverlay({ isBelowFixed: true });
   readonly #tip: ReadView;
@@ -84,6 +87,7 @@ export class OperationTransaction implements Transaction {
     this.#now = now;
     this.#reserveBytes = 0;
     this.#mayFillRecord = false;
+    this.allowance.reset();
     this.consumedBytes = undefined;
     this.preparedUsage = undefined;
   }
@@ -122,7 +126,7 @@ export class OperationTransaction implements Transaction {
     return this.#running().byteLength - this.#startBytes;
   }
 
-  /** The maximum of `writtenBytes` for the running operation. */
+  /** The maximum of `writtenBytes` for the running operation, without its exempt writes. */
   get bytesMax(): number {
     // A record holds twice the usual limit, including the earlier operations of its batch.
     const factor = this.#mayFillRecord ? 2 : (this.#observed?.observer.factor ?? 1);
@@ -204,12 +208,14 @@ export class OperationTransaction implements Transaction {
     const mark = this.hasWrites ? arena.mark() : (this.#mark as ArenaSavepoint);
     const staged = this.#staged;
     const { consumedBytes } = this;
+    const { exemptBytes } = this.allowance;
     const applied = this.#applied?.length ?? 0;
     const durable = this.#durable?.length ?? 0;
     const undone = this.#undone?.length ?? 0;
     return () => {
       arena.rewind(mark);
       this.consumedBytes = consumedBytes;
+      this.allowance.exemptBytes = exemptBytes;
       if (this.#staged !== staged) this.#dropStaged();
       this.#overlay.truncate(writes);
       this.#applied?.splice(applied);
@@ -270,11 +276,13 @@ export class OperationTransaction implements Transaction {
   }
 
   delete(key: Key): void {
+    this.exempt(exemptBytesOfDeletion(key));
     this.#writing(key.length).delete(key);
     this.#overlay.delete(key);
   }
 
   deleteRange(start: Key, end: Key | undefined): void {
+    this.exempt(exemptBytesOfDeletion(start, end));
     this.#writing(start.length + (end?.length ?? 0)).deleteRange(start, end);
     this.#overlay.deleteRange(start, end);
   }
@@ -287,7 +295,8 @@ export class OperationTransaction implements Transaction {
   applyStaged(writes: StagedWrites): void {
     assert(this.#staged === undefined, "An operation must apply staged writes at most once");
     this.checkMayStage();
-    this.#writing(writes.arena.byteLength - MUTATION_OVERHEAD_BYTES_MAX).append(writes.arena);
+    const { byteLength, mutationCount } = writes.arena;
+    this.#writing(byteLength - MUTATION_OVERHEAD_BYTES_MAX, mutationCount).append(writes.arena);
     this.#staged = { earlier: this.#overlay, writes };
     this.#below = new LayeredView(writes.index, [], this.#overlay.over(this.#tip));
     this.#overlay = new WriteOverlay({ isBelowFixed: true });
@@ -311,6 +320,10 @@ export class OperationTransaction implements Transaction {
 
   useWholeRecord(): void {
     this.#mayFillRecord = true;
+  }
+
+  exempt(bytes: number): void {
+    this.allowance.exemptBytes += bytes;
   }
 
   consume(bytes: number): void {
@@ -346,34 +359,19 @@ export class OperationTransaction implements Transaction {
   }
 
   /**
-   * Returns the log record buffer for a write of `bytes`. Throws before allocating if the
+   * Returns the log record buffer for `count` writes of `bytes` in total. Throws before allocating if the
    * operation's size limit would be exceeded.
    */
-  #writing(bytes: number): MutationArena {
+  #writing(bytes: number, count = 1): MutationArena {
     const arena = this.#running();
     const after = arena.byteLength - this.#startBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     if (after <= this.#bytesMax) return arena;
     const { bytesMax } = this;
-    // Use `!(a <= b)` rather than `a > b` to reject NaN too. A value without a length produces NaN,
-    // and would corrupt the batch.
-    if (!(after <= bytesMax)) throw invalidWriteSizeError(after, bytesMax);
+    if (after <= bytesMax) return arena;
+    const writes = arena.mutationCount - (this.#mark as ArenaSavepoint).mutationCount + count;
+    this.allowance.check({ bytes: after, bytesMax, writes });
     return arena;
   }
-}
-
-/**
- * Returns the error for a write that brings a transaction to `bytes`, which is too large or NaN.
- */
-export function invalidWriteSizeError(bytes: number, bytesMax: number): CronosError {
-  if (Number.isNaN(bytes)) {
-    return new CronosError("INVALID_ARGUMENT", "Value must be bytes: it has no length");
-  }
-  return new CronosError(
-    "TOO_LARGE",
-    `Transaction must write at most ${bytesMax} bytes: it writes ${bytes} or more; ` +
-      "change fewer keys, elements or documents at a time",
-    { details: { bytes, bytesMax } },
-  );
 }
 
 /** Returns whether the error is internal, in which case the in-memory state cannot be trusted. */

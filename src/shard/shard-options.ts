@@ -36,10 +36,13 @@ export interface ShardOptions {
   readonly leadership?: Leadership | undefined;
   /** The first record that other nodes may still read from the log: see Shard.holdLog(). */
   readonly othersNeedFrom?: (() => LogIndex) | undefined;
+  readonly capabilities?: ClusterCapabilities | undefined;
   readonly clock: Clock;
   readonly epoch: Epoch;
   /** If false, each operation gets its own record (fsync-mode every_event). */
   readonly groupCommit: boolean;
+  /** The size limit of an operation. Tests lower it. */
+  readonly operationBytesMax?: number | undefined;
   /** The size at which a memtable is flushed to the base tree. */
   readonly memtableBytesMax: number;
   /** Replaces `memtableBytesMax` in the limit above which writes are refused. */

@@ -10,6 +10,7 @@
 import type { LogIndex } from "../base/ids.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
+import { rowOverheadBytes } from "../store/memtable/versioned-rows.ts";
 import type { Store, StoreSavepoint } from "../store/store.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { MemtableFlusher } from "./flusher.ts";
@@ -156,6 +157,10 @@ export class ShardStorage {
   /** Throws OVERLOADED if the memtables exceed their limit. */
   checkMemory(): void {
     if (this.#isOverLimit) throw memoryFullError(this.memtableBytes, this.#memoryBytesMax);
+  }
+
+  fitsMemtables(bytes: number, writes: number): boolean {
+    return this.memtableBytes + bytes + writes * rowOverheadBytes <= this.#memoryBytesMax;
   }
 
   get #isOverLimit(): boolean {

@@ -40,6 +40,8 @@ import { DurableRecordFeed } from "./durable-record-feed.ts";
 import { TransactionRegistry } from "./transaction-registry.ts";
 import { OperationTransaction, RecordNotEmptyError } from "./operation.ts";
 import { ProtectedPauses } from "./protected-pauses.ts";
+import { RemovalAllowance } from "./removal-allowance.ts";
+import type { RemovalAllowanceDependencies } from "./removal-allowance.ts";
 import { replayLogIntoReplica } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
@@ -158,12 +160,20 @@ export class Shard {
       this.#commits.operationBytesMax,
       this.stamps.next,
     );
+    const removals = {
+      bytesMax: this.#commits.exemptBytesMax,
+      capabilities: options.capabilities,
+      pressure: options.pressure,
+      disk: this.#storage.disk,
+      fitsMemtables: (bytes: number, writes: number) => this.#storage.fitsMemtables(bytes, writes),
+    };
+    this.#operation.allowance = new RemovalAllowance(removals);
     const { stager, longWrites, operationBytesMax: bytesMax } = this;
     const drafting = { clock, tip: store.tip, bytesMax, stager, longWrites };
-    this.drafts = new DraftRegistry(drafting);
+    this.drafts = new DraftRegistry({ ...drafting, removals });
     this.sliced = new SlicedOperationRunner({ ...drafting, shard: this });
     this.#feed = new DurableRecordFeed(log, () => this.#storage.durableIndex);
-    this.#transactions = this.#openTransactions(options);
+    this.#transactions = this.#openTransactions(removals);
   }
 
   /**
@@ -193,7 +203,7 @@ export class Shard {
     });
   }
 
-  #openTransactions({ pressure }: ShardOptions): TransactionRegistry {
+  #openTransactions(removals: RemovalAllowanceDependencies): TransactionRegistry {
     return new TransactionRegistry({
       store: this.#store,
       commits: this.#commits,
@@ -202,7 +212,8 @@ export class Shard {
       clock: this.#clock,
       turns: this.retryPriorities,
       stager: this.stager,
-      pressure,
+      pressure: removals.pressure,
+      removals,
       now: () => this.now,
       checkOpen: () => this.#status.checkOpen(),
       execute: (operation, priority, bytes) => {

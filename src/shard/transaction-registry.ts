@@ -16,6 +16,7 @@ import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import { readOfLostWritesError } from "./transaction-reads.ts";
 import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
+import type { RemovalAllowanceDependencies } from "./removal-allowance.ts";
 import type { RetryPriority, RetryPriorityRegistry } from "./retry-priorities.ts";
 import type { CommitStager } from "./staged-commits.ts";
 import { MemoryRetryQueue } from "./memory-retry-queue.ts";
@@ -44,6 +45,7 @@ export interface TransactionRegistryDependencies {
   readonly turns: RetryPriorityRegistry;
   readonly stager: CommitStager;
   readonly pressure?: MemoryPressure | undefined;
+  readonly removals: RemovalAllowanceDependencies;
   readonly now: () => ShardTimeMs;
   /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   readonly checkOpen: () => void;
@@ -98,6 +100,7 @@ export class TransactionRegistry {
         tip: store.tip,
         takeSnapshot: (onEnd) => this.#takeSnapshot(onEnd),
         writtenBytesMax: commits.operationBytesMax,
+        removals: this.#host.removals,
         commitPosition: () => ({ version: commits.nextIndex, stamp: this.#host.stamp() }),
         execute: (operation) => execute(operation, options.turn, transaction.writtenBytes),
         checkOpen,

@@ -14,6 +14,7 @@ import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import { placeholderCommitStamp, throwCommitStampUnknown } from "./interactive-errors.ts";
 import type { QueryReadSet } from "./query-reads.ts";
+import { exemptBytesOfDeletion } from "./removal-allowance.ts";
 import { stageWrites } from "./staged-writes.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import type { TransactionHook } from "./transaction-hooks.ts";
@@ -232,6 +233,7 @@ export class TransactionRowView {
 
   delete(key: Key): void {
     this.#use();
+    this.#size.exempt(exemptBytesOfDeletion(key));
     this.#size.addWrite(key.length);
     this.#dropMerges(key);
     this.#overlay.delete(key);
@@ -239,6 +241,7 @@ export class TransactionRowView {
 
   deleteRange(start: Key, end: Key | undefined): void {
     this.#use();
+    this.#size.exempt(exemptBytesOfDeletion(start, end));
     this.#size.addWrite(start.length + (end?.length ?? 0));
     for (const key of this.#changedIn(start, end)) this.#dropMerges(key);
     this.#overlay.deleteRange(start, end);
@@ -313,6 +316,7 @@ export class TransactionRowView {
    * commits the transaction.
    */
   applyTo(tx: Transaction, staged: StagedWrites | undefined): void {
+    tx.exempt(this.#size.exemptBytes);
     if (staged === undefined || tx.applyStaged === undefined) this.#overlay.replayInto(tx);
     else tx.applyStaged(staged);
     for (const [key, changes] of this.#changes) {

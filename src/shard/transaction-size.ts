@@ -1,7 +1,7 @@
 /** Tracks and limits the memory of an interactive transaction and the size of its commit. */
 import { CronosError } from "../base/errors.ts";
 import { MUTATION_OVERHEAD_BYTES_MAX } from "../log/mutation-arena.ts";
-import { invalidWriteSizeError } from "./operation.ts";
+import type { RemovalAllowance } from "./removal-allowance.ts";
 
 /** The memory overhead that is counted for each write, in addition to its key and value. */
 export const WRITE_OVERHEAD_BYTES = 160;
@@ -16,12 +16,17 @@ export const MEMORY_CHECK_BYTES = 256 * 1024;
 const MUTATION_OVERHEAD_BYTES_MIN = 3;
 /** A write in steps stores its counters in each step, which one operation does only once. */
 const REWRITTEN_SHARE_MAX = 1 / 32;
+/** Deleting a short key takes this much more memory than log, with its reads and its counts. */
+const MEMORY_PER_EXEMPT_BYTE = 12;
+const EXEMPT_MEMORY_BYTES_MAX = 1024 * 1024 * 1024;
 
 export interface TransactionSizeLimits {
   /** The memory limit for the buffered writes and the read set together. */
   readonly bytesMax: number;
   /** The limit on the encoded size of the commit's writes. */
   readonly writtenBytesMax: number;
+  /** Raises both limits for the writes that remove or move rows. */
+  readonly allowance: RemovalAllowance;
   /**
    * Whether to refuse a write only if one operation would certainly refuse it too. The commit then
    * checks the exact size. Otherwise a write is refused if the commit might be.
@@ -41,6 +46,9 @@ export class TransactionSizeTracker {
   /** An upper and a lower bound on the size of the commit. */
   #writtenBytes = 0;
   #leastWrittenBytes = 0;
+  #writes = 0;
+  /** Undoing exempt writes does not lower this, because their reads remain. */
+  #exemptMemoryBytes = 0;
   #memoryCheckAt = MEMORY_CHECK_BYTES;
 
   constructor(limits: TransactionSizeLimits) {
@@ -53,6 +61,17 @@ export class TransactionSizeTracker {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  get exemptBytes(): number {
+    return this.#limits.allowance.exemptBytes;
+  }
+
+  exempt(bytes: number): void {
+    const { allowance } = this.#limits;
+    allowance.exemptBytes += bytes;
+    const memory = Math.min(allowance.bytes * MEMORY_PER_EXEMPT_BYTE, EXEMPT_MEMORY_BYTES_MAX);
+    this.#exemptMemoryBytes = Math.max(this.#exemptMemoryBytes, memory);
   }
 
   /**
@@ -71,9 +90,11 @@ export class TransactionSizeTracker {
   #addWrite(bytes: number, leastBytes: number, heldBytes: number): void {
     const most = this.#writtenBytes + bytes + MUTATION_OVERHEAD_BYTES_MAX;
     const least = this.#leastWrittenBytes + leastBytes;
-    const { writtenBytesMax, replacesOperation } = this.#limits;
+    const { writtenBytesMax, replacesOperation, allowance } = this.#limits;
     const counted = replacesOperation ? Math.ceil(least * (1 - REWRITTEN_SHARE_MAX)) : most;
-    if (!(counted <= writtenBytesMax)) throw invalidWriteSizeError(counted, writtenBytesMax);
+    if (!(counted <= writtenBytesMax))
+      allowance.check({ bytes: counted, bytesMax: writtenBytesMax, writes: this.#writes });
+    this.#writes++;
     this.#writtenBytes = most;
     this.#leastWrittenBytes = least;
     const memory = bytes + heldBytes + WRITE_OVERHEAD_BYTES;
@@ -83,7 +104,8 @@ export class TransactionSizeTracker {
 
   add(bytes: number): void {
     this.#bytes += bytes;
-    const { bytesMax, isMemoryExhausted } = this.#limits;
+    const { isMemoryExhausted } = this.#limits;
+    const bytesMax = this.#limits.bytesMax + this.#exemptMemoryBytes;
     if (this.#bytes > bytesMax) {
       const text =
         `Transaction must stay within ${bytesMax} bytes: it has ${this.#bytes} or more; ` +
@@ -106,7 +128,11 @@ export class TransactionSizeTracker {
     const writeBytes = this.#writeBytes;
     const writtenBytes = this.#writtenBytes;
     const leastWrittenBytes = this.#leastWrittenBytes;
+    const writes = this.#writes;
+    const { exemptBytes } = this;
     return () => {
+      this.#writes = writes;
+      this.#limits.allowance.exemptBytes = exemptBytes;
       this.#bytes -= this.#writeBytes - writeBytes;
       this.#writeBytes = writeBytes;
       this.#writtenBytes = writtenBytes;

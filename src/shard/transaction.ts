@@ -170,6 +170,11 @@ export interface Transaction extends ConflictCheckedView {
   /** Raises the size limit to what the log record has left, for work that cannot be refused or split. */
   useWholeRecord?(): void;
   /**
+   * Declares that the next `bytes` of writes only store existing data in another place. Like
+   * deletions, they then do not count toward the size limit (removal-allowance.ts).
+   */
+  exempt(bytes: number): void;
+  /**
    * Declares that the operation takes work from a queue, for which it adds up to `bytes`. It may
    * then add those and BOOKKEEPING_BYTES more at a quota, in a full cache and on a full disk, each
    * of which limits the total. See docs/design/limits.md.

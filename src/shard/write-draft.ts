@@ -18,7 +18,9 @@ import type { RangeScanOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import type { KeyRange } from "./commit-history.ts";
 import type { LongWriteTracker } from "./long-writes.ts";
-import { invalidWriteSizeError, isInternalError, OperationTransaction } from "./operation.ts";
+import { isInternalError, OperationTransaction } from "./operation.ts";
+import { RemovalAllowance } from "./removal-allowance.ts";
+import type { RemovalAllowanceDependencies } from "./removal-allowance.ts";
 import { STAGED_WRITES_MIN } from "./staged-commits.ts";
 import type { CommitStager } from "./staged-commits.ts";
 import { stageWrites } from "./staged-writes.ts";
@@ -41,6 +43,7 @@ export interface DraftDependencies {
   readonly tip: ReadView;
   /** The maximum number of bytes that one operation may write. */
   readonly bytesMax: number;
+  readonly removals?: RemovalAllowanceDependencies;
   readonly stager: CommitStager;
   readonly longWrites: LongWriteTracker;
 }
@@ -84,6 +87,7 @@ export class WriteDraft implements ReadView {
   #part: Part | undefined;
   /** The rows that were read with getChecked(). */
   readonly #checked = new WriteOverlay();
+  readonly #allowance: RemovalAllowance;
   #bytes = 0;
   #staged: StagedWrites | undefined;
 
@@ -97,6 +101,7 @@ export class WriteDraft implements ReadView {
   constructor(deps: DraftDependencies, valid: Set<WriteDraft>) {
     this.#deps = deps;
     this.#valid = valid.add(this);
+    this.#allowance = new RemovalAllowance(deps.removals);
   }
 
   get isValid(): boolean {
@@ -110,7 +115,8 @@ export class WriteDraft implements ReadView {
   /** The error of an operation with the same writes, if they exceed its limit. */
   get sizeError(): CronosError | undefined {
     const { bytesMax } = this.#deps;
-    return this.#bytes > bytesMax ? invalidWriteSizeError(this.#bytes, bytesMax) : undefined;
+    if (this.#bytes <= bytesMax) return undefined;
+    return this.#allowance.refusal({ bytes: this.#bytes, bytesMax, writes: this.#overlay.size });
   }
 
   get(key: Key): Uint8Array | undefined {
@@ -142,6 +148,11 @@ export class WriteDraft implements ReadView {
   delete(key: Key): void {
     this.#add(key, 0);
     this.#overlay.delete(key);
+  }
+
+  /** Works like Transaction.exempt(). The deletions of a draft count unless they are declared here. */
+  exempt(bytes: number): void {
+    this.#allowance.exemptBytes += bytes;
   }
 
   /** Reads a row on which the draft depends, so that a later write to it makes the draft invalid. */
@@ -204,6 +215,7 @@ export class WriteDraft implements ReadView {
       // Staged writes cannot be changed, so the rows of dropped parts are written back afterwards.
       for (const [key, earlier] of kept)
         if (earlier === undefined) kept.set(key, tx.get(key) ?? null);
+      tx.exempt(this.#allowance.exemptBytes);
       tx.applyStaged(this.#staged);
     }
     for (const [key, value] of kept) {

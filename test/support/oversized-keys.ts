@@ -1,11 +1,11 @@
 /** Simulated shards on which an operation writes at most 1 MiB, and keys that exceed this limit. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { Engine } from "../../src/engine/engine.ts";
 import { partlyMigratedKeyPrefix, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
 import { findKeyIntegrityFaults } from "../../src/models/keys/check-keys.ts";
 import { hiddenCollectionPrefixes } from "../../src/models/keys/hidden-collections.ts";
 import { startFillableShards } from "./fillable-shards.ts";
+import { limitOperations } from "./test-shard.ts";
 
 const OPERATION_BYTES_MAX = 1024 * 1024;
 export const REMOVED = 32_000;
@@ -18,12 +18,7 @@ export const numbers = (count: number, from = 0) =>
 export const nameOf = (number: number) => `member-${number}-of-very-many`;
 
 export async function startWithSmallOperations(t: TestContext, count = 1) {
-  const startEngine = Engine.start.bind(Engine);
-  t.mock.method(Engine, "start", (options: Parameters<typeof startEngine>[0]) => {
-    // A shard gives one operation half of a record.
-    Object.assign(options.log, { bodyBytesMax: 2 * OPERATION_BYTES_MAX });
-    return startEngine(options);
-  });
+  limitOperations(t, OPERATION_BYTES_MAX);
   const { all, fill } = await startFillableShards(t, count);
   const shardOf = (shard: number) => all.engine(shard).shardParts.shard;
   const call = (...command: string[]) => all.until(all.connect(0).call(command));

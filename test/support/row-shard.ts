@@ -78,6 +78,8 @@ class RowTransaction extends RowView implements Transaction {
 
   useReserve(): void {}
 
+  exempt(): void {}
+
   consume(): void {}
 
   onApplied(run: () => void): void {

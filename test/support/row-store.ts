@@ -78,6 +78,7 @@ export class RowStore implements ReadView {
       onUndone: (hook) => void hooks.undone.push(hook),
       onDurable: (hook) => void hooks.durable.push(hook),
       useReserve: () => {},
+      exempt: () => {},
       consume: () => {},
       savepoint: (run) => run(),
       atCommit: (run) => run(tx),

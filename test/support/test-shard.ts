@@ -2,6 +2,7 @@
  * A shard with an in-memory log and base tree and a simulated clock, which tests can delay, fail
  * and inspect. These parts outlive the shard, so it can be reopened on them.
  */
+import type { TestContext } from "node:test";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { ErrorCode } from "../../src/base/errors.ts";
 import { epoch } from "../../src/base/ids.ts";
@@ -37,6 +38,12 @@ export async function openTestShard(
     ...options,
   });
   return { log, storage, clock, shard };
+}
+
+/** Lowers the size limit of an operation on all shards that the test opens. */
+export function limitOperations(t: TestContext, operationBytesMax: number): void {
+  const open = Shard.open.bind(Shard);
+  t.mock.method(Shard, "open", (options: ShardOptions) => open({ ...options, operationBytesMax }));
 }
 
 /** Opens a shard in which each of the given keys has the value "0". */

@@ -68,6 +68,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/keys/key-turns.test.ts",
   "src/engine/keys/namespaces-service.test.ts",
   "src/engine/keys/oversized-removals.test.ts",
+  "src/engine/keys/removals-in-transactions.test.ts",
   "src/engine/keys/sliced-key-writer.test.ts",
   "src/engine/keys/transaction-write.test.ts",
   "src/engine/library/call-group.fuzz.test.ts",

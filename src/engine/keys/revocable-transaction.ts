@@ -31,6 +31,10 @@ export class RevocableTransaction implements Transaction {
     );
   }
 
+  get writtenBytes(): number {
+    return this.#tx.writtenBytes ?? 0;
+  }
+
   get(key: Key): Uint8Array | undefined {
     return this.#tx.get(key);
   }
@@ -69,6 +73,10 @@ export class RevocableTransaction implements Transaction {
 
   useReserve(bytes?: number): void {
     this.#tx.useReserve(bytes);
+  }
+
+  exempt(bytes: number): void {
+    this.#tx.exempt(bytes);
   }
 
   consume(bytes: number): void {

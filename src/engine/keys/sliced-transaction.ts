@@ -140,6 +140,10 @@ export class SlicedTransaction extends ResumableView implements SteppedTransacti
     this.#tx.useReserve(bytes);
   }
 
+  exempt(bytes: number): void {
+    this.#tx.exempt(bytes);
+  }
+
   consume(bytes: number): void {
     this.#tx.consume(bytes);
   }

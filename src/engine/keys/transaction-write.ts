@@ -43,6 +43,7 @@ export async function writeInTransaction<T>(
     // No client can leave this transaction idle, so its calls need not read the clock.
     transaction = shard.begin({
       replacesOperation: true,
+      countsRemovals: request.write.isRemoval,
       idleTimeoutMs: Infinity,
       turn: priority,
     });

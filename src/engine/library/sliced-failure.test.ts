@@ -6,7 +6,8 @@ import { MutationArena } from "../../log/mutation-arena.ts";
 import { eventsPrefix } from "../../models/events/topics/rows.ts";
 import { namespaceRowPrefix } from "../../models/namespaces/rows.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import { invalidWriteSizeError, OperationTransaction } from "../../shard/operation.ts";
+import { OperationTransaction } from "../../shard/operation.ts";
+import { invalidWriteSizeError } from "../../shard/removal-allowance.ts";
 import { isFinalFailure } from "./sliced-failure.ts";
 
 function commitThatWrote(key: string, bytesMax = 1000): OperationTransaction {

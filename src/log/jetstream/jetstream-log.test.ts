@@ -146,7 +146,7 @@ test("JetstreamLog.append() refuses a record over the limit, and stays usable", 
   const { log } = await open(new SimulatedStream());
   const chunks = [Buffer.alloc(log.bodyBytesMax + 1)];
   const appending = log.append({ ...recordOf(1), chunks });
-  await assert.rejects(appending, /Record of 67108865 bytes is over the limit of 67108864/);
+  await assert.rejects(appending, /Record of 268435457 bytes is over the limit of 268435456/);
   await fill(log, 1, 1);
 });
 

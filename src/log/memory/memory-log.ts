@@ -38,7 +38,7 @@ export class MemoryLog implements Log {
   readonly #syncListeners: ((durationMs: number) => void)[] = [];
   #syncCount = 0;
 
-  constructor(bodyBytesMax = 64 * 1024 * 1024) {
+  constructor(bodyBytesMax = 256 * 1024 * 1024) {
     this.bodyBytesMax = bodyBytesMax;
   }
 

@@ -59,7 +59,8 @@ export interface SegmentAppenderListener {
   synced(durationMs: number): void;
 }
 
-export const RECORD_BODY_BYTES_MAX = 64 * 1024 * 1024;
+/** Releases up to 0.2.0 read at most 64 MiB. Only large removals exceed that. */
+export const RECORD_BODY_BYTES_MAX = 256 * 1024 * 1024;
 /**
  * The limit on pending appends: one write in flight, plus enough records to fill the next write.
  */

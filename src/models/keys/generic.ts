@@ -5,6 +5,7 @@ import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { forEachInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import { exemptBytesOfMove } from "../../shard/removal-allowance.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 import { PAGE_BYTES_MAX, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
@@ -162,9 +163,10 @@ export function* renameKey(
     copyHeaderWithId(tx, { row, id: copyId }, { keys, key: to });
     removeKey(tx, keys, { key: from, row });
   } else if (keyTypeInfoOfHeader(row).rowsBy === "name") {
-    yield* copyTo(tx, { keys, key: from, row, isRenamed: true }, { keys, key: to });
+    yield* copyTo(tx, { keys, key: from, row, purpose: "rename" }, { keys, key: to });
     removeKey(tx, keys, { key: from, row });
   } else {
+    tx.exempt(exemptBytesOfMove(to, row));
     copyHeader(tx, { row }, { keys, key: to });
     removeHeader(tx, keys, { key: from, row });
   }
@@ -191,7 +193,7 @@ export function* copyKey(
   const row = findHeaderForWrite(tx, keys, from);
   if (row === undefined) return false;
   if (!replace && findHeaderForWrite(tx, into, to) !== undefined) return false;
-  yield* copyTo(tx, { keys, key: from, row }, { keys: into, key: to });
+  yield* copyTo(tx, { keys, key: from, row, purpose: "copy" }, { keys: into, key: to });
   notifyKeyChanged(tx, into, { event: "copy_to", key: to });
   return true;
 }
@@ -208,7 +210,7 @@ export function* moveKeyToNamespace(
   const { key } = target;
   const row = findHeaderForWrite(tx, keys, key);
   if (row === undefined || findHeaderForWrite(tx, target.keys, key) !== undefined) return false;
-  yield* copyTo(tx, { keys, key, row }, target);
+  yield* copyTo(tx, { keys, key, row, purpose: "move" }, target);
   removeKey(tx, keys, { key, row });
   notifyKeyChanged(tx, keys, { event: "move_from", key });
   notifyKeyChanged(tx, target.keys, { event: "move_to", key });
@@ -407,17 +409,19 @@ interface KeyInNamespace {
 /** Replaces a key by a copy of another, expiry included. */
 function* copyTo(
   tx: SteppedTransaction,
-  from: KeyInNamespace & { readonly row: Uint8Array; readonly isRenamed?: boolean },
+  from: KeyInNamespace & { readonly row: Uint8Array; readonly purpose: "copy" | "move" | "rename" },
   to: KeyInNamespace,
 ): Steps<void> {
-  const { row, isRenamed = false } = from;
+  const { row, purpose } = from;
+  if (purpose !== "copy") tx.exempt(exemptBytesOfMove(to.key, row));
   const source = elementsPrefix(from.keys.space, from.key, row);
   if (source === undefined) return void copyHeader(tx, { row }, to);
   const rows = () => tx.range(source, keyAfterPrefix(source));
   const copyRow = (target: Key, [element, value]: Row): number => {
     const copy = target + element.slice(source.length);
+    if (purpose !== "copy") tx.exempt(exemptBytesOfMove(copy, value));
     tx.put(copy, value);
-    if (isRenamed) tx.consume(copy.length + value.length);
+    if (purpose === "rename") tx.consume(copy.length + value.length);
     return element.length + value.length;
   };
   const { rowsBy } = keyTypeInfoOfHeader(row);

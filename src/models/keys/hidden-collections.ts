@@ -39,7 +39,9 @@ export function copyRemainder<T>(tx: Transaction, steps: Steps<T>): Steps<T> {
   return wrapEachStep(steps, (step) => {
     const before = tx.writtenBytes ?? 0;
     const result = step();
-    tx.consume((tx.writtenBytes ?? 0) - before);
+    const bytes = (tx.writtenBytes ?? 0) - before;
+    tx.consume(bytes);
+    tx.exempt(bytes);
     return result;
   });
 }

@@ -30,6 +30,7 @@ import {
 } from "../../models/keys/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
+import { exemptBytesOfMove } from "../../shard/removal-allowance.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
@@ -113,6 +114,8 @@ export async function runInCrossShardTransaction<T>(
 export class CrossShardKeyRunner {
   readonly found: RuntimeDiscoveredLocks;
   readonly rows: FetchedRowsView;
+  /** Whether moved rows count toward the size limit, because the caller can send many ahead. */
+  countsMoves = false;
   readonly #coordinator: CrossShardCoordinator;
   readonly #session: Session;
   readonly #now: WallTimeMs;
@@ -137,6 +140,8 @@ export class CrossShardKeyRunner {
   #seed: number;
   /** What the operations of `#writes` have declared with Transaction.consume(). */
   #consumedBytes: number | undefined;
+  /** The exempt bytes of `#writes`. Each shard gets the total, because it may have all those rows. */
+  #exemptBytes = 0;
 
   constructor(coordinator: CrossShardCoordinator, session: Session, found: RuntimeDiscoveredLocks) {
     this.found = found;
@@ -225,6 +230,7 @@ export class CrossShardKeyRunner {
       tx.peek(this.isGuessing ? this.#guesses : this.#writes);
       if (this.isGuessing) return { value };
       this.#seed++;
+      this.#exemptBytes += tx.allowance.exemptBytes;
       if (tx.consumedBytes !== undefined)
         this.#consumedBytes = (this.#consumedBytes ?? 0) + tx.consumedBytes;
       this.rows.count(mutations.reduce((sum, { length }) => sum + length, 0));
@@ -281,7 +287,8 @@ export class CrossShardKeyRunner {
       this.#writes.replayInSteps({ put: add, delete: add, deleteRange: (a, b) => add(a, must(b)) }),
     );
     if (grouped !== undefined) await grouped;
-    const consumed = this.#consumedBytes;
+    const declared = [this.#consumedBytes, this.countsMoves ? 0 : this.#exemptBytes] as const;
+    this.#exemptBytes = 0;
     this.#consumedBytes = undefined;
     this.#writes.clear();
     this.rows.clear();
@@ -291,7 +298,7 @@ export class CrossShardKeyRunner {
       for (let done = 0; done < writes.length; done += CALL_ITEMS_MAX) {
         if (done > 0) await coordinator.pause();
         const part = writes.slice(done, done + CALL_ITEMS_MAX);
-        await coordinator.operate(use, "writeRows", part, done === 0 ? consumed : undefined);
+        await coordinator.operate(use, "writeRows", part, ...(done === 0 ? declared : []));
       }
     });
     const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
@@ -388,6 +395,7 @@ export class CrossShardKeyRunner {
       // Read all rows first, because the scan may throw for a missing one.
       const rows = yield* mapInSteps(tx.range(prefix, end), (row) => row);
       yield* forEachInSteps(rows, ([row, value]) => {
+        tx.exempt(exemptBytesOfMove(row, value));
         tx.put(target + row.slice(prefix.length), value);
         tx.consume(row.length + value.length);
         return value.length;

@@ -93,7 +93,13 @@ export const keyOperations = {
     // Check these reads at commit even with SNAPSHOTREAD, because writes may depend on them.
     return transaction.checked(read, how?.locksAllKeys !== true);
   },
-  writeRows(session: Session, writes: readonly RowWrite[], consumedBytes?: number): void {
+  writeRows(
+    session: Session,
+    writes: readonly RowWrite[],
+    ...declared: [consumedBytes?: number | undefined, exemptBytes?: number]
+  ): void {
+    const [consumedBytes, exemptBytes] = declared;
+    if (typeof exemptBytes === "number") transactionOf(session).exempt(exemptBytes);
     if (typeof consumedBytes === "number") transactionOf(session).consume(consumedBytes);
     applyRemoteRowWrites(transactionOf(session), writes, session.keys().watcher);
   },

@@ -17,7 +17,7 @@ import { commitOrSlice } from "../../shard/sliced-operations.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import { stageWrites } from "../../shard/staged-writes.ts";
 import type { CommitPreparation } from "../../shard/commit-preparation.ts";
-import type { OperationTransaction } from "../../shard/operation.ts";
+import { OperationTransaction } from "../../shard/operation.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CommitDecisionStore } from "./decisions.ts";
@@ -179,6 +179,9 @@ export class PreparedTransactionStore {
         )
           tx.useReserve();
         const bytes = parts.reduce((sum, part) => sum + part.length, 0);
+        // The names of the locks belong to the removals of their keys.
+        const { exemptBytes } = trial.operation.allowance;
+        if (exemptBytes > 0) tx.exempt(exemptBytes + bytes - trial.operation.writtenBytes);
         const row = tx.reserve(preparedTransactionPrefix + promised.id, bytes);
         let at = 0;
         for (const part of parts) {
@@ -296,6 +299,10 @@ export class PreparedTransactionStore {
       const row = isCommitted ? must(tx.get(key)) : undefined;
       tx.delete(key);
       if (row === undefined) return;
+      if (row.length > shard.operationBytesMax && tx instanceof OperationTransaction) {
+        tx.exempt(row.length);
+        tx.allowance.isPromised = true;
+      }
       const calls = applyPreparedWrites(tx, { row, staged, effects: entry.effects }, keys);
       for (const [kind, args] of calls) must(this.finishers[kind])(tx, args);
       for (const hook of entry.hooks) tx.onDurable(hook);

@@ -76,11 +76,12 @@ export async function runCrossShardCommand(
   const onlyIfAbsent = spec.name === "renamenx";
   const isPlainRename = (onlyIfAbsent || spec.name === "rename") && !coordinator.isOpen;
   try {
-    const bytes = await inTransaction((work) =>
-      work.complete(keys, (runSteps) =>
+    const bytes = await inTransaction((work) => {
+      work.countsMoves = isPlainRename;
+      return work.complete(keys, (runSteps) =>
         withKeyStepRunner(client, runSteps, () => captureReply(client, handle)),
-      ),
-    );
+      );
+    });
     return reply.raw(bytes);
   } catch (error) {
     if (!isPlainRename || !isCronosError(error, "TOO_LARGE") || !coordinator.canSendAhead)

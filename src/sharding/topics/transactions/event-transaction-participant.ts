@@ -22,7 +22,7 @@ import {
 } from "../../../models/events/results/batch-rows.ts";
 import type { BatchAddress } from "../../../models/events/results/batch-rows.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
-import { invalidWriteSizeError } from "../../../shard/operation.ts";
+import { invalidWriteSizeError } from "../../../shard/removal-allowance.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../../shard/retry-priorities.ts";
 import {

@@ -24,7 +24,7 @@ import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
 import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { activeTraceFields } from "../../../ports/trace-context.ts";
-import { invalidWriteSizeError } from "../../../shard/operation.ts";
+import { invalidWriteSizeError } from "../../../shard/removal-allowance.ts";
 import { isRunCheck } from "../../../engine/library/deferred-event-operation.ts";
 import type { RuntimeDiscoveredLocks } from "../../keys/discovered-locks.ts";
 import type { TopicLockRequest } from "../../keys/several-keys.ts";
