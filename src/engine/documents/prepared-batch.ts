@@ -8,7 +8,7 @@ import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import { documentIdKey } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { writeEntries } from "../../models/documents/prepared-entries.ts";
+import { draftEntries } from "../../models/documents/prepared-entries.ts";
 import type { EntryChange } from "../../models/documents/prepared-entries.ts";
 import type { StoredFilters } from "../../models/documents/stored-filters.ts";
 import { computeYieldingIfSlow } from "../../mql/pauses.ts";
@@ -84,10 +84,9 @@ export class PreparedBatch {
   /** The caller must call release() afterwards. */
   async buildDraft(shard: Shard): Promise<void> {
     this.#needsDraft = false;
-    this.#drafted = await shard.drafts.build((draft) => {
-      const rows = { put: draft.putShared.bind(draft), delete: draft.delete.bind(draft) };
-      return writeEntries(rows, [...this.#changes.values()].flat());
-    });
+    this.#drafted = await shard.drafts.build((draft) =>
+      draftEntries(draft, [...this.#changes.values()].flat()),
+    );
   }
 
   find(document: Buffer): MatchedDocument | undefined {

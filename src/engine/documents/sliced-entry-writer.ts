@@ -10,7 +10,11 @@ import { finishSteps, wrapEachStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { compiledRulesOfBucket } from "../../models/documents/bucket-rules.ts";
 import type { Index } from "../../models/documents/bucket.ts";
-import { sortEntries, writeEntries } from "../../models/documents/prepared-entries.ts";
+import {
+  draftEntries,
+  sortEntries,
+  writeEntries,
+} from "../../models/documents/prepared-entries.ts";
 import type {
   DoubtfulKeys,
   EntryChange,
@@ -87,8 +91,7 @@ export class SlicedEntryWriter {
   }
 
   *#fill(draft: WriteDraft, shard: Shard): Steps<true> {
-    const rows = { put: draft.putShared.bind(draft), delete: draft.delete.bind(draft) };
-    this.#reserveBytes = yield* writeEntries(rows, this.#changes);
+    this.#reserveBytes = yield* draftEntries(draft, this.#changes);
     this.#taken ??= yield* this.#findTaken(() => (this.#reader ??= shard.begin()));
     return true;
   }

@@ -6,7 +6,9 @@ import { joinKey } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { sortInSteps, StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import { exemptBytesOfDeletion, exemptBytesOfMove } from "../../shard/removal-allowance.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { WriteDraft } from "../../shard/write-draft.ts";
 import type { Index } from "./bucket.ts";
 import { encodeIndexEntryValue, indexEntryPrefix, removedIndexEntryPrefix } from "./rows.ts";
 
@@ -43,7 +45,7 @@ const noValue = Buffer.alloc(0);
 
 /** Returns the bytes that the write must pass to Transaction.useReserve(). */
 export function* writeEntries(
-  rows: Pick<Transaction, "put" | "delete">,
+  rows: Pick<Transaction, "put" | "delete" | "exempt">,
   changes: readonly EntryChange[],
 ): Steps<number> {
   let reserveBytes = 0;
@@ -64,12 +66,27 @@ export function* writeEntries(
   return reserveBytes;
 }
 
+/** Works like writeEntries() for a draft. */
+export function draftEntries(draft: WriteDraft, changes: readonly EntryChange[]): Steps<number> {
+  const remove = (key: Key): void => {
+    draft.exempt(exemptBytesOfDeletion(key));
+    draft.delete(key);
+  };
+  const put = draft.putShared.bind(draft);
+  return writeEntries({ put, delete: remove, exempt: draft.exempt.bind(draft) }, changes);
+}
+
 /**
  * The build of an index may have read the document already, and would otherwise add the entry back
  * (see index-backfill.ts). Returns the bytes for Transaction.useReserve().
  */
-export function recordRemoval(rows: Pick<Transaction, "put">, { id }: Index, entry: Key): number {
+export function recordRemoval(
+  rows: Pick<Transaction, "put" | "exempt">,
+  { id }: Index,
+  entry: Key,
+): number {
   const row = joinKey(removedIndexEntryPrefix(id), entry);
+  rows.exempt(exemptBytesOfMove(row, noValue));
   rows.put(row, noValue);
   return 2 * row.length;
 }
