@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { topicRef } from "../../src/models/events/messages/topic-ref.ts";
+import { TopicLifecycle } from "../../src/models/events/topic-lifecycle.ts";
 import { EngineFixture, waitForIdle } from "../support/engine-fixture.ts";
 import { liveMemory } from "../support/live-memory.ts";
 
@@ -41,6 +42,18 @@ test("a start pauses among many topics", async (t) => {
   );
   assert.ok(pauses >= 10, `${pauses} pauses`);
   assert.equal((await fixture.events.listGroups("n399")).length, 1);
+});
+
+test("the last step of a start leaves out the groups without limits and leases", async (t) => {
+  const fixture = await EngineFixture.start(t);
+  await Promise.all(names(20).map((topic) => fixture.events.createGroup("g", topic)));
+  await fixture.events.limitGroup("g", "n7", { concurrency: 1 });
+  const starts = t.mock.method(TopicLifecycle.prototype, "startGroup");
+  await fixture.restart();
+  assert.deepEqual(
+    starts.mock.calls.map((call) => call.arguments[0].topic.name),
+    ["n7"],
+  );
 });
 
 test("a start pauses among many buckets", async (t) => {
@@ -84,6 +97,7 @@ test("events and schedules that are due wait for the end of the start", async (t
 test("a topic that was loaded at the start is freed when it is deleted", async (t) => {
   const fixture = await EngineFixture.start(t);
   await fixture.events.createGroup("g", "old");
+  await fixture.events.limitGroup("g", "old", { concurrency: 1 });
   await fixture.restart();
   const { catalog } = fixture.engine.shardParts.topics.model;
   const topic = new WeakRef(must(catalog.find(topicRef(0, "old"))));

@@ -462,10 +462,11 @@ export class EventsModel implements DerivedState {
   #start(loader: StartupLoader): void {
     const left = this.inWork.load();
     this.#alarm.release();
-    this.#findLeftOverWork(this.#shard.tip, this.allGroups());
+    const topics = loader.topicsToStart();
+    this.#findLeftOverWork(this.#shard.tip, this.#groupsOf(topics));
     this.#shard.run((tx) => {
-      this.consumers.forgetUnused(tx);
-      for (const topic of this.catalog.topics()) this.groups.clampPositions(tx, topic);
+      this.consumers.forgetUnused(tx, topics);
+      for (const topic of this.#existing(topics)) this.groups.clampPositions(tx, topic);
     });
     this.dispatcher.open.key = this.#ensureKey();
     loader.startGroups();
@@ -474,7 +475,7 @@ export class EventsModel implements DerivedState {
     this.dedup.start(this.#unflushedBytesMax);
     restoreMissingDedupIds({ ...this, shard: this.#shard }, this.#clock.now());
     this.retention.start();
-    this.lifecycle.indexGroups(this.allGroups());
+    this.lifecycle.indexGroups(this.#groupsOf(topics));
   }
 
   /** Rebuilds the in-memory state after the shard rolled back the writes that onWrite() has got. */
@@ -485,7 +486,7 @@ export class EventsModel implements DerivedState {
       firing: this.#firing,
       onRemoved: (topic) => this.#topicRemoved(topic),
     });
-    const groups = topics.flatMap((topic) => Array.from(this.groups.of(topic).values()));
+    const groups = this.#groupsOf(topics);
     this.#findLeftOverWork(view, groups);
     this.dispatcher.rebuilt(view);
     this.dedup.rolledBack(view);
@@ -622,6 +623,14 @@ export class EventsModel implements DerivedState {
   /** Yields the groups of all topics. */
   *allGroups(): Iterable<Group> {
     for (const topic of this.catalog.topics()) yield* this.groups.of(topic).values();
+  }
+
+  #existing(topics: readonly Topic[]): Topic[] {
+    return topics.filter((topic) => this.catalog.byId(topic.id) === topic);
+  }
+
+  #groupsOf(topics: readonly Topic[]): Group[] {
+    return this.#existing(topics).flatMap((topic) => Array.from(this.groups.of(topic).values()));
   }
 
   /** Finds the ended subscriptions, the tasks of batches and the messages that the rows contain. */

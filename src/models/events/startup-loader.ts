@@ -3,7 +3,8 @@
  * meanwhile, as when a node of a cluster takes over one of them.
  *
  * The steps write nothing, because the engine's hooks and the locks of prepared transactions do not
- * exist yet. So the caller must hold the alarm, and later do the writes with startGroups().
+ * exist yet. So the caller must hold the alarm, and later do the writes with startGroups(). That is
+ * one step, so the loader notes the few topics that need it.
  */
 import type { Key } from "../../base/key.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -17,6 +18,7 @@ import type { DueEventScheduler } from "./publish/firing.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { TopicLifecycle } from "./topic-lifecycle.ts";
 import type { TopicCatalog } from "./topics/catalog.ts";
+import { leasesPrefix, prefixUpperBound } from "./topics/rows.ts";
 import { ROWS_PER_STEP, SteppedRowReader } from "./topics/stepped-row-reader.ts";
 import type { Topic } from "./topics/topic.ts";
 
@@ -32,6 +34,7 @@ interface StartupLoaderDependencies {
 
 export class StartupLoader {
   readonly #deps: StartupLoaderDependencies;
+  /** The groups of the topics that need the last step. */
   readonly #preloaded = new Map<Topic, ReadonlyMap<number, PreloadedGroup>>();
   /** The rows of rate limits whose usage has expired. */
   readonly #expired: Key[] = [];
@@ -49,10 +52,13 @@ export class StartupLoader {
     };
     catalog.load(shard.tip);
     for (const topic of Array.from(catalog.topics())) {
-      if (topic.away !== undefined) continue;
+      if (topic.away !== undefined) {
+        if (topic.awaited !== undefined) this.#preloaded.set(topic, new Map());
+        continue;
+      }
       const preloaded = yield* lifecycle.preload(topic, context);
-      this.#preloaded.set(topic, preloaded.groups);
       lifecycle.loadTopic(shard.tip, topic, preloaded);
+      if (this.#needsStart(topic)) this.#preloaded.set(topic, preloaded.groups);
       for (const partition of topic.partitions) firing.arm(partition);
       yield;
     }
@@ -62,14 +68,33 @@ export class StartupLoader {
     }
   }
 
+  /** Returns the topics that may be unused, or whose groups need more than loading. */
+  topicsToStart(): Topic[] {
+    return Array.from(this.#preloaded.keys());
+  }
+
+  #needsStart(topic: Topic): boolean {
+    if (topic.awaited !== undefined) return true;
+    const { shard, groups } = this.#deps;
+    return Array.from(groups.of(topic).values()).some((group) => {
+      if (group.ephemeral || group.isLimited || !group.isIndexed) return true;
+      for (const { isAhead, parked } of group.partitions.values())
+        if (isAhead || parked.waiting > 0) return true;
+      const leases = leasesPrefix(topic.id, group.id);
+      const [lease] = shard.tip.range(leases, prefixUpperBound(leases), { limit: 1 });
+      return lease !== undefined;
+    });
+  }
+
   /** Restores the leases and limits of the groups, and deletes their rows that have expired. */
   startGroups(): void {
     const { shard, catalog, groups, lifecycle } = this.#deps;
     for (const rows of partsOfList(this.#expired.splice(0), ROWS_PER_STEP))
       shard.run((tx) => rows.forEach((row) => tx.delete(row)));
-    for (const topic of catalog.topics()) {
+    for (const [topic, preloaded] of this.#preloaded) {
+      if (catalog.byId(topic.id) !== topic) continue;
       for (const group of groups.of(topic).values())
-        lifecycle.startGroup(group, this.#preloaded.get(topic)?.get(group.id));
+        lifecycle.startGroup(group, preloaded.get(group.id));
     }
     // This object may live as long as the engine, and must not keep topics that are removed later.
     this.#preloaded.clear();

@@ -291,10 +291,10 @@ export class ConsumerManager {
     }
   }
 
-  /** Removes ended ephemeral groups, and unused topics that were created only by subscribing. */
-  forgetUnused(tx: Transaction): void {
+  /** Removes ended ephemeral groups, and those of `topics` that only a subscription has created and nobody uses. */
+  forgetUnused(tx: Transaction, topics: readonly Topic[]): void {
     this.removeEndedGroups(tx);
-    this.#removeAwaited(tx, Array.from(this.#options.catalog.topics()));
+    this.#removeAwaited(tx, topics);
   }
 
   /** Removes the ephemeral groups whose subscription has ended. */
