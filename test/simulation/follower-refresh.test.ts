@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { CronosError } from "../../src/base/errors.ts";
 import { logIndex } from "../../src/base/ids.ts";
 import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
@@ -110,6 +111,40 @@ test("a new follower loads its topics and series in slices", async (t) => {
   assert.equal((await until(fresh.events.listPending({ topic: "t" }))).items.length, 1);
   const [series] = await until(fresh.series("db").query("SELECT v FROM m11999"));
   assert.equal(series?.rows.length, 1);
+});
+
+test("a follower that starts during a large record later loads its first writes", async (t) => {
+  const { clock, leader, log, rows, follow, catchUp, until } = await startPair(t);
+  await until(leader.series("db").query("CREATE DATABASE db"));
+  await catchUp();
+  // While one record waits, the following writes join the same record.
+  log.hold();
+  const writes: Promise<unknown>[] = [leader.keys.set("k", "v")];
+  await clock.advance(0);
+  writes.push(leader.series("db").write("m v=1 1"));
+  writes.push(leader.events.publish({ topic: "t", id: "e", payload: "x" }));
+  await until(nextSlice(clock));
+  const filling = leader.shardParts.shard.execute((tx) => {
+    for (let n = 0; n < 5000; n++) tx.put(`~${n}`, Buffer.alloc(20));
+  });
+  log.release();
+  await until(Promise.all([...writes, filling]));
+  const started = [];
+  for await (const record of log.read(logIndex(rows.index + 1))) {
+    let now = clock.monotonic();
+    const slow = t.mock.method(clock, "monotonic", () => (now += 3));
+    const applying = rows.applyInSlices(record);
+    slow.mock.restore();
+    if (applying !== undefined) started.push(follow());
+    await until(applying);
+  }
+  const fresh = must(started[0]);
+  t.after(() => until(fresh.close()));
+  await until(fresh.refresh());
+  await clock.advance(6000);
+  await until(fresh.refresh());
+  assert.equal((await until(fresh.series("db").query("SELECT v FROM m"))).length, 1);
+  assert.equal((await until(fresh.events.listTopics())).length, 1);
 });
 
 test("a new follower reports that its first refresh has failed, and a read repeats it", async (t) => {

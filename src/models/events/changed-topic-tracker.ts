@@ -48,7 +48,7 @@ export class ChangedTopicTracker {
 
   /** Records that any row may have changed up to record `index`. */
   addAll(index: number): void {
-    this.#topics.set(ALL, index);
+    this.#topics.set(ALL, Math.max(index, this.#topics.get(ALL) ?? 0));
   }
 
   /** Records that any row of a topic may have changed up to record `index`. */
