@@ -52,7 +52,6 @@ export class HeadBufferManager {
   /** The log record of the newest chunk, and the number of chunks in that record. */
   #record = 0;
   #chunkIndex = 0;
-  #rollbacks = 0;
 
   /** A head is frozen when it reaches `bytesMax`, and `onFrozen` is then called. */
   constructor(shard: Pick<Shard, "nextIndex">, options: HeadBufferManagerOptions) {
@@ -65,11 +64,6 @@ export class HeadBufferManager {
 
   get all(): readonly HeadBuffer[] {
     return this.#all;
-  }
-
-  /** The number of calls of rollBack(). Steps of sealing may have been lost before each. */
-  get rollbacks(): number {
-    return this.#rollbacks;
   }
 
   get bytes(): number {
@@ -134,7 +128,6 @@ export class HeadBufferManager {
   /** Removes the points that were lost in a failed append. */
   rollBack(): void {
     const { active } = this;
-    this.#rollbacks++;
     for (const head of this.#all) head.dropUndurableRows();
     this.#all = this.#all.filter((head) => head.rowCount > 0 || head === active);
     this.#wakeWriters();

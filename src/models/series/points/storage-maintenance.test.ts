@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
+import { CronosError } from "../../../base/errors.ts";
+import { sleep } from "../../../ports/sleep.ts";
 import { pointBlockPrefix, dropMarkerPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { SeriesStorage } from "./storage.ts";
 
@@ -34,6 +36,32 @@ test("StorageMaintenance removes the blocks of dropped series, then the drop mar
   await storage.seal();
   assert.equal(count(pointBlockPrefix), 1);
   assert.equal(count(dropMarkerPrefix), 0);
+  await storage.close();
+  await shard.close();
+});
+
+test("sealing keeps all points if a step is lost and the shard recovers before the next", async (t) => {
+  const { shard, clock, log } = await openTestShard();
+  const errors: unknown[] = [];
+  const storage = new SeriesStorage({ shard, clock, onError: (error) => errors.push(error) });
+  const points = Array.from({ length: 3000 }, (_, n) => ({
+    seriesId: n + 1,
+    time: 0n,
+    fields: { 1: n },
+  }));
+  await shard.execute((tx) => storage.write(tx, seriesBatch(points)));
+  const { written } = shard;
+  log.failNext(new CronosError("IO", "Disk is gone"));
+  // The step after the first write waits, as it does for a slow flush.
+  const flushed = sleep(clock, 1000);
+  t.mock.method(shard, "backpressure", () => (shard.written > written ? flushed : undefined));
+  const first = storage.seal().catch(() => {});
+  await clock.advance(1000);
+  await first;
+  await storage.seal();
+  assert.match(errors.join(), /a write has failed meanwhile/);
+  const { start, end } = prefixKeyRange(pointBlockPrefix);
+  assert.equal([...shard.tip.range(start, end)].length, points.length);
   await storage.close();
   await shard.close();
 });

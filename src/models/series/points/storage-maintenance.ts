@@ -60,6 +60,7 @@ export class StorageMaintenance {
   readonly #pendingCommits: Promise<void>[] = [];
   /** For each unfinished delete, oldest first, the sequence number of the last head it affects. */
   readonly #deletedHeads: number[] = [];
+  #isJobOutdated = false;
   #isSealRequested = false;
   #isClosed = false;
   #timer: Timer | undefined;
@@ -125,7 +126,7 @@ export class StorageMaintenance {
     const repeat = async (): Promise<void> => {
       // Defer the first step, because work() may be called from inside an operation.
       await nextUpkeepSlice(this.#options.clock, "maintenance of time series");
-      while (await this.step(operation));
+      while (await this.#runStep(operation));
     };
     const work = repeat();
     this.#reportFailureOf(work);
@@ -149,8 +150,11 @@ export class StorageMaintenance {
   run<T>(job: () => Promise<T>): Promise<T> {
     const result = this.#last.then(async () => {
       this.#pendingCommits.length = 0;
+      this.#isJobOutdated = false;
       const value = await job();
       await this.#allDurable();
+      // work() may have taken the failure of a step from the queue.
+      if (this.#isJobOutdated) throw outdatedJobError();
       return value;
     });
     this.#last = result.catch(() => undefined);
@@ -166,7 +170,20 @@ export class StorageMaintenance {
   /**
    * Runs one operation of a job and yields to the event loop. The result may not be durable yet.
    */
-  async step<T>(operation: (tx: Transaction) => T): Promise<T> {
+  step<T>(operation: (tx: Transaction) => T): Promise<T> {
+    return this.#runStep((tx) => {
+      // The shard can fail and recover while a step waits, so this must be part of the operation.
+      if (this.#isJobOutdated) throw outdatedJobError();
+      return operation(tx);
+    });
+  }
+
+  /** Ends the running job, because it would continue after steps that were lost. */
+  rolledBack(): void {
+    this.#isJobOutdated = true;
+  }
+
+  async #runStep<T>(operation: (tx: Transaction) => T): Promise<T> {
     const { shard, clock } = this.#options;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
     const capacityAvailable = shard.backpressure("bulk");
@@ -227,7 +244,6 @@ export class StorageMaintenance {
 
   async #seal(head: HeadBuffer): Promise<void> {
     const { heads, drops, shard, newestMin } = this.#options;
-    const { rollbacks } = heads;
     // Run an empty operation as a barrier. A frozen head accepts no writes, so all its points are
     // durable once that operation is.
     await this.step(() => undefined);
@@ -237,7 +253,7 @@ export class StorageMaintenance {
       while (sorting.next().done !== true) await this.step(() => undefined);
     }
     const sealer = new HeadBufferSealer(head, shard.tip, drops);
-    for (let isDone = false; !isDone && heads.rollbacks === rollbacks;) {
+    for (let isDone = false; !isDone;) {
       isDone = await this.freeingStep((tx) => {
         const isLast = sealer.seal(tx, newestMin);
         if (isLast) tx.onDurable(() => heads.forget(head));
@@ -335,4 +351,11 @@ export class StorageMaintenance {
       this.#options.heads.endWaiting();
     });
   }
+}
+
+function outdatedJobError(): CronosError {
+  return new CronosError(
+    "UNAVAILABLE",
+    "Work on time series was ended: a write has failed meanwhile",
+  );
 }

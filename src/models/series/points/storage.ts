@@ -124,6 +124,7 @@ export class SeriesStorage implements DerivedState {
     this.written.invalidate();
     this.#drops.load(view);
     this.#heads.rollBack();
+    this.#background.rolledBack();
   }
 
   *prepareRebuild(snapshot: ReadView): Steps<Rebuild> {
