@@ -1,4 +1,5 @@
 /** The operations that change the entries of a stream, as in Redis 7. */
+import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -16,6 +17,12 @@ import {
 import type { StreamId } from "./stream-id.ts";
 import { Stream } from "./stream.ts";
 import type { StreamTrimOptions } from "./stream.ts";
+
+/**
+ * An entry is one row. A script or a transaction with removals could write a larger one, but no
+ * operation could move it to another shard.
+ */
+const ENTRY_BYTES_MAX = 32 * 1024 * 1024;
 
 export interface AddStreamEntryRequest {
   readonly key: Key;
@@ -43,6 +50,7 @@ export function* addEntry(
   if (entry.id === lowestStreamId) {
     throw new KeyCommandError("ERR The ID specified in XADD must be greater than 0-0");
   }
+  checkEntrySize(fields);
   const stream = onlyIfExists ? Stream.find(tx, keys, key) : Stream.open(tx, keys, key);
   if (stream === undefined) return undefined;
   const id = newId(stream, entry.id);
@@ -51,6 +59,13 @@ export function* addEntry(
   stream.save(tx, "xadd");
   if (trimmed > 0) notifyKeyChanged(tx, keys, { event: "xtrim", key });
   return id;
+}
+
+function checkEntrySize(fields: readonly Uint8Array[]): void {
+  const bytes = fields.reduce((sum, field) => sum + field.length, 0);
+  if (bytes <= ENTRY_BYTES_MAX) return;
+  const text = `Stream entry must have at most ${ENTRY_BYTES_MAX} bytes: it has ${bytes}`;
+  throw new CronosError("TOO_LARGE", text, { details: { bytes, bytesMax: ENTRY_BYTES_MAX } });
 }
 
 function newId({ state, now }: Stream, wanted: Key | undefined): StreamId {

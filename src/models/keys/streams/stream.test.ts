@@ -147,3 +147,12 @@ test("a consumer with all pending entries is deleted in a few writes, and leaves
   assert.ok(deleteConsumer("b", 0).writes < 10);
   assert.equal(countElementRows(db), rows);
 });
+
+test("addEntry() refuses an entry that one operation could not move", async () => {
+  const db = await keysFixture();
+  const fields = Array.from({ length: 34 }).fill(Buffer.alloc(1024 * 1024)) as Buffer[];
+  assert.throws(() => db.run((tx, at) => finishSteps(addEntry(tx, at, { ...entry, fields }))), {
+    code: "TOO_LARGE",
+    message: /^Stream entry must have at most 33554432 bytes: it has 35651584$/,
+  });
+});
