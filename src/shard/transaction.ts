@@ -170,7 +170,7 @@ export interface Transaction extends ConflictCheckedView {
   /** Raises the size limit to what the log record has left, for work that cannot be refused or split. */
   useWholeRecord?(): void;
   /**
-   * Declares that the next `bytes` of writes only store existing data in another place. Like
+   * Declares that the next `bytes` of writes only move existing data or mark it as removed. Like
    * deletions, they then do not count toward the size limit (removal-allowance.ts).
    */
   exempt(bytes: number): void;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pointPerHost, SeriesShards } from "../../../../test/support/sharded-series.ts";
+import { limitOperations } from "../../../../test/support/test-shard.ts";
 
 const count = "SELECT count(v) FROM m";
 
@@ -32,4 +33,17 @@ test("PointOutbox keeps points for a shard that is down, through a power loss", 
   all.kill(0, "power loss");
   await all.until(Promise.all([all.open(0), all.open(1)]));
   assert.deepEqual(await series.ask("SELECT count(v), min(v) FROM m"), ["0 12 2"]);
+});
+
+test("a drop on several shards may name more series than an operation can write", async (t) => {
+  limitOperations(t, 8192);
+  const series = await SeriesShards.start(t);
+  await series.write(pointPerHost("v=1", 10));
+  const { shard, models } = series.engine.shardParts.series;
+  const policyIds = models.catalog.databases.flatMap(({ policies }) =>
+    policies.map(({ id }) => id),
+  );
+  const seriesIds = Uint32Array.from({ length: 50_000 }, (_, n) => n + 1);
+  await series.all.until(shard.execute((tx) => models.points.drop(tx, { policyIds, seriesIds })));
+  assert.deepEqual(await series.ask(count), []);
 });

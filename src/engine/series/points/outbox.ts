@@ -20,6 +20,7 @@ import {
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
+import { exemptBytesOfMove } from "../../../shard/removal-allowance.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -115,6 +116,7 @@ export class PointOutbox {
       }
       const key = record + encodeKeyU32(this.#sequence++);
       const value = encodeOutboxEntry(entry);
+      if (entry.kind === "drop") at.exempt(exemptBytesOfMove(key, value));
       at.put(key, value);
       at.onApplied(() => this.#trackEntry(key, value.length));
       at.onDurable(() => this.#scheduleRound());

@@ -8,6 +8,7 @@
  *
  * A marker applies to heads up to `head`. Points written later go into the next head.
  */
+import { exemptBytesOfMove } from "../../../shard/removal-allowance.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
@@ -70,7 +71,10 @@ export class DropMarkerRegistry implements DroppedPointsFilter {
   /** Stores a drop marker, which applies to heads up to `what.head`. */
   put(tx: Transaction, what: Omit<DropMarker, "number">): void {
     const drop = { ...what, number: this.#next++ };
-    tx.put(dropMarkerKey(drop.number), encodeDropMarker(drop));
+    const [key, value] = [dropMarkerKey(drop.number), encodeDropMarker(drop)];
+    // The marker stands for the deletion of its series, which may be many millions.
+    tx.exempt(exemptBytesOfMove(key, value));
+    tx.put(key, value);
     tx.onApplied(() => this.#add({ ...drop, encodedIds: undefined }));
     tx.onDurable(() => {
       const known = this.#all.get(drop.number);

@@ -40,6 +40,21 @@ test("StorageMaintenance removes the blocks of dropped series, then the drop mar
   await shard.close();
 });
 
+test("a drop may name more series than an operation can write", async () => {
+  const { shard, clock } = await openTestShard({ operationBytesMax: 1000 });
+  const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
+  const seriesIds = Uint32Array.from({ length: 5000 }, (_, n) => n + 1);
+  await shard.execute((tx) =>
+    storage.write(tx, seriesBatch([{ seriesId: 9, time: 0n, fields: { 1: 1 } }])),
+  );
+  await shard.execute((tx) => storage.dropSeries(tx, { seriesIds, policyIds: [1] }));
+  await storage.seal();
+  const { start, end } = prefixKeyRange(pointBlockPrefix);
+  assert.deepEqual([...shard.tip.range(start, end)], []);
+  await storage.close();
+  await shard.close();
+});
+
 test("sealing keeps all points if a step is lost and the shard recovers before the next", async (t) => {
   const { shard, clock, log } = await openTestShard();
   const errors: unknown[] = [];
@@ -59,9 +74,9 @@ test("sealing keeps all points if a step is lost and the shard recovers before t
   await clock.advance(1000);
   await first;
   await storage.seal();
-  assert.match(errors.join(), /a write has failed meanwhile/);
   const { start, end } = prefixKeyRange(pointBlockPrefix);
   assert.equal([...shard.tip.range(start, end)].length, points.length);
+  assert.match(errors.join(), /a write has failed meanwhile/);
   await storage.close();
   await shard.close();
 });
