@@ -183,7 +183,7 @@ export function blockKeyInWindow(
   return joinKey(windowPrefixKey, position);
 }
 
-/** Tells blocks from newest-point rows, which have the same prefix. */
+/** Returns false for the key of a newest-point row, which has the same prefix as a block key. */
 export function isBlockKey(key: Key): boolean {
   return key.length === BLOCK_KEY_BYTES;
 }
