@@ -32,7 +32,7 @@ export async function repairDirectory(dataDir: string, acceptLoss: boolean): Pro
   const parts = createRepairDependencies();
   const run = (await isShardedNode(parts.disk, dataDir)) ? node.repairNodeAsStandalone : repairData;
   const report = await run(dataDir, parts, { acceptLoss });
-  if (!acceptLoss) return report;
+  if (!acceptLoss && report.lost.length > 0) return report;
   const { reserveIdsOfOtherShards } = await import("./repair/reserve-shard-ids.ts");
   return { ...report, lost: [...report.lost, ...(await reserveIdsOfOtherShards(dataDir, parts))] };
 }

@@ -22,7 +22,8 @@ import {
   readRollbackDetectionState,
 } from "../../sharding/links/shard-rollback-detector.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
-import { unfinishedRepairFile } from "../../engine/layout/unfinished-repair.ts";
+import { listNonMetaShards } from "../../engine/layout/directories.ts";
+import { unfinishedRepairFile, unreservedIdsFile } from "../../engine/layout/unfinished-repair.ts";
 import type { PartialRecords } from "../../engine/layout/unfinished-repair.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
@@ -169,6 +170,7 @@ class DataRepair implements RepairReport {
       await this.#notePartialRecords({ first: loss.lost.first, last });
     }
     if (loss.lost !== undefined && !this.#acceptLoss) return false;
+    if (loss.lost !== undefined) await this.#markUnreservedIds();
     if (found !== undefined)
       await truncateLog(disk, { directory, cut: { ...found, ...loss }, random });
     await node.remove();
@@ -215,11 +217,18 @@ class DataRepair implements RepairReport {
       const [by, index] = refused;
       this.lost.push(`Records after ${index}: this is an older copy than shard ${by} last saw`);
     }
+    if (!this.#acceptLoss) return;
+    await this.#markUnreservedIds();
     const isOneOfSeveral =
       readShardIdentity(shard.tip) !== undefined || storedShardCount(shard.tip) > 1;
-    if (this.#acceptLoss && (isOneOfSeveral || refused !== undefined)) {
-      await shard.execute(acceptRolledBackLog);
-    }
+    if (isOneOfSeveral || refused !== undefined) await shard.execute(acceptRolledBackLog);
+  }
+
+  /** Must precede each change that lets a server start without the lost records. */
+  async #markUnreservedIds(): Promise<void> {
+    const { disk } = this.#deps;
+    if ((await listNonMetaShards(disk, this.#dataDir)).length === 0) return;
+    await unreservedIdsFile(disk, this.#dataDir).write(true);
   }
 
   async #repairKeys(shard: Shard): Promise<void> {

@@ -8,6 +8,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { encodeKeyU48, keyFromBytes, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
 import { rowsWithPrefix } from "../../engine/layout/rows.ts";
+import { unreservedIdsFile } from "../../engine/layout/unfinished-repair.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { keyCountPrefix } from "../../models/keys/rows.ts";
 import { baseNamespaceId } from "../../models/namespaces/databases.ts";
@@ -21,13 +22,17 @@ import type { RepairDependencies } from "./repair-dependencies.ts";
 import { withOfflineShard } from "./stopped-shard.ts";
 import { UsedSeriesIds } from "./used-series-ids.ts";
 
-/** Makes the meta shard skip the ids that others use. Returns a message for each damaged shard. */
+/**
+ * Makes the meta shard skip the ids that others use, if a repair has accepted a loss on it. Returns
+ * a message for each damaged shard.
+ */
 export async function reserveIdsOfOtherShards(
   dataDir: string,
   deps: RepairDependencies,
 ): Promise<string[]> {
+  const mark = unreservedIdsFile(deps.disk, dataDir);
+  if ((await mark.read()) === undefined) return [];
   const others = await listNonMetaShards(deps.disk, dataDir);
-  if (others.length === 0) return [];
   const damaged: string[] = [];
   await withLockedShard(dataDir, deps, async (meta) => {
     const series = new UsedSeriesIds(meta.tip);
@@ -50,6 +55,7 @@ export async function reserveIdsOfOtherShards(
       series.reserve(tx);
       skipNamespaceIds(tx, namespaceId);
     });
+    await mark.remove();
   });
   return damaged;
 }
