@@ -1,7 +1,8 @@
 /**
  * Tracks the handlers that are still processing an event that was cancelled, rescheduled or
- * replaced. Each handler keeps its concurrency slot in the group until it responds or its lease
- * expires. Otherwise the replacement event would run at the same time, and might finish first.
+ * replaced, or that a seek or a rollback has revoked. Each handler keeps its concurrency slot in the
+ * group until it responds or its lease expires. Otherwise the next event would run at the same
+ * time, and might finish first.
  * The handlers of a group without limits are tracked too, because it may get limits meanwhile.
  *
  * A handler in another process survives a crash of the server, so its slot is stored as a lease.
@@ -10,9 +11,11 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery, Group } from "../groups/group.ts";
+import type { GroupPartition } from "../groups/group-partition.ts";
 import type { EventTags } from "../messages/stored-event.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
-import { putLease } from "./lease-row.ts";
+import { leasesPrefix } from "../topics/rows.ts";
+import { putLease, putLeaseAfterSeek } from "./lease-row.ts";
 
 interface CancelledWork {
   /** Stops counting the handler toward the concurrency limits when its lease expires. */
@@ -34,16 +37,19 @@ export class CancelledDeliveryTracker {
     this.#timeouts = parts.timeouts;
   }
 
+  /** Works like track(), and stores the slot of a handler in another process. */
+  add(delivery: Delivery): void {
+    if (isRemote(delivery)) this.#write((tx) => putLease(tx, delivery, "cancelled"));
+    this.track(delivery);
+  }
+
   /**
    * Starts tracking a delivery that is about to be revoked. Revoking frees its concurrency slot
    * although its handler still runs, so this takes another slot for it.
    */
-  add(delivery: Delivery): void {
+  track(delivery: Delivery): void {
     count(delivery);
     if (delivery.member !== undefined) delivery.member.cancelledWork++;
-    // After a restart, a leased delivery has no member until its consumer reconnects.
-    const isRemote = delivery.member?.isReturning === true || delivery.leaseKey !== undefined;
-    if (isRemote) this.#write((tx) => putLease(tx, delivery, "cancelled"));
     const [event] = delivery.events;
     const tags = event && delivery.keptTagsOf(event);
     this.keep(delivery, delivery.endsAt - this.#clock.monotonic(), tags);
@@ -59,6 +65,13 @@ export class CancelledDeliveryTracker {
     this.extend(delivery, ms);
   }
 
+  /** Stores the slots in a partition again, because a seek deletes all of its leases. */
+  storeAfterSeek(tx: Transaction, at: GroupPartition): void {
+    const prefix = leasesPrefix(at.topicId, at.groupId, at.partition.number);
+    for (const [delivery, { tags }] of this.#all)
+      if (isRemote(delivery)) putLeaseAfterSeek(tx, delivery, { prefix, tags });
+  }
+
   /**
    * Adds the group's tracked deliveries to its limiter again, after
    * GroupDeliveryLimiter.resetRunningCounts().
@@ -66,7 +79,8 @@ export class CancelledDeliveryTracker {
   countAgain(group: Group): void {
     for (const [delivery, { tags }] of this.#all) {
       if (delivery.group !== group) continue;
-      delivery.keys = [tags === undefined ? delivery.keys?.[0] : group.limiter?.keyOfTags(tags)];
+      const [first, ...others] = delivery.keys ?? [];
+      delivery.keys = [tags === undefined ? first : group.limiter?.keyOfTags(tags), ...others];
       count(delivery);
     }
   }
@@ -111,6 +125,11 @@ export class CancelledDeliveryTracker {
   #find(which: Delivery | string): Delivery | undefined {
     return typeof which === "string" ? this.#byId.get(which) : which;
   }
+}
+
+/** After a restart, a leased delivery has no member until its consumer reconnects. */
+function isRemote({ member, leaseKey }: Delivery): boolean {
+  return member?.isReturning === true || leaseKey !== undefined;
 }
 
 /** Counts the delivery in the limiter under its saved keys, since its event is no longer stored. */

@@ -375,7 +375,7 @@ export class ConsumerManager {
       this.#dispatcher.requestPump(group);
     });
     this.#options.groups.seek(tx, group, { at, target });
-    this.#dispatcher.revokePartition(group, at, `Group ${group.name} was moved`);
+    this.#dispatcher.revokePartition(tx, group, at);
   }
 
   #join(

@@ -11,6 +11,7 @@ import type { ClusterCapabilities } from "../../../base/capabilities.ts";
 import type { CleanupQueue } from "../../../ports/cleanup-queue.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -32,6 +33,7 @@ import { deliveriesWronglyMarkedStarted } from "./priority-overtaking.ts";
 import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
 import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";
+import { cancelledReason } from "../groups/unanswered.ts";
 import { topicHasWakeUps } from "../groups/wake-ups.ts";
 
 const SLICED_COMMIT_EXTENSION_MS = 1000;
@@ -337,25 +339,55 @@ export class DeliveryDispatcher {
     this.takeBack(member, own, "Its consumer had no room for it");
   }
 
-  /** Removes the events of one partition from the group's outstanding deliveries, after a seek. */
-  revokePartition(group: Group, at: GroupPartition, reason: string): void {
-    const { number } = at.partition;
+  /**
+   * Removes the events of one partition from the group's outstanding deliveries, after a seek. A
+   * handler keeps the concurrency slots of all events that it has received.
+   */
+  revokePartition(tx: Transaction, group: Group, at: GroupPartition): void {
+    const isElsewhere = (part: { readonly at: GroupPartition }): boolean => part.at !== at;
+    const revoked: Delivery[] = [];
     for (const delivery of Array.from(this.open)) {
       if (delivery.group !== group || delivery.isSettledInTransaction) continue;
-      delivery.spans = delivery.spans.filter((part) => part.at !== at);
-      delivery.retries = delivery.retries.filter((part) => part.at !== at);
-      const kept = delivery.events.filter(({ partition }) => partition !== number);
+      if (!delivery.spans.some(isElsewhere) && !delivery.retries.some(isElsewhere)) {
+        if (isRunning(delivery)) this.#keepSlotAfterSeek(delivery);
+        revoked.push(delivery);
+        continue;
+      }
+      delivery.spans = delivery.spans.filter(isElsewhere);
+      delivery.retries = delivery.retries.filter(isElsewhere);
+      const kept = delivery.events.filter(({ partition }) => partition !== at.partition.number);
       const droppedCount = delivery.events.length - kept.length;
-      if (droppedCount > 0 && kept.length > 0) {
+      delivery.events = kept;
+      if (droppedCount > 0 && !isRunning(delivery)) {
         for (const key of delivery.keys ?? []) group.limiter?.end(key);
-        delivery.events = kept;
         this.count(delivery);
       }
-      delivery.events = kept;
       this.#inFlightEvents -= droppedCount;
       delivery.member?.hold(-droppedCount);
-      if (delivery.spans.length + delivery.retries.length === 0) this.revoke(delivery, reason);
     }
+    this.cancelledWork.storeAfterSeek(tx, at);
+    for (const delivery of revoked) {
+      // An id that is created later must not refer to the event's next delivery.
+      delivery.spans = [];
+      delivery.retries = [];
+      this.revoke(delivery, this.#reasonFor(delivery, `Group ${group.name} was moved`));
+    }
+  }
+
+  /**
+   * A remote consumer may only have buffered an event that keeps a slot. Clients report that, and so
+   * free the slot, only if they are given the reason of a cancel.
+   */
+  #reasonFor(delivery: Delivery, reason: string): string {
+    const isInferred = delivery.member?.handlers !== undefined && isRunning(delivery);
+    return isInferred && delivery.group.isLimited ? cancelledReason : reason;
+  }
+
+  #keepSlotAfterSeek(delivery: Delivery): void {
+    const [event] = delivery.events;
+    // Retention may remove a skipped event before its handler ends.
+    if (event !== undefined && delivery.keptTagsOf(event) === undefined) delivery.keepTags(event);
+    this.cancelledWork.track(delivery);
   }
 
   /** Drops a delivery and informs its member. */
@@ -372,8 +404,7 @@ export class DeliveryDispatcher {
     if (delivery.isSettledInTransaction) return;
     // The next delivery skips the event, and moves the position past it.
     for (const { at, span } of delivery.spans) at.giveBack(span, span.count);
-    const isRunning = delivery.isOpen && delivery.startedAt !== undefined && !delivery.isSettling;
-    if (isRunning) this.cancelledWork.add(delivery);
+    if (isRunning(delivery)) this.cancelledWork.add(delivery);
     this.revoke(delivery, reason);
   }
 
@@ -388,7 +419,10 @@ export class DeliveryDispatcher {
         if (delivery.isSettledInTransaction) this.#returnToConsumer(delivery);
         continue;
       }
-      this.revoke(delivery, "Database could not store what was written");
+      // The lease row, if there is one, belongs to the event's next delivery.
+      delivery.leaseKey = undefined;
+      if (isRunning(delivery)) this.cancelledWork.track(delivery);
+      this.revoke(delivery, this.#reasonFor(delivery, "Database could not store what was written"));
     }
   }
 
@@ -654,4 +688,8 @@ export class DeliveryDispatcher {
     const ms = doubt.begin(group.topic.settings.ackTimeoutMs, () => this.#startNext(member));
     this.#timeouts.setAfter(doubt, ms);
   }
+}
+
+function isRunning({ isOpen, startedAt, isSettling }: Delivery): boolean {
+  return isOpen && startedAt !== undefined && !isSettling;
 }

@@ -1,18 +1,25 @@
 /**
- * Encodes and decodes lease rows (see leases.ts). The key holds the group, partition and offset.
- * The value is:
+ * Encodes and decodes lease rows (see leases.ts). The key holds the group, partition and offset,
+ * followed by the delivery id if a seek has revoked the delivery. The value is:
  *
  *   0   6   sequence number in the fired log, or NO_SEQUENCE for a retry (little-endian)
  *   6   1   absent: a handler has the event; 1: it was about to be sent; 2: it was cancelled
  *   7   …   if cancelled: JSON { id, key?, tags? }, the delivery id, the key for the per-key limits,
  *           and the event's tags. Earlier releases write no tags, and read only the key
  */
+import { encodeKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { EventTags } from "../messages/stored-event.ts";
-import { encodeJsonRowValue, leaseKey, leasesPrefix, decodeJsonRowValue } from "../topics/rows.ts";
+import {
+  encodeJsonRowValue,
+  leaseKey,
+  leasesPrefix,
+  readLeaseKey,
+  decodeJsonRowValue,
+} from "../topics/rows.ts";
 
 const SEQUENCE_BYTES = 6;
 const SENT = 1;
@@ -53,6 +60,27 @@ export function putLease(
   });
 }
 
+/**
+ * Stores the lease of a revoked delivery if it belongs to the partition with this prefix, whose
+ * leases a seek has deleted. The row gets a key of its own, because the event may be delivered again.
+ */
+export function putLeaseAfterSeek(
+  tx: Transaction,
+  delivery: Delivery,
+  { prefix, tags }: { readonly prefix: Key; readonly tags: EventTags | undefined },
+): void {
+  const before = delivery.leaseKey ?? leaseKeyOf(delivery);
+  if (before?.startsWith(prefix) !== true) return;
+  // A leased delivery has no id until its consumer reconnects, and the seek has changed the ids.
+  const id = delivery.knownId ?? "";
+  const key = leaseKey(prefix, readLeaseKey(before).offset) + encodeKeyText(id);
+  const details = cancelledDetails({ id, key: delivery.keys?.[0], tags });
+  tx.put(key, Buffer.concat([Buffer.alloc(SEQUENCE_BYTES), ...details]));
+  tx.onApplied(() => {
+    delivery.leaseKey = key;
+  });
+}
+
 export function readLease(value: Uint8Array): Lease {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
   if (bytes[SEQUENCE_BYTES] === CANCELLED) {
@@ -70,6 +98,9 @@ function detailsOf(delivery: Delivery, kind: Lease["kind"]): readonly Uint8Array
   if (kind === "sent") return [Uint8Array.of(SENT)];
   const [event] = delivery.events;
   const tags = event && delivery.keptTagsOf(event);
-  const cancelled: CancelledLease = { id: delivery.deliveryId, key: delivery.keys?.[0], tags };
+  return cancelledDetails({ id: delivery.deliveryId, key: delivery.keys?.[0], tags });
+}
+
+function cancelledDetails(cancelled: CancelledLease): readonly Uint8Array[] {
   return [Uint8Array.of(CANCELLED), encodeJsonRowValue(cancelled)];
 }
