@@ -35,7 +35,7 @@ for (const seed of seeds(2, 40)) {
     for (let round = 0; round < 80; round++) {
       for (let left = 1 + random.below(4); left > 0; left--) {
         // A change fails if its topic or group does not exist.
-        await until(randomChange(leader, random, { clock })).then(
+        await until(randomChange(leader, random, clock)).then(
           () => done++,
           () => {},
         );

@@ -38,9 +38,7 @@ for (const seed of seeds(2, 60)) {
     const { clock, leader, follow, catchUp, until, failNextAppend } = await startLeader(t);
     const random = new SeededRandom(seed);
     await until(leader.namespaces.create("tenant"));
-    // Only the leader knows that a group has passed events which retention has removed.
-    const change = () =>
-      randomChange(leader, random, { clock, maxAgeMs: HOUR_MS }).then(() => "done", String);
+    const change = () => randomChange(leader, random, clock).then(() => "done", String);
     const outcomes: string[] = [];
     for (let round = 0; round < 50; round++) {
       for (let left = random.below(4); left > 0; left--) await until(change());

@@ -108,7 +108,7 @@ export async function stateOf(engine: Engine) {
 export function randomChange(
   leader: Engine,
   random: SeededRandom,
-  { clock, maxAgeMs = 0 }: { clock: SimulatedClock; maxAgeMs?: number },
+  clock: SimulatedClock,
 ): Promise<unknown> {
   const now = clock.now();
   const namespace = random.below(4) === 0 ? "tenant" : "global";
@@ -145,7 +145,7 @@ export function randomChange(
     () => publish({ at: now + random.below(200) }),
     () => publish({ priority: 1 + random.below(3) }),
     () => events.publish({ topic, id: name, at: now + 20, payload: "x" }, { replace: true }),
-    () => events.runRetention({ maxAgeMs }),
+    () => events.runRetention({ maxAgeMs: 0 }),
     // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
     () => jobs.batch(`${name}-${now}`, [job.call(1), job.call(2)], { then: join.call(0) }),
     () => briefly(jobs.work(pick(random, [job, join]), { onFailure }, (value) => value)),

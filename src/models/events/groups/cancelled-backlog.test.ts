@@ -1,9 +1,9 @@
-/** Cancelled events stay in a group's queue until it skips them, but are not part of its backlog. */
+/** Cancelled and removed events can follow a group's position, but are not part of its backlog. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CrashableDatabase, neverSettles } from "../../../../test/support/crashable-database.ts";
-import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import { EngineFixture, waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { DEDUP_GRACE_MS_MAX } from "../dedup/finish-times.ts";
 import { RecentAckBuffer } from "../history/recent-acks.ts";
 import { GroupPartition } from "./group-partition.ts";
@@ -152,3 +152,21 @@ for (const [name, limits] of Object.entries(limitsByName)) {
     await assertLagAcrossCrash(lives, 0);
   });
 }
+
+test("events that retention has removed are no backlog of a new or moved group", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.publishRange(0, 20);
+  const inbox = await db.subscribe();
+  await inbox.ackAll();
+  await inbox.close();
+  await db.events.runRetention({ maxAgeMs: 0 });
+  await db.publish("kept");
+  await db.events.createGroup("new", "t");
+  await db.events.seekGroup("g", "t", { position: "earliest" });
+  const waiting = async () =>
+    (await db.events.listGroups("t")).map(({ lag }) => [...lag.values()].reduce((a, b) => a + b));
+  assert.deepEqual(await waiting(), [1, 1]);
+  await db.restart();
+  assert.deepEqual(await waiting(), [1, 1]);
+  assert.deepEqual((await db.subscribe({ group: "new" })).ids, ["kept"]);
+});

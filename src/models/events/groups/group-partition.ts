@@ -11,7 +11,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import type { EventBlock } from "../topics/block.ts";
-import { readFiredLog } from "../topics/fired-log.ts";
+import { firstFiredSequence, readFiredLog } from "../topics/fired-log.ts";
 import { ParkedEventQueue } from "./parked-queue.ts";
 import { EventOffsetsToSkip } from "./offsets-to-skip.ts";
 import { findBlock } from "../topics/lookup.ts";
@@ -170,6 +170,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
       while (spans.read < end) this.#readTo(view, end);
       this.#appendFinished(view, gaps[i + 1]?.sequence ?? position.sequence);
     }
+    this.#passRemovedEvents(view);
     this.#dropBlock();
     this.partition.onChanged();
   }
@@ -580,6 +581,18 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     if (leftOut === count) return;
     this.#spans.append(dueSpan, { from: leftOut, to: count, isLeftOut: false });
     this.#late.appended(dueSpan);
+  }
+
+  /**
+   * A stored position can precede the oldest event: "earliest" is sequence 0, and passing events from
+   * before the group's start stores nothing. The removed events must not count as backlog.
+   */
+  #passRemovedEvents(view: ReadView): void {
+    if (this.#spans.read >= this.partition.nextSequence) return;
+    const first = firstFiredSequence(view, this.partition);
+    if (first <= this.#spans.read) return;
+    this.#appendFinished(view, first);
+    this.#spans.moveHead();
   }
 
   #appendFinished(view: ReadView, to: number): void {
