@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { startLeadingEngine } from "../../../test/support/leading-engine.ts";
 import { must } from "../../base/assert.ts";
 import { clusterCapabilities } from "../../base/capabilities.ts";
-import { epoch, logIndex } from "../../base/ids.ts";
 import { finishSteps } from "../../base/steps.ts";
-import { MemoryLog } from "../../log/memory/memory-log.ts";
 import { setManyHashFields } from "../../models/keys/bulk-adds.ts";
 import { findKeyIntegrityFaults } from "../../models/keys/check-keys.ts";
 import { copyKey, renameKey } from "../../models/keys/generic.ts";
@@ -15,13 +14,7 @@ import { hiddenCollectionPrefixes } from "../../models/keys/hidden-collections.t
 import { dumpKey } from "../../models/keys/rdb/dump-key.ts";
 import { restoreKey } from "../../models/keys/rdb/restore-key.ts";
 import { readSet, storeSet } from "../../models/keys/sets/sets.ts";
-import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { openReplica } from "../../shard/replica.ts";
-import { MemoryTreeStorage, openMemoryTree } from "../../store/memory/memory-tree.ts";
-import { noMetrics } from "../common/metrics.ts";
-import { resolveEngineSettings } from "../common/settings.ts";
-import { Engine } from "../engine.ts";
 import { writeKeysInSlices } from "../sessions/sliced-write.ts";
 import type { SlicedKeyWrite } from "./sliced-key-writer.ts";
 
@@ -33,26 +26,14 @@ const fields = names.map((name) => [name, Buffer.from(name)] as const);
 type Write = SlicedKeyWrite<unknown>["steps"];
 
 async function startLeader(t: TestContext) {
-  const base = openMemoryTree(new MemoryTreeStorage());
   const clock = new SimulatedClock();
   const cluster: { older?: string | undefined } = {};
-  const engine = await Engine.start({
-    log: new MemoryLog(),
-    base,
-    leading: {
-      epoch: epoch(1),
-      replica: openReplica(base, 64_000_000),
-      leadership: { isHeld: true },
-      othersNeedFrom: () => logIndex(1),
-      capabilities: clusterCapabilities(() => cluster.older),
-    },
+  const capabilities = clusterCapabilities(() => cluster.older);
+  const engine = await startLeadingEngine({
+    memtableBytes: 64_000_000,
+    freeBytes: 2 ** 40,
     clock,
-    random: new SeededRandom(1),
-    settings: resolveEngineSettings({}),
-    metrics: noMetrics,
-    warn: assert.fail,
-    release: async () => {},
-    freeBytes: async () => 2 ** 40,
+    capabilities,
   });
   t.after(() => engine.close());
   const session = engine.openSession();

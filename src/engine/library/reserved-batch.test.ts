@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { startLeadingEngine } from "../../../test/support/leading-engine.ts";
 import { CrashableDatabase } from "../../../test/support/crashable-database.ts";
 import { LARGE_BATCH_CHILDREN as COUNT, largeBatch } from "../../../test/support/large-batch.ts";
 import { collectItems } from "../../../test/support/library-database.ts";
@@ -9,14 +10,8 @@ import { openLimitsTestEngine } from "../../../test/support/limited-engine.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { until } from "../../../test/support/until.ts";
 import { must } from "../../base/assert.ts";
-import { epoch, logIndex } from "../../base/ids.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { SeededRandom } from "../../ports/seeded-random.ts";
-import { openReplica } from "../../shard/replica.ts";
-import { openMemoryTree } from "../../store/memory/memory-tree.ts";
-import { noMetrics } from "../common/metrics.ts";
-import { resolveEngineSettings } from "../common/settings.ts";
-import { Engine } from "../engine.ts";
+import type { Engine } from "../engine.ts";
 import type { BatchInput } from "../events/results-api.ts";
 
 const lastId = `b-${COUNT - 1}`;
@@ -196,21 +191,7 @@ test("a new leader publishes the remaining children in slices", async (t) => {
   t.mock.method(backlog, "whenPublished", () => undefined);
   await session.commit().finally(() => session.close());
 
-  const base = openMemoryTree();
-  const replica = openReplica(base, 10_000_000);
-  const leadership = { isHeld: true };
-  const engine = await Engine.start({
-    log,
-    base,
-    clock,
-    leading: { epoch: epoch(1), replica, leadership, othersNeedFrom: () => logIndex(1) },
-    random: new SeededRandom(1),
-    settings: resolveEngineSettings({}),
-    metrics: noMetrics,
-    warn: assert.fail,
-    release: async () => {},
-    freeBytes: async () => 0,
-  });
+  const engine = await startLeadingEngine({ memtableBytes: 10_000_000, log, clock });
   t.after(() => engine.close({ timeoutMs: 0 }));
   assert.equal(must(engine.shardParts.topics.model.catalog.find("t")).backlog.length, 1);
   assert.ok(engine.isKnownEvent("t", lastId, 0));
