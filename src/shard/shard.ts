@@ -398,6 +398,11 @@ export class Shard {
     return operation.freesSpace(this.#storage.disk?.consumerRoomBytes ?? 0);
   }
 
+  /** It is undefined unless the disk is full. */
+  get diskFullError(): CronosError | undefined {
+    return this.#storage.disk?.cause;
+  }
+
   /**
    * Describes this shard's part of a cross-shard transaction, whose other parts may free space.
    * Throws DISK_FULL if the part does not fit even then.

@@ -4,11 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { numberedDocuments } from "../support/documents-database.ts";
 import { documentOf, encodeObject } from "../support/documents-fixture.ts";
-import { Inbox } from "../support/engine-fixture.ts";
+import { Inbox, waitForIdle } from "../support/engine-fixture.ts";
 import { serveResp } from "../support/resp-database.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
 import { seeds } from "../support/torture.ts";
@@ -119,10 +120,14 @@ test("a database that is killed on a full disk reopens without data loss", async
 });
 
 /** Simulates other programs filling all but a few KB, and waits until the database notices. */
-async function fillByOthers(node: SimulatedNode, db: Engine): Promise<void> {
+async function fillByOthers(
+  node: SimulatedNode,
+  db: Engine,
+  leftBytes = 700 * 1024,
+): Promise<void> {
   node.disk.setCapacity(node.disk.usedBytes + 64 * 1024 * 1024);
   const others = await node.disk.open("others", { mode: "write" });
-  await others.truncate((await node.disk.freeBytes("data")) - 700 * 1024);
+  await others.truncate((await node.disk.freeBytes("data")) - leftBytes);
   await others.close();
   await node.clock.advance(2000);
   await db.keys.set("noticed", "x");
@@ -187,6 +192,108 @@ test("operations that free space still work on a full disk", async () => {
   await node.clock.advance(1000);
   assert.equal(db.notWritable(), undefined);
   await keys.set("new", "x");
+  await db.close();
+});
+
+/** Returns a full disk with a consumer of one event at a time, which has received the first. */
+async function fullDiskWithJobs(reserveLeft: number, jobs: Record<string, number>) {
+  const node = new SimulatedNode(5);
+  const db = await node.open();
+  let at = node.clock.now() + 10_000;
+  for (const [id, bytes] of Object.entries(jobs))
+    await db.events.publish({ topic, id, at: ++at, payload: "x".repeat(bytes) });
+  const inbox = new Inbox();
+  const options = { topic, group: "g", batchSize: 1, credits: 1, handlers: 1 };
+  inbox.subscription = await db.events.subscribeEncoded(options, inbox);
+  await fillByOthers(node, db, reserveLeft);
+  await node.clock.advance(at - node.clock.now());
+  const respond = async (outcome: Parameters<typeof db.events.settleEncoded>[1]) => {
+    await db.events.settleEncoded(must(inbox.received.at(-1)).deliveryId, outcome);
+    await node.settle();
+  };
+  return { node, db, inbox, respond };
+}
+
+const failure = { ok: false, error: "card expired", isFinal: true } as const;
+const success = { ok: true, result: JSON.stringify("r".repeat(20_000)) } as const;
+
+test("on a full disk, workers continue after failures and results", async () => {
+  const jobs = { dead: 20_000, retried: 20_000, result: 1, next: 1 };
+  const { db, inbox, respond } = await fullDiskWithJobs(6 * 2 ** 20, jobs);
+  await respond(failure);
+  await respond({ ok: false, error: "bank down" });
+  await respond(success);
+  assert.deepEqual(inbox.ids, Object.keys(jobs));
+  await assert.rejects(db.keys.set("new", "x"), { code: "DISK_FULL" });
+  await db.close({ timeoutMs: 0 });
+});
+
+for (const [outcome, state] of [
+  [failure, "dead"],
+  [success, "acknowledged"],
+] as const) {
+  test(`a refused outcome is stored as soon as there is space: ${state}`, async () => {
+    const { node, db, inbox, respond } = await fullDiskWithJobs(700 * 1024, { a: 20_000, b: 1 });
+    await assert.rejects(respond(outcome), { code: "DISK_FULL" });
+    await node.clock.advance(100_000);
+    assert.deepEqual(inbox.ids, ["a"]);
+    await node.disk.remove("others");
+    await node.clock.advance(2500);
+    assert.deepEqual(inbox.ids, ["a", "b"]);
+    await respond({ ok: true });
+    await node.clock.advance(100_000);
+    assert.deepEqual(inbox.ids, ["a", "b"]);
+    const { items } = await db.events.listDeadLetters({ topic });
+    assert.deepEqual(
+      items.map(({ lastError }) => lastError),
+      state === "dead" ? [failure.error] : [],
+    );
+    await db.close();
+  });
+}
+
+/** Lets handlers and background work run between the seconds. */
+async function passSeconds(node: SimulatedNode, seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second++) {
+    await node.clock.advance(1000);
+    await waitForIdle();
+  }
+}
+
+test("jobs that need space do not use up their attempts on a full disk", async () => {
+  const node = new SimulatedNode(5);
+  const db = await node.open();
+  const at = node.clock.now() + 10_000;
+  const ids = Array.from({ length: 30 }, (_, n) => `e${n}`);
+  await db.events.publishBatch(ids.map((id) => ({ topic, id, at, payload: "x" })));
+  db.events.work({ topic, onFailure() {} }, ({ id }) => db.keys.set(id, "done"));
+  await fillByOthers(node, db, 6 * 2 ** 20);
+  await passSeconds(node, 120);
+  await node.disk.remove("others");
+  await passSeconds(node, 5);
+  assert.equal(await db.keys.exists(...ids), ids.length);
+  await db.close();
+});
+
+test("a binding writes its events in order after a full disk", async () => {
+  const node = new SimulatedNode(5);
+  const db = await node.open();
+  const session = db.openSession();
+  await db.events.configureTopic(topic, { partitions: 1 });
+  const update = documentOf({ $push: { seen: "$$event.payload" } });
+  const target = { bucket: "b", filter: documentOf({ _id: 1 }), update, isUpsert: true };
+  db.documentBindings.put(session.context, { name: "b", topic, ...target });
+  await session.settled();
+  const at = node.clock.now() + 10_000;
+  const seen = Array.from({ length: 10 }, (_, n) => `${n}`.padEnd(3000, "p"));
+  for (const [n, text] of seen.entries())
+    await db.events.publish({ topic, id: `e${n}`, at: at + 300 * n, payload: `"${text}"` });
+  await fillByOthers(node, db, 6 * 2 ** 20);
+  await passSeconds(node, 50);
+  assert.equal(await db.bucket("b").findOne({}), undefined);
+  await node.disk.remove("others");
+  await passSeconds(node, 5);
+  assert.deepEqual(await db.bucket("b").findOne({}), { _id: 1, seen });
   await db.close();
 });
 

@@ -426,15 +426,10 @@ export class EventsModel implements DerivedState {
         const error = isExpected
           ? noResponseErrorMessages.tooLate(delivery.ackTimeoutMs)
           : noResponseErrorMessages.notBack;
-        // If the write fails, the delivery times out again.
+        // The writer repeats an outcome that it cannot store.
         this.#outcomeWriter.settle(delivery, { ok: false, error }).catch(() => undefined);
       },
-      done: (delivery) => {
-        this.#outcomeWriter.settle(delivery, { ok: true }).then(
-          () => delivery.member?.subscriber.settled?.(delivery),
-          () => undefined,
-        );
-      },
+      done: (delivery) => this.#outcomeWriter.settleForConsumer(delivery, { ok: true }),
       dropped: (delivery) => {
         this.inWork.dropped(delivery);
         this.#successors.deliveryEnded(delivery);

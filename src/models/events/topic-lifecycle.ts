@@ -87,6 +87,7 @@ export class TopicLifecycle {
    */
   closeTopic(topic: Topic, targetShard: number): Map<string, number> {
     const { shard, clock, catalog, groups, dispatcher, settler } = this.#parts;
+    for (const { group, storeAgain } of dispatcher.open) if (group.topic === topic) storeAgain?.();
     settler.flush();
     const out = [...dispatcher.open].filter(({ group }) => group.topic === topic);
     const leased = new Set(out.filter(survivesTopicMove));

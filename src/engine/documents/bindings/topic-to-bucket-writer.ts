@@ -89,6 +89,8 @@ export class TopicToBucketWriter {
   #running: Promise<void> | undefined;
   #isRunning = false;
   #isStopped = false;
+  /** Whether the first waiting event must be written again. */
+  #isRefused = false;
   /**
    * The number of events per transaction. It is halved after a failure and doubled after a success.
    */
@@ -174,6 +176,10 @@ export class TopicToBucketWriter {
       }
       const slow = this.#written.delete(delivery) ? undefined : this.#write(delivery);
       if (slow !== undefined) await slow;
+      if (this.#isRefused) {
+        this.#isRefused = false;
+        return;
+      }
       if (!this.#isStopped) this.#waiting.shift();
     }
   }
@@ -312,6 +318,13 @@ export class TopicToBucketWriter {
   #fail(delivery: Delivery, thrown: unknown): Promise<void> | undefined {
     if (!delivery.isOpen || delivery.isSettling || this.#isStopped) return undefined;
     const failure = toCronosError(thrown);
+    if (failure.code === "DISK_FULL") {
+      // Postponing the events one by one would change their order.
+      this.#isRefused = true;
+      this.#options.model.responses.extend(delivery, TRANSACTION_MS_MAX);
+      this.#warnings.warn("disk", `waits: ${failure.message}`);
+      return sleep(this.#options.clock, PAUSE_MS);
+    }
     const isCausedByEvent = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
     const outcome = { ok: false, error: redactedFailureText(failure) } as const;
     const postponed = { ...outcome, delayMs: PAUSE_MS, isPostponed: true };

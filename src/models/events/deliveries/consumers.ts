@@ -441,14 +441,14 @@ export class ConsumerManager {
     const delayMs = group.topic.settings.retryBackoffMs;
     const notAtFault = { ok: false, error: "", delayMs, isPostponed: true } as const;
     for (const delivery of member.deliveries) {
-      if (delivery.isSettling) continue;
+      if (delivery.hasOutcome) continue;
       if (member.isReturning) {
         this.#dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
         continue;
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;
       const outcome = isAtFault ? ({ ok: false, error } as const) : notAtFault;
-      // The delivery may end before its turn. If the write fails, it times out.
+      // The delivery may end before its turn.
       const fail = () => void this.#outcomeWriter.settle(delivery, outcome).catch(() => undefined);
       this.#options.unanswered.add(fail, delivery.events.length);
     }

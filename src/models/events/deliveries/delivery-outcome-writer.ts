@@ -6,6 +6,8 @@
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
+import type { ErrorCode } from "../../../base/errors.ts";
+import { pushToMapList } from "../../../base/maps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import { activeRecordingSpan } from "../../../ports/tracing.ts";
@@ -40,8 +42,10 @@ const OPERATION_BYTES = 4 * 1024 * 1024;
  * position in a partition.
  */
 const LIMIT_BYTES = 1024;
-/** The delay before a delivery that only skips cancelled events is stored again after a refusal. */
-const SKIP_AGAIN_MS = 1000;
+/** The delay before a refused outcome is stored again. */
+const STORE_AGAIN_MS = 1000;
+/** The errors of a shard that accepts no writes for now. */
+const temporaryRefusals: readonly ErrorCode[] = ["DISK_FULL", "READ_ONLY", "OVERLOADED"];
 
 /**
  * A consumer's response to a delivery: success, or failure with an error message. The `also`
@@ -159,10 +163,19 @@ export class DeliveryOutcomeWriter {
     // start until the outcome is stored.
     if (isRecalled && delivery.group.order !== undefined) this.#dispatcher.lease(delivery);
     delivery.isSettling = true;
+    delivery.storeAgain = undefined;
     const at = delivery.spans[0]?.at ?? delivery.retries[0]?.at;
     return new Promise((resolve, reject) => {
       this.#queue({ delivery, outcome, at, traced: activeRecordingSpan(), resolve, reject });
     });
+  }
+
+  /** Works like settle() if the consumer does not wait for the result, and informs it. */
+  settleForConsumer(delivery: Delivery, outcome: DeliveryOutcome): void {
+    this.settle(delivery, outcome).then(
+      () => delivery.member?.subscriber.settled?.(delivery),
+      () => undefined,
+    );
   }
 
   #queue(pending: Pending): void {
@@ -261,7 +274,10 @@ export class DeliveryOutcomeWriter {
     if (batch.length === 0) return;
     const touched = new Set<GroupPartition>();
     try {
-      const store = (tx: Transaction): void => this.#store(tx, batch, touched);
+      const store = (tx: Transaction): void => {
+        this.#store(tx, batch, touched);
+        this.#checkFullDisk(tx, batch);
+      };
       this.#shard.run(mayWait ? this.#shard.sliced.yielding(store) : store);
     } catch (error) {
       if (error instanceof RowsLockedError && this.#shard.sliced.ended !== undefined) {
@@ -269,18 +285,14 @@ export class DeliveryOutcomeWriter {
         for (const each of batch) if (checkStillOpen(each)) this.#storeBatch([each], mayWait);
         return;
       }
-      const done = batch.filter(freesSpace);
-      if (isCronosError(error, "DISK_FULL") && done.length > 0 && done.length < batch.length) {
-        this.#storeBatch(done, mayWait);
-        this.#storeBatch(
-          batch.filter((each) => !freesSpace(each)),
-          mayWait,
-        );
+      const parts = isCronosError(error, "DISK_FULL") ? splitByNeedOfSpace(batch) : [];
+      if (parts.length > 1) {
+        for (const part of parts) this.#storeBatch(part, mayWait);
         return;
       }
-      for (const { delivery, reject } of batch) {
-        this.#notStored(delivery);
-        reject(error);
+      for (const each of batch) {
+        this.#notStored(each, error);
+        each.reject(error);
       }
       return;
     }
@@ -297,12 +309,25 @@ export class DeliveryOutcomeWriter {
     );
   }
 
-  #notStored(delivery: Delivery): void {
+  /** Workers must not stop on a full disk, although results and failed events add data. */
+  #checkFullDisk(tx: Transaction, batch: readonly Settlement[]): void {
+    const { diskFullError } = this.#shard;
+    if (diskFullError === undefined) return;
+    if (batch.some(isCausedByFullDisk)) throw diskFullError;
+    if (!batch.some(hasOtherWrites)) tx.consume(must(tx.writtenBytes));
+  }
+
+  #notStored(settlement: Settlement, error: unknown): void {
+    const { delivery, outcome } = settlement;
     delivery.resetSettlement();
-    if (delivery.member === undefined) this.#dispatcher.giveBack(delivery);
-    else if (delivery.events.length === 0) this.#dispatcher.extend(delivery, SKIP_AGAIN_MS);
-    // Restart the timeout. It may have expired in the meantime, and nothing else ends the delivery.
-    else if (delivery.startedAt !== undefined) {
+    if (delivery.member === undefined) return this.#dispatcher.giveBack(delivery);
+    const isTemporary = isCronosError(error) && temporaryRefusals.includes(error.code);
+    // Waiting for the timeout would keep the handler's slot until then, and run the event again.
+    if (delivery.events.length === 0 || (isTemporary && !hasOtherWrites(settlement))) {
+      delivery.storeAgain = () => this.settleForConsumer(delivery, outcome);
+      this.#dispatcher.extend(delivery, STORE_AGAIN_MS);
+    } else if (delivery.startedAt !== undefined) {
+      // Restart the timeout. It may have expired in the meantime, and nothing else ends the delivery.
       this.#dispatcher.extend(delivery, delivery.ackTimeoutMs);
     }
   }
@@ -478,9 +503,30 @@ function batchEnd(pending: readonly Pending[], from: number): number {
   return end;
 }
 
-/** Returns whether the outcome needs no extra disk space, unlike a result or a failed event. */
-function freesSpace({ outcome }: Settlement): boolean {
-  return outcome.ok && outcome.result === undefined;
+function hasOtherWrites({ outcome }: Settlement): boolean {
+  return outcome.ok && outcome.also !== undefined;
+}
+
+/**
+ * Returns whether a handler has failed because it could not write. Such a failure waits for space
+ * and keeps its handler's slot. Otherwise the whole backlog would use up its attempts.
+ */
+function isCausedByFullDisk({ outcome }: Settlement): boolean {
+  if (outcome.ok || outcome.isPostponed === true) return false;
+  return [outcome.error, outcome.stack].some((text) => text?.includes("Disk is full") === true);
+}
+
+/** Separates the outcomes that a full disk limits in different ways. */
+function splitByNeedOfSpace(batch: readonly Pending[]): Pending[][] {
+  const parts = new Map<string, Pending[]>();
+  for (const each of batch) pushToMapList(parts, needOfSpace(each), each);
+  return [...parts.values()];
+}
+
+function needOfSpace(settlement: Settlement): "none" | "reserve" | "other writes" | "waits" {
+  if (isCausedByFullDisk(settlement)) return "waits";
+  if (hasOtherWrites(settlement)) return "other writes";
+  return settlement.outcome.ok && settlement.outcome.result === undefined ? "none" : "reserve";
 }
 
 /** Returns an error if the outcome is invalid for this delivery, and undefined otherwise. */

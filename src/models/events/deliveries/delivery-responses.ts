@@ -118,6 +118,7 @@ export class DeliveryResponseHandler {
     this.#dispatcher.start(known);
     this.#dispatcher.extend(known, leaseMs);
     known.isExtended = true;
+    known.storeAgain = undefined;
     return leaseMs;
   }
 

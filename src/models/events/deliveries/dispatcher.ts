@@ -277,7 +277,7 @@ export class DeliveryDispatcher {
   keepOnly(member: GroupMember, heldIds: ReadonlySet<string>): void {
     for (const delivery of Array.from(member.deliveries)) {
       if (heldIds.has(delivery.deliveryId)) this.start(delivery);
-      else if (!delivery.isSettling) this.giveBack(delivery);
+      else if (!delivery.hasOutcome) this.giveBack(delivery);
     }
   }
 
@@ -650,6 +650,7 @@ export class DeliveryDispatcher {
   #timedOut(delivery: Delivery): void {
     // The consumer has answered in time, so the pauses of its commit must not make that fail.
     if (delivery.slicedCommits > 0) return this.extend(delivery, SLICED_COMMIT_EXTENSION_MS);
+    if (delivery.storeAgain !== undefined) return delivery.storeAgain();
     const { member } = delivery;
     if (member === undefined && delivery.isUnconfirmed && !delivery.isSettling) {
       if (this.whenQueueThaws(delivery.group.topic) !== undefined)

@@ -34,6 +34,6 @@ export function reclaimDeliveriesOnReconnect(
   for (const delivery of Array.from(dispatcher.open)) {
     const { member: holder, group } = delivery;
     if (group !== member.group || holder === member || holder?.id !== member.id) continue;
-    if (!delivery.isSettling) dispatcher.giveBack(delivery);
+    if (!delivery.hasOutcome) dispatcher.giveBack(delivery);
   }
 }

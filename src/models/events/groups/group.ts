@@ -86,8 +86,8 @@ export interface Subscriber {
   /** Called when the member no longer holds the delivery, for any reason. */
   dropped?(delivery: Delivery): void;
   /**
-   * Called when a transaction stored the delivery's outcome, or it was acknowledged automatically
-   * because the member only watches events and never responds.
+   * Called when a transaction or a later try has stored the delivery's outcome, or it was
+   * acknowledged automatically because the member only watches events and never responds.
    */
   settled?(delivery: Delivery): void;
 }
@@ -534,6 +534,8 @@ export class Delivery implements AlarmTarget {
   isUnconfirmed = false;
   /** Whether the handler has extended the lease. */
   isExtended = false;
+  /** Set if the shard has refused the outcome. It is called in place of the timeout. */
+  storeAgain: (() => void) | undefined;
   /** Whether the delivery's outcome is being stored. */
   isSettling = false;
   /** Whether the outcome that is being stored is an acknowledgement. */
@@ -606,6 +608,11 @@ export class Delivery implements AlarmTarget {
     const own =
       only !== undefined && other === undefined ? retryPolicyOfEvent(only.bytes) : undefined;
     return this.attempt >= this.group.topic.attemptsFor(own);
+  }
+
+  /** Whether an outcome is being stored, or will be once the shard accepts it. */
+  get hasOutcome(): boolean {
+    return this.isSettling || this.storeAgain !== undefined;
   }
 
   /** Whether the delivery has a member that is still in the group. */
