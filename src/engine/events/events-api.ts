@@ -279,7 +279,7 @@ export interface ReplayOptions {
   readonly topic: string;
   /** The partition to read. Default: all partitions. */
   readonly partition?: number;
-  /** Range of due times: `from` is inclusive, `to` exclusive. */
+  /** Range of the times for which events were scheduled: `from` is inclusive, `to` exclusive. */
   readonly from?: number;
   readonly to?: number;
   /** Lowest offset to read. */

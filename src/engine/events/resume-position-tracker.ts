@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { GroupMember } from "../../models/events/groups/group.ts";
-import type { SeekTarget } from "../../models/events/groups/groups.ts";
+import type { SeekTarget } from "../../models/events/groups/start-position.ts";
 import { decodeResumeId, encodeResumeId } from "../../models/events/groups/resume-id.ts";
 import type {
   ResumePosition,

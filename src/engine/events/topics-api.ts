@@ -101,7 +101,8 @@ export interface SchedulerStatus {
 
 /**
  * A group's new position: the start, the end, an offset (see StartPosition) or a due time. Stored
- * events before that position count as acknowledged.
+ * events before that position count as acknowledged, even if they are still pending. An event that
+ * was published with a time in the past was due when it was published.
  */
 export type SeekPosition =
   | "earliest"

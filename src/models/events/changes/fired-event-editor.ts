@@ -23,7 +23,10 @@ import type { FiredEvent } from "./fired-states.ts";
 import type { EditedEvent, EditHook } from "./move-tracker.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
+import {
+  countCancelledInFiredLog,
+  putPartitionCheckpoint,
+} from "../topics/partition-checkpoint.ts";
 import type { GroupPartitionState, WaitingEvent } from "../topics/group-partition-state.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ListedEvent } from "../messages/event-list.ts";
@@ -263,6 +266,7 @@ export class FiredEventEditor {
   *#cancel(partition: Partition, changes: readonly KnownFiredEvent[]): Steps<void> {
     const revoked: Delivery[] = [];
     const offsets: number[] = [];
+    let inLog = 0;
     // A pause removes the positions that this operation has added, and adds them again. An iterator
     // over the set would then visit them twice.
     const groups = [...partition.positions];
@@ -272,7 +276,10 @@ export class FiredEventEditor {
         revoked.push(...this.#leaveGroup(group, some));
         if (this.#countChecks(some.length)) yield;
       }
-      for (const { isDrafted, offset } of some) if (isDrafted !== true) offsets.push(offset);
+      for (const { isDrafted, offset, span } of some) {
+        if (isDrafted !== true) offsets.push(offset);
+        if (span !== undefined) inLog++;
+      }
     }
     this.#tx.onApplied(() => {
       for (const delivery of revoked) this.#hooks.revoke(delivery);
@@ -282,6 +289,7 @@ export class FiredEventEditor {
       i = this.#emptyBlock(partition, offsets, i);
       if (meter.add(BLOCK_BYTES)) yield;
     }
+    countCancelledInFiredLog(this.#tx, partition, inLog);
     putPartitionCheckpoint(this.#tx, partition);
   }
 

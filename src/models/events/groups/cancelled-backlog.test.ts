@@ -4,8 +4,10 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { CrashableDatabase, neverSettles } from "../../../../test/support/crashable-database.ts";
 import { EngineFixture, waitForIdle } from "../../../../test/support/engine-fixture.ts";
+import { must } from "../../../base/assert.ts";
 import { DEDUP_GRACE_MS_MAX } from "../dedup/finish-times.ts";
 import { RecentAckBuffer } from "../history/recent-acks.ts";
+import { backlogWithoutGroups } from "../monitor/backlog.ts";
 import { GroupPartition } from "./group-partition.ts";
 
 const idsOf = (prefix: string, count: number) =>
@@ -170,3 +172,71 @@ test("events that retention has removed are no backlog of a new or moved group",
   assert.deepEqual(await waiting(), [1, 1]);
   assert.deepEqual((await db.subscribe({ group: "new" })).ids, ["kept"]);
 });
+
+function waitingIn({ engine }: EngineFixture): number {
+  const { catalog, groups } = engine.shardParts.topics.model;
+  const topic = must(catalog.find("t"));
+  const group = groups.of(topic).get("g");
+  if (group === undefined)
+    return backlogWithoutGroups(engine.shardParts.shard.tip, topic.partitions).waiting;
+  return [...group.partitions.values()].reduce((sum, { waiting }) => sum + waiting, 0);
+}
+
+async function assertWaitingAcrossKill(db: EngineFixture, expected: number): Promise<void> {
+  await db.waitForIdle();
+  assert.equal(waitingIn(db), expected, "before the kill");
+  await db.kill();
+  assert.equal(waitingIn(db), expected, "after the kill");
+}
+
+for (const change of ["cancel", "reschedule"] as const) {
+  const apply = (db: EngineFixture, ...ids: string[]) =>
+    change === "cancel"
+      ? db.events.cancel({ topic: "t", ids })
+      : db.events.reschedule({ topic: "t", ids }, db.now + 1e9);
+
+  test(`the backlog without a group, of a new group and after a seek omits a ${change}`, async (t) => {
+    const db = await EngineFixture.start(t);
+    await db.publishRange(0, 5);
+    await apply(db, "e1", "e2", "e4");
+    await assertWaitingAcrossKill(db, 2);
+    await db.events.createGroup("g", "t");
+    await assertWaitingAcrossKill(db, 2);
+    const inbox = await db.subscribe();
+    assert.deepEqual(inbox.ids, ["e0", "e3"]);
+    await inbox.ackAll();
+    await inbox.close();
+    await db.events.seekGroup("g", "t", { position: "earliest" });
+    await assertWaitingAcrossKill(db, 2);
+    await db.events.seekGroup("g", "t", { position: "latest" });
+    await db.events.runRetention({ maxAgeMs: 0 });
+    await db.publishRange(5, 9);
+    await db.events.seekGroup("g", "t", { position: "earliest" });
+    await assertWaitingAcrossKill(db, 4);
+  });
+
+  test(`a ${change} of a running event leaves no backlog after a restart`, async (t) => {
+    const db = await EngineFixture.start(t);
+    await db.publishRange(0, 4);
+    const { taken } = db.events.takeEncoded({ topic: "t", group: "g", count: 3, waitMs: 0 });
+    assert.equal((await taken).length, 3);
+    await apply(db, "e0", "e1", "e2");
+    await assertWaitingAcrossKill(db, 1);
+  });
+}
+
+for (const isOverdue of [false, true]) {
+  test(`events before a seek's position are no backlog, overdue: ${isOverdue}`, async (t) => {
+    const db = await EngineFixture.start(t);
+    const start = db.now + 1000;
+    await db.events.createGroup("g", "t");
+    await db.events.publishBatch(idsOf("e", 10).map((id, n) => db.event(id, start + 100 * n)));
+    if (isOverdue) await db.restart(5000);
+    await db.advance(5000);
+    await db.events.seekGroup("g", "t", { position: { offset: 3 } });
+    await assertWaitingAcrossKill(db, 7);
+    await db.events.seekGroup("g", "t", { position: { time: start + 600 } });
+    await assertWaitingAcrossKill(db, 4);
+    assert.deepEqual((await db.subscribe()).ids, ["e6", "e7", "e8", "e9"]);
+  });
+}

@@ -96,9 +96,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   #dueMinEnd = Number.POSITIVE_INFINITY;
   /**
    * The number of queued events that were cancelled, and will be skipped when they are reached. It
-   * is stored with the position, and in the partition's checkpoint. It may be too low, as after a seek.
+   * is stored with the position, and in the partition's checkpoint. It may be too low.
    */
   #cancelled = 0;
+  /** The delivered events that the running operation cancels. A restart would queue them again. */
+  #cancelledOut = 0;
   /** The number of settled events in the stored position. Only a seek reduces it. */
   #storedSettled = 0;
   readonly #group: { readonly moves?: number };
@@ -176,8 +178,9 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   get cancelledCount(): CancelledEventCount | undefined {
-    if (this.#cancelled === 0 || this.ephemeral) return undefined;
-    return [this.#group.moves ?? 0, this.#storedSettled, this.#cancelled];
+    const count = this.#cancelled + this.#cancelledOut;
+    if (count === 0 || this.ephemeral) return undefined;
+    return [this.#group.moves ?? 0, this.#storedSettled, count];
   }
 
   /** Adopts the count from the partition's checkpoint, unless the position was stored after it. */
@@ -375,7 +378,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   }
 
   cancel(tx: Transaction, events: readonly FiredEventLocation[]): void {
-    let queued = 0;
+    const counts = { queued: 0, out: 0, settled: 0 };
     const retries: Key[] = [];
     const parked: Key[] = [];
     for (const event of events) {
@@ -384,19 +387,27 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
       if (row !== undefined) {
         tx.delete(row);
         (retry === undefined ? parked : retries).push(row);
-      } else if (this.#spanState(event) === "queued") queued++;
+      } else counts[this.#spanState(event)]++;
     }
     const forgetRows = (): void => {
       for (const row of retries) this.retries.removed(row);
       for (const row of parked) this.parked.removed(row);
     };
-    if (queued > 0) {
+    const { queued, out } = counts;
+    if (queued + out > 0) {
       // Count them at once, because the operation stores the count.
-      const count = (): void => void (this.#cancelled += queued);
-      count();
-      tx.onUndone(() => (this.#cancelled -= queued), count);
+      const count = (sign: number): void => {
+        this.#cancelled += sign * queued;
+        this.#cancelledOut += sign * out;
+      };
+      count(1);
+      tx.onUndone(
+        () => count(-1),
+        () => count(1),
+      );
     }
     tx.onApplied(() => {
+      this.#cancelledOut -= out;
       const { order } = this.parked.group;
       if (order === undefined) forgetRows();
       else order.cancelling(forgetRows);

@@ -4,7 +4,7 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { TopicCatalog } from "../topics/catalog.ts";
 import { appendFiredLog } from "../topics/fired-log.ts";
-import type { SeekTarget } from "./groups.ts";
+import type { SeekTarget } from "./start-position.ts";
 import { GroupRegistry, checkGroupName, checkSeekOffset } from "./groups.ts";
 import { decodeGroupPosition, encodeGroupPosition } from "../topics/position.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
@@ -69,7 +69,7 @@ test("ensurePosition() creates a position at the target, and only once", () => {
     ["latest", { sequence: 8, offset: 5 }, []],
     [{ offset: 4 }, { offset: 4, offsetMin: 4 }, [5, 6, 7, 4]],
     // An offset beyond the end starts at the next event to be published.
-    [{ offset: 50 }, { offset: 8, offsetMin: 8 }, []],
+    [{ offset: 50 }, { sequence: 8, offset: 8, offsetMin: 8 }, []],
     [{ time: 15 }, { dueMin: 15, dueMinEnd: 8 }, [5, 6, 7]],
     [sent(2), { sequence: 2, offset: 7 }, [7, 0, 1, 2, 3, 4]],
     [sent(4, 3), { sequence: 4, offset: 1, offsetMin: 3 }, [3, 4]],

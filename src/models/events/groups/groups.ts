@@ -6,7 +6,6 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { unblockAllKeysOfGroup } from "./dead-letter-blockers.ts";
 import { countDeadLetters } from "./dead-letters.ts";
-import { readFiredLog } from "../topics/fired-log.ts";
 import { keyTagIfDeadLettersBlock } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
@@ -17,7 +16,6 @@ import { Group } from "./group.ts";
 import { GroupBlockCache } from "./group-block-cache.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { decodeGroupPosition, encodeGroupPosition } from "../topics/position.ts";
-import type { PartitionResumePosition } from "./resume-id.ts";
 import {
   blockingDeadLettersPrefix,
   deadLettersPrefix,
@@ -39,24 +37,14 @@ import {
   webhookRowKey,
 } from "../topics/rows.ts";
 import { readCancelledEventCounts } from "../topics/partition-checkpoint.ts";
+import { clampPosition, startPosition } from "./start-position.ts";
+import type { SeekTarget } from "./start-position.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { topicMovedError } from "../topics/topic.ts";
 
 /** The maximum length of a group name, in characters. */
 export const GROUP_NAME_CHARACTERS_MAX = 255;
-
-/** The start or new position of a group; see engine/events/events-api.ts. */
-export type SeekTarget =
-  | "earliest"
-  | "latest"
-  | { readonly offset: number }
-  | { readonly time: number }
-  /**
-   * Resumes after the last sent event of each partition. Unlisted partitions start at the
-   * beginning.
-   */
-  | { readonly resume: ReadonlyMap<number, PartitionResumePosition> };
 
 interface PartitionEnd extends Pick<Partition, "number" | "nextOffset"> {
   readonly topic: { readonly name: string };
@@ -474,49 +462,4 @@ function rowOf(group: Group): GroupRow {
     ...(isLimited ? { limits } : {}),
     ...(group.isIndexed ? { indexed: true } : {}),
   };
-}
-
-function startPosition(
-  view: ReadView,
-  partition: Partition,
-  target: SeekTarget,
-): StoredGroupPosition {
-  const end = partition.nextSequence;
-  const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
-  if (target === "earliest") return start;
-  if (target === "latest") return { ...start, ...positionAt(view, partition, end) };
-  if ("resume" in target) {
-    const { sequence = 0, offsetMin = 0 } = target.resume.get(partition.number) ?? {};
-    // Resume no later than the end of the log of due events (the fired log). The client's position
-    // can lie beyond it, because some fsync modes let a crash lose events that were already sent.
-    const location = positionAt(view, partition, Math.min(sequence, end));
-    return { ...start, ...location, offsetMin: Math.min(offsetMin, partition.nextOffset) };
-  }
-  // One offset applies to all partitions. A partition that has not reached it starts at its end.
-  if ("offset" in target) {
-    const offset = Math.min(target.offset, partition.nextOffset);
-    return { ...start, offset, offsetMin: offset };
-  }
-  return { ...start, dueMin: target.time, dueMinEnd: partition.nextOffset };
-}
-
-/** Returns the position, clamped so that it skips no event at offset `end` or later. */
-function clampPosition(end: number, position: StoredGroupPosition): StoredGroupPosition {
-  const { offset, offsetMin, dueMinEnd = end } = position;
-  return {
-    ...position,
-    offset: Math.min(offset, end),
-    offsetMin: Math.min(offsetMin, end),
-    dueMinEnd: Math.min(dueMinEnd, end),
-  };
-}
-
-/**
- * Returns the group position at `sequence` in the log of due events (the fired log): that number,
- * and the offset that follows the preceding event.
- */
-function positionAt(view: ReadView, partition: Partition, sequence: number) {
-  const range = { from: sequence - 1, to: sequence, eventsMax: 1 };
-  const [last] = readFiredLog(view, partition, range);
-  return { sequence, offset: last === undefined ? 0 : last.offset + last.count };
 }

@@ -68,7 +68,8 @@ export function backlogWithoutGroups(tip: ReadView, partitions: readonly Partiti
     if (row === undefined) return undefined;
     const sequence = sequenceFromFiredLogKey(row[0]);
     const count = partition.nextSequence - sequence;
-    waiting += count;
+    waiting += Math.max(0, count - partition.cancelledInFiredLog);
+    if (count <= partition.cancelledInFiredLog) return undefined;
     // The first event is rarely cancelled, and the search costs two more seeks.
     const { due, offset } = firedRowFirstEvent(row);
     const block = findBlock(tip, partition, offset);

@@ -24,7 +24,10 @@ import {
   firstFiredSequence,
 } from "../topics/fired-log.ts";
 import { findBlock } from "../topics/lookup.ts";
-import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
+import {
+  countCancelledInFiredLog,
+  putPartitionCheckpoint,
+} from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleIdOnlyBlockExpiry, idOnlyBlockExpiryTime } from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
@@ -128,6 +131,7 @@ export function removeFiredEvents(
   });
   for (const cut of cuts) trimFiredRow(tx, partition, cut);
   removal.store();
+  countCancelledInFiredLog(tx, partition, -removal.cancelledEvents);
   // Store the partition's counters. If the log of fired events is now empty, a restart could not
   // otherwise recover the next sequence number.
   putPartitionCheckpoint(tx, partition);
@@ -168,6 +172,13 @@ class FiredEventRemover {
       at = next;
     }
     return true;
+  }
+
+  /** The number of the added events that had already left their blocks. */
+  get cancelledEvents(): number {
+    let count = this.events;
+    for (const removal of this.#blocks.values()) count -= removal.removedEvents;
+    return count;
   }
 
   store(): void {
@@ -219,6 +230,10 @@ class BlockRemoval {
 
   get endOffset(): number {
     return this.#block.endOffset;
+  }
+
+  get removedEvents(): number {
+    return this.#positions.size;
   }
 
   holds(offset: number): boolean {

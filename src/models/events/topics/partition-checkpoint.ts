@@ -26,6 +26,7 @@ interface PartitionRow {
   readonly counted: number;
   readonly fired: number;
   readonly cancelled: number;
+  readonly cancelledFired?: number;
   readonly bytes: number;
   /**
    * A cancel stores these counts here and not in the groups' positions, because a prepared
@@ -50,6 +51,7 @@ export function restorePartitionCounters(view: ReadView, partition: Partition): 
   partition.nextOffset = row.counted;
   partition.nextSequence = row.fired;
   partition.cancelled = row.cancelled;
+  partition.cancelledInFiredLog = row.cancelledFired ?? 0;
   partition.bytes = row.bytes;
   partition.dueTally = undefined;
   const { blocksPrefix, blocksEnd, firedPrefix, firedEnd } = partition;
@@ -87,6 +89,20 @@ export function readCancelledEventCounts(
   return (value === undefined ? undefined : decodeJsonRowValue<PartitionRow>(value).groups) ?? {};
 }
 
+/** Changes `partition.cancelledInFiredLog`. A checkpoint must follow. */
+export function countCancelledInFiredLog(
+  tx: Transaction,
+  partition: Partition,
+  change: number,
+): void {
+  const before = partition.cancelledInFiredLog;
+  const after = Math.max(0, before + change);
+  if (after === before) return;
+  const apply = (): void => void (partition.cancelledInFiredLog = after);
+  apply();
+  tx.onUndone(() => (partition.cancelledInFiredLog = before), apply);
+}
+
 /** Writes a checkpoint. Call it after the operation has made all its changes to the counters. */
 export function putPartitionCheckpoint(tx: Transaction, partition: Partition): void {
   const counts: [number, CancelledEventCount][] = [];
@@ -94,11 +110,14 @@ export function putPartitionCheckpoint(tx: Transaction, partition: Partition): v
     if (cancelledCount !== undefined) counts.push([groupId, cancelledCount]);
   }
   // The counts must not make a full disk refuse a cancel.
-  if (counts.length > 0) tx.useReserve(counts.length * GROUP_ENTRY_BYTES);
+  const cancelledFired = partition.cancelledInFiredLog;
+  const entries = counts.length + Math.min(cancelledFired, 1);
+  if (entries > 0) tx.useReserve(entries * GROUP_ENTRY_BYTES);
   const row: PartitionRow = {
     counted: partition.nextOffset,
     fired: partition.nextSequence,
     cancelled: partition.cancelled,
+    ...(cancelledFired > 0 ? { cancelledFired } : {}),
     bytes: partition.bytes,
     ...(counts.length > 0 ? { groups: Object.fromEntries(counts) } : {}),
   };

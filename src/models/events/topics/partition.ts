@@ -53,6 +53,11 @@ export class Partition implements AlarmTarget {
   durableSequence = 0;
   /** The number of events that were cancelled before they fired. */
   cancelled = 0;
+  /**
+   * The number of events in the fired log that were cancelled or rescheduled. It is too low if an
+   * earlier release has changed the partition.
+   */
+  cancelledInFiredLog = 0;
   /** The total size of the stored blocks. */
   bytes = 0;
   /**
