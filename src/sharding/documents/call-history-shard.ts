@@ -6,10 +6,13 @@ import { sleep } from "../../ports/sleep.ts";
 import { REPEAT_MS, repeatCall } from "../routing/repeat-call.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 
-/** Repeats `call` while it is refused with historyMovedError(). It must be safe to repeat. */
+/**
+ * Repeats `call` while it is refused with historyMovedError(), and with `isRead` also if its reply is
+ * lost. It must be safe to repeat.
+ */
 export function callHistoryShard<T>(
   { parts, clock, links }: DocumentShardDependencies,
-  scope: WatchedScope,
+  { scope, isRead = false }: { readonly scope: WatchedScope; readonly isRead?: boolean },
   call: (shard: number) => Promise<T>,
 ): Promise<T> {
   const attempt = async (): Promise<T> => {
@@ -26,5 +29,5 @@ export function callHistoryShard<T>(
     throw errors.find((error) => outcomeOfFailedCall(error) !== "moved") ?? errors[0];
   };
   const afterMove = () => sleep(clock, REPEAT_MS).then(() => true);
-  return repeatCall({ clock, links }, attempt, { afterMove });
+  return repeatCall({ clock, links }, attempt, { isRead, afterMove });
 }

@@ -73,11 +73,17 @@ export class ChangeFeedRouter {
 
   async open(context: SessionCallContext, request: FeedRequest): Promise<ChangeFeed> {
     const { links } = this.#host;
+    const openOn = (shard: number, position: FeedPosition | undefined): Promise<ShardFeed> => {
+      if (shard === links.own) return this.#openHere(context, { ...request, position });
+      return this.#openOn(shard, context.namespaceName, { ...request, position });
+    };
+    // A shard that is stopping may lose the reply. Its feeds end with its link.
     const openAt = (position?: FeedPosition): Promise<ShardFeed> =>
-      callHistoryShard(this.#host, watchedScopeOf(context, request), (shard) => {
-        if (shard === links.own) return this.#openHere(context, { ...request, position });
-        return this.#openOn(shard, context.namespaceName, { ...request, position });
-      });
+      callHistoryShard(
+        this.#host,
+        { scope: watchedScopeOf(context, request), isRead: true },
+        (shard) => openOn(shard, position),
+      );
     return new FollowingChangeFeed(await openAt(), openAt);
   }
 

@@ -231,7 +231,7 @@ export class HistoryOutboxes {
   ): Promise<void> {
     const { id, namespace } = sender;
     try {
-      await callHistoryShard(this.#host, namespace, async (shard) => {
+      await callHistoryShard(this.#host, { scope: namespace }, async (shard) => {
         if (this.#placementOf(sender) === undefined) return;
         await this.#service.call(shard, name, { id, namespace, ...batch });
       });
