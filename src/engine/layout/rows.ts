@@ -20,6 +20,8 @@
  *   13 reached   nothing                    JSON: the last map version whose moves are complete
  *   14 compact   nothing                    see shard/compaction-requests.ts
  *   15 move      kind of item, number u32   JSON of MoveRequest (move-queue.ts)
+ *   16 sweep     kind of item, number u32   JSON of SweepRequest (home-sweeper.ts)
+ *   17 exempt    kind of item, its id       JSON: the number of the newest sweep that skips it
  */
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, encodeKeyU8 } from "../../base/key.ts";
@@ -45,6 +47,8 @@ export const zmapMigrationReceiptPrefix: Key = `X${encodeKeyU8(10)}`;
 export const shardLogEndKeyPrefix: Key = `X${encodeKeyU8(12)}`;
 export const completedSlotMapVersionKey: Key = `X${encodeKeyU8(13)}`;
 export const queuedMovePrefix: Key = `X${encodeKeyU8(15)}`;
+export const homeSweepPrefix: Key = `X${encodeKeyU8(16)}`;
+export const sweepExemptionPrefix: Key = `X${encodeKeyU8(17)}`;
 
 export const noBytes = new Uint8Array(0);
 

@@ -70,6 +70,12 @@ export class BucketLayoutIndex {
     }
   }
 
+  /** The iteration may be paused. A bucket that changes meanwhile goes to its end. */
+  all(): Iterable<IndexedBucket> {
+    this.#loadedGroups();
+    return this.#byUuid.values();
+  }
+
   find(uuid: string): IndexedBucket | undefined {
     this.#loadedGroups();
     return this.#byUuid.get(uuid);

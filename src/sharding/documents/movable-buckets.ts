@@ -20,6 +20,7 @@ import type {
   ItemFilter,
   ItemName,
   ItemUsage,
+  LocatedItem,
   MeasuredItem,
   MoveOptions,
   PlacedItem,
@@ -87,6 +88,13 @@ export class MovableBuckets implements PlacedModel {
     const { layouts } = this.#host.catalog;
     for (const { namespaceId, name, uuid } of layouts.select(() => true, isWanted))
       yield { kind: "bucket", namespaceId, name, id: uuid };
+  }
+
+  *scan(): Iterable<LocatedItem> {
+    for (const { namespaceId, name, uuid, layout } of this.#host.catalog.layouts.all()) {
+      const { shards, isDivided } = layout;
+      yield { kind: "bucket", namespaceId, name, id: uuid, shards, isDivided };
+    }
   }
 
   find(name: ItemName): PlacedItem | undefined {
@@ -157,7 +165,7 @@ export class MovableBuckets implements PlacedModel {
     if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
     const item = itemOf(bucket);
     itemPlacer.problem = undefined;
-    if (!itemPlacer.isQueued(item) && isSameLayout(placementOf(bucket), layout))
+    if (!itemPlacer.mayMove(item) && isSameLayout(placementOf(bucket), layout))
       return Promise.resolve();
     links.requireSupport(
       "bucketPlacement",

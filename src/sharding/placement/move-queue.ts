@@ -62,6 +62,10 @@ export class MoveQueue {
     if (this.#entries.size > 0) deps.clock.soon(() => this.#runNext());
   }
 
+  get size(): number {
+    return this.#entries.size;
+  }
+
   /** An automatic move that waits for its next attempt does not count. */
   get isMoving(): boolean {
     if (this.#running !== undefined) return true;
@@ -96,20 +100,6 @@ export class MoveQueue {
     return new Promise((resolve, reject) => {
       entry.settle = (error) => (error === undefined ? resolve() : reject(error));
       this.#entries.add(entry);
-      this.#runNext();
-    });
-  }
-
-  /** Queues moves home atomically with the change that causes them, as many as fit. */
-  addWithin(tx: Transaction, items: Iterable<ItemName>, isNeeded: boolean): void {
-    const entries: Entry[] = [];
-    for (const item of items) {
-      if (this.#entries.size + entries.length >= QUEUED_MAX) break;
-      entries.push(this.#entryOf({ item, to: "home", isNeeded }));
-    }
-    for (const entry of entries) this.#store(tx, entry);
-    tx.onDurable(() => {
-      for (const entry of entries) this.#entries.add(entry);
       this.#runNext();
     });
   }

@@ -12,9 +12,12 @@ export interface ItemName {
 }
 
 /** A topic or a bucket, and its present location. */
-export interface PlacedItem extends ItemName {
+export interface LocatedItem extends ItemName {
   readonly shards: readonly number[];
   readonly isDivided: boolean;
+}
+
+export interface PlacedItem extends LocatedItem {
   /** Returns false for an item that works only on the meta shard. */
   canLeaveMeta(): boolean;
 }
@@ -60,6 +63,11 @@ export interface PlacedModel {
   readonly kind: ItemKind;
   /** The result must be consumed without a pause. */
   list(isWanted: ItemFilter): Iterable<ItemName>;
+  /**
+   * Yields all items, and may be paused. An item that exists throughout is yielded even if it is
+   * renamed. One that changes may be yielded again.
+   */
+  scan(): Iterable<LocatedItem>;
   find(name: ItemName): PlacedItem | undefined;
   /** Makes one attempt. It does nothing if the item is already there. */
   move(item: ItemName, to: Destination, options: MoveOptions): Promise<void>;

@@ -10,6 +10,7 @@ import { homeSlotOf } from "../../engine/layout/placement.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
+import { HomeSweeper } from "./home-sweeper.ts";
 import { plannedHomeOf } from "./homes.ts";
 import { MoveQueue } from "./move-queue.ts";
 import type { MoveRequest } from "./move-queue.ts";
@@ -32,6 +33,7 @@ export class Placer {
   readonly models: PlacedModel[] = [];
   readonly #deps: PlacerDependencies;
   readonly #queues = new Map<ItemKind, MoveQueue>();
+  readonly #sweepers = new Map<ItemKind, HomeSweeper>();
 
   constructor(deps: PlacerDependencies) {
     this.#deps = deps;
@@ -47,14 +49,21 @@ export class Placer {
     });
     this.models.push(model);
     this.#queues.set(model.kind, queue);
+    this.#sweepers.set(model.kind, new HomeSweeper({ ...this.#deps, model, queue }));
   }
 
   get isMoving(): boolean {
+    if ([...this.#sweepers.values()].some(({ isSweeping }) => isSweeping)) return true;
     return [...this.#queues.values()].some(({ isMoving }) => isMoving);
   }
 
   isQueued(item: ItemName): boolean {
     return this.#queueOf(item).has(item);
+  }
+
+  /** Returns whether an earlier request may still move the item. */
+  mayMove(item: ItemName): boolean {
+    return this.#sweeperOf(item).isSweeping || this.isQueued(item);
   }
 
   /** Resolves when the latest request for this kind of item is on disk. */
@@ -69,6 +78,7 @@ export class Placer {
 
   /** Queues a move. See MoveQueue.add(). */
   move(item: ItemName, to: Destination, isNeeded = true): Promise<void> {
+    if (isNeeded) this.#sweeperOf(item).exempt(item);
     return this.#queueOf(item).add({ item, to, isNeeded });
   }
 
@@ -83,24 +93,20 @@ export class Placer {
       .catch(() => {});
   }
 
-  /** Queues moves for the items that are at a former home, which `moved` names as a source. */
+  /** Starts moving the items that are at a former home, which `moved` names as a source. */
   followHomes(tx: Transaction, moved: ShardPlacement): void {
     // A plan without homes is from an earlier release, whose placements stay as they are.
     if (this.#deps.isOff() || readShardPlan(tx).homes === undefined) return;
-    for (const model of this.models) {
-      const items = model.list((namespaceId, { shards, isDivided }) => {
-        return !isDivided && shards[0] === moved.maps.sourceOf(homeSlotOf(namespaceId));
-      });
-      this.#queueOf(model).addWithin(tx, items, false);
-    }
+    if (!moved.maps.isMoving) return;
+    for (const sweeper of this.#sweepers.values())
+      sweeper.addWithin(tx, { moved: moved.maps.toJSON() });
   }
 
-  /** Queues moves that bring a namespace's undivided items to its planned home. */
+  /** Starts moving a namespace's undivided items to its planned home. */
   gather(tx: Transaction, namespaceId: number, home: number): void {
-    const slot = homeSlotOf(namespaceId);
-    for (const model of this.models) {
-      const queue = this.#queueOf(model);
-      queue.addWithin(tx, itemsToGather(model, { slot, home }, queue.ids()), true);
+    for (const sweeper of this.#sweepers.values()) {
+      sweeper.checkCapacity();
+      sweeper.addWithin(tx, { slot: homeSlotOf(namespaceId), home });
     }
   }
 
@@ -180,18 +186,8 @@ export class Placer {
   #queueOf({ kind }: Pick<ItemName, "kind">): MoveQueue {
     return must(this.#queues.get(kind));
   }
-}
 
-/** Yields the undivided items of a home slot that are elsewhere, or may be about to leave. */
-function* itemsToGather(
-  model: PlacedModel,
-  { slot, home }: { readonly slot: number; readonly home: number },
-  queued: ReadonlySet<string>,
-): Iterable<ItemName> {
-  const list = (isAtHome: boolean): Iterable<ItemName> =>
-    model.list((namespaceId, { shards, isDivided }) => {
-      return !isDivided && homeSlotOf(namespaceId) === slot && (shards[0] === home) === isAtHome;
-    });
-  yield* list(false);
-  if (queued.size > 0) for (const item of list(true)) if (queued.has(item.id)) yield item;
+  #sweeperOf({ kind }: ItemName): HomeSweeper {
+    return must(this.#sweepers.get(kind));
+  }
 }

@@ -134,7 +134,7 @@ export class MovableTopics implements PlacedModel {
     itemPlacer.problem = undefined;
     const isThere = (partitions ?? [...homes.keys()]).every((each) => homes[each] === to);
     const item = this.#itemOf(topic);
-    if (isThere && !itemPlacer.isQueued(item) && !routes.held(topicId)) return;
+    if (isThere && !itemPlacer.mayMove(item) && !routes.held(topicId)) return;
     itemPlacer.move(item, { shard: to, partitions }).catch(() => {});
   }
 
@@ -142,6 +142,11 @@ export class MovableTopics implements PlacedModel {
     const assigned = [...this.#deps.model.catalog.topics()].filter(({ awaited }) => !awaited);
     const items = assigned.map((topic) => this.#itemOf(topic));
     return items.filter((item) => isWanted(item.namespaceId, item));
+  }
+
+  *scan(): Iterable<PlacedItem> {
+    for (const topic of this.#deps.model.catalog.topics())
+      if (topic.awaited === undefined) yield this.#itemOf(topic);
   }
 
   find({ id }: ItemName): PlacedItem | undefined {
