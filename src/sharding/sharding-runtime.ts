@@ -301,6 +301,7 @@ export class ShardingRuntime implements CrossShardServices {
   async start(): Promise<void> {
     const { links } = this;
     await this.#ends?.sync();
+    await this.documents.loaded;
     if (links.own !== META_SHARD) links.dial(META_SHARD);
     await Promise.race([this.#meta.ready, this.#ends?.failed ?? this.#meta.ready]);
     await links.listen();

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defineBuckets } from "../../../test/support/many-buckets.ts";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 import { startTenants } from "../../../test/support/sharded-tenants.ts";
 import { must } from "../../base/assert.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import { bucketDefinitionRange } from "../../models/documents/rows.ts";
+import { bucketDefinitionKey, bucketDefinitionRange } from "../../models/documents/rows.ts";
+import { BucketLayoutIndex, LOADED_DEFINITIONS_PER_STEP } from "./bucket-layout-index.ts";
 import { isRemoteBucket } from "./catalog-replicator.ts";
 
 function assertIndexesMatchRows({ all }: BucketShards): void {
@@ -90,4 +92,57 @@ test("moves, and the transactions that follow them, scan no definitions", async 
   );
   const { start } = bucketDefinitionRange();
   assert.equal(ranges.mock.calls.filter((call) => call.arguments[0] === start).length, 0);
+});
+
+test("a start loads the definitions in slices, and continues an interrupted move", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  const { all } = db;
+  await defineBuckets(all, { count: 5_000 });
+  await db.run({ insert: "z", documents: keyedDocuments(3) });
+  await db.move("z", 2);
+  all.kill(1);
+  db.beginMove("z", 1).catch(() => {});
+  await all.time.advance(10);
+  let [loaded, loadedMax] = [0, 0];
+  const { toString } = Buffer.prototype as Buffer;
+  // The index converts each UUID once.
+  Buffer.prototype.toString = function (this: Buffer, ...args: Parameters<Buffer["toString"]>) {
+    if (args[0] === "hex" && loaded++ === 0) queueMicrotask(() => (loaded = 0));
+    loadedMax = Math.max(loadedMax, loaded);
+    return toString.apply(this, args);
+  };
+  t.after(() => void (Buffer.prototype.toString = toString));
+  await all.restart(0);
+  assert.ok(loadedMax > 0 && loadedMax < 5_000, `${loadedMax} definitions in a step`);
+  await all.restart(1);
+  await all.time.advance(2_000);
+  assert.deepEqual(db.stored(), [0, 3, 0]);
+  assertIndexesMatchRows(db);
+});
+
+test("BucketLayoutIndex loads the rest when it is changed between two steps", async (t) => {
+  const { all } = await BucketShards.start(t, { balancer: "off" });
+  const count = 3 * LOADED_DEFINITIONS_PER_STEP;
+  await defineBuckets(all, { count });
+  let loaded = 0;
+  const index = new BucketLayoutIndex(all.engine(0).shardParts.shard.tip, () => loaded++);
+  const steps = index.load(() => false);
+  steps.next();
+  assert.equal(loaded, LOADED_DEFINITIONS_PER_STEP);
+  index.update(bucketDefinitionKey(0, "b99"), undefined);
+  assert.equal(steps.next().done, true);
+  assert.deepEqual([loaded, [...index.all()].length], [count, count - 1]);
+});
+
+test("after lost writes, only the lost definitions are read again", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  await defineBuckets(db.all, { count: 3 });
+  const { layouts } = db.all.shards(0).documents;
+  const [first, ...others] = layouts.all();
+  db.all.storages[0]?.disk.failNext("write", "EIO");
+  const reply = await db.ask({ renameCollection: "global.b0", to: "global.c", $db: "admin" });
+  assert.notEqual(reply["errmsg"], undefined);
+  assertIndexesMatchRows(db);
+  assert.equal(layouts.find(must(first).uuid)?.name, "b0");
+  for (const bucket of others) assert.equal(layouts.find(bucket.uuid), bucket);
 });

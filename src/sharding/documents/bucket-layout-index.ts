@@ -2,19 +2,27 @@
  * Groups the buckets that this shard knows by their layout, so that routing and moves need not read
  * all definitions. There are only a few layouts, however many buckets exist.
  *
- * Invariant: once loaded, it matches the definitions at the tip. catalog-replicator.ts reports their
- * changes, and resets it after lost writes.
+ * It is loaded in steps while the process starts. A use before the last step loads the rest at once.
+ *
+ * Invariant: it matches the definitions at the tip. catalog-replicator.ts reports their changes,
+ * and the shard reports lost writes.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { readField } from "../../bson/read.ts";
 import type { Binary, BsonDocument } from "../../bson/types.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { decodePlacement, placementOf } from "../../models/documents/placement.ts";
 import { bucketDefinitionRange, parseBucketDefinitionKey } from "../../models/documents/rows.ts";
+import type { DerivedState } from "../../shard/shard-options.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+
+export const LOADED_DEFINITIONS_PER_STEP = 128;
+
+const definitions = bucketDefinitionRange();
 
 export type BucketName = Pick<Bucket, "namespaceId" | "name">;
 
@@ -36,14 +44,31 @@ interface Group {
   readonly namespaces: Map<number, Map<string, IndexedBucket>>;
 }
 
-export class BucketLayoutIndex {
+type LoadListener = (key: Key, row: Uint8Array) => void;
+
+export class BucketLayoutIndex implements DerivedState {
   readonly #tip: ReadView;
+  readonly #onLoaded: LoadListener;
   readonly #groups = new Map<string, Group>();
   readonly #byUuid = new Map<string, IndexedBucket>();
-  #isLoaded = false;
+  /** The keys of the definitions whose writes were lost, until the rebuild. */
+  readonly #lost = new Set<Key>();
+  /** The key at which loading continues, or undefined when it is complete. */
+  #loadFrom: Key | undefined = definitions.start;
 
-  constructor(tip: ReadView) {
+  /** `onLoaded` gets each stored definition once, before the first update() takes effect. */
+  constructor(tip: ReadView, onLoaded: LoadListener) {
     this.#tip = tip;
+    this.#onLoaded = onLoaded;
+  }
+
+  /** Loads the definitions, unless `isCancelled` returns true before a step. */
+  *load(isCancelled: () => boolean): Steps<void> {
+    while (!isCancelled() && this.#loadStep()) yield;
+  }
+
+  finishLoading(): void {
+    while (this.#loadStep());
   }
 
   /** Whether some bucket has documents outside of the meta shard, or is moving. */
@@ -72,37 +97,51 @@ export class BucketLayoutIndex {
 
   /** The iteration may be paused. A bucket that changes meanwhile goes to its end. */
   all(): Iterable<IndexedBucket> {
-    this.#loadedGroups();
+    this.finishLoading();
     return this.#byUuid.values();
   }
 
   find(uuid: string): IndexedBucket | undefined {
-    this.#loadedGroups();
+    this.finishLoading();
     return this.#byUuid.get(uuid);
   }
 
   /** Records the new row of a definition, or its deletion. Repeating a call changes nothing. */
   update(key: Key, row: Uint8Array | undefined): void {
-    if (!this.#isLoaded) return;
+    this.finishLoading();
     const name = parseBucketDefinitionKey(key);
     this.#remove(name);
     if (row !== undefined) this.#add(name, asBuffer(row));
   }
 
-  reset(): void {
-    this.#isLoaded = false;
+  /** Definitions are only written one by one, never deleted as a range. */
+  readonly onWrite = (key: Key): void => {
+    if (key.startsWith(definitions.start)) this.#lost.add(key);
+  };
+
+  rebuild(view: ReadView): void {
+    for (const key of this.#lost) this.update(key, view.get(key));
+    this.#lost.clear();
   }
 
   #loadedGroups(): Group[] {
-    if (!this.#isLoaded) {
-      this.#groups.clear();
-      this.#byUuid.clear();
-      const { start, end } = bucketDefinitionRange();
-      for (const [key, row] of this.#tip.range(start, end))
-        this.#add(parseBucketDefinitionKey(key), asBuffer(row));
-      this.#isLoaded = true;
-    }
+    this.finishLoading();
     return [...this.#groups.values()];
+  }
+
+  /** Returns whether more steps are needed. */
+  #loadStep(): boolean {
+    if (this.#loadFrom === undefined) return false;
+    const limit = LOADED_DEFINITIONS_PER_STEP;
+    let count = 0;
+    for (const [key, row] of this.#tip.range(this.#loadFrom, definitions.end, { limit })) {
+      this.#add(parseBucketDefinitionKey(key), asBuffer(row));
+      this.#onLoaded(key, row);
+      this.#loadFrom = `${key}\0`;
+      count++;
+    }
+    if (count < limit) this.#loadFrom = undefined;
+    return count === limit;
   }
 
   #add({ namespaceId, name }: BucketName, row: Buffer): void {

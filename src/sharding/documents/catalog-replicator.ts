@@ -28,6 +28,7 @@ import {
   historyPlacementsKey,
   watchedScopesKey,
 } from "../../models/documents/rows.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
@@ -71,6 +72,8 @@ export class CatalogReplicator {
   wasSent = false;
   readonly workflowBuckets: WorkflowBucketList;
   readonly layouts: BucketLayoutIndex;
+  /** Resolves when the stored definitions have been read. No link may open before that. */
+  readonly loaded: Promise<void>;
   readonly #host: Host;
   readonly #copy: CatalogCopy<Messages>;
   /**
@@ -84,20 +87,19 @@ export class CatalogReplicator {
 
   constructor(host: Host) {
     this.#host = host;
-    const { feed, shard } = host;
-    this.layouts = new BucketLayoutIndex(shard.tip);
-    shard.attach({ rebuild: () => this.layouts.reset() });
-    const workflowKeys: Key[] = [];
+    const { feed, shard, links, clock } = host;
+    this.layouts = new BucketLayoutIndex(shard.tip, (key, row) => this.#noteStored(key, row));
+    shard.attach(this.layouts);
     if (feed.isSource) {
-      for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
-        if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
-        if (isWorkflowBucketKey(key)) workflowKeys.push(key);
-      }
       this.#histories = readHistoryPlacements(shard.tip);
-      this.wasSent = this.#rows.size > 0 || this.#histories.length > 0;
+      this.wasSent = this.#histories.length > 0;
       this.#scopes = readWatchedScopes(shard.tip);
     }
-    this.workflowBuckets = new WorkflowBucketList(host, workflowKeys);
+    this.workflowBuckets = new WorkflowBucketList(host);
+    const loading = this.layouts.load(() => links.isClosed);
+    this.loaded = runInSlices(loading, clock);
+    // The start of the process reports a failure, but may await this only later.
+    this.loaded.catch(() => {});
     this.#copy = feed.add<Messages>({
       name: "buckets",
       snapshot: () => [
@@ -170,12 +172,22 @@ export class CatalogReplicator {
     };
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
+    // The shards that a change of the watched scopes waits for depend on all definitions.
+    this.layouts.finishLoading();
     if (rows.size > 0) this.wasSent = true;
     const histories = readHistoryPlacements(operation);
     const update = { rows, scopes: readWatchedScopes(operation), histories, isAll: false };
     return async () => {
       await Promise.all([this.#send(update), workflows && this.workflowBuckets.send(workflows)]);
     };
+  }
+
+  #noteStored(key: Key, row: Uint8Array): void {
+    if (!this.#host.feed.isSource) return;
+    if (isWorkflowBucketKey(key)) this.workflowBuckets.addStored(key);
+    if (!isPlaced(row)) return;
+    this.#rows.set(key, Buffer.from(row));
+    this.wasSent = true;
   }
 
   async #send(update: Update): Promise<void> {

@@ -42,19 +42,17 @@ type Host = BucketMoveDependencies & PlacementServices & { readonly historyPlace
 
 export class MovableBuckets implements PlacedModel {
   readonly kind = "bucket";
+  readonly loaded: Promise<void>;
   readonly #host: Host;
   /** Resolves when the copies of the moves that a restart has interrupted are dropped. */
   readonly #cleanedUp: Promise<void>;
 
   constructor(host: Host) {
     this.#host = host;
+    // If loading fails, the process does not start.
+    this.loaded = host.catalog.loaded.catch(() => new Promise(() => {}));
+    this.#cleanedUp = this.loaded.then(() => this.#restartMoves());
     host.itemPlacer.register(this);
-    // Release 0.2.0 stores a move only in the bucket's definition.
-    for (const name of host.catalog.layouts.select(({ isMoving }) => isMoving)) {
-      const bucket = must(this.#named(name));
-      this.#queueOnce(bucket, must(bucket.placement?.move));
-    }
-    this.#cleanedUp = cancelBucketMoves(host);
     host.routes.onChange(() => this.#redistribute());
     host.links.onUp(() => this.#redistribute());
   }
@@ -144,6 +142,17 @@ export class MovableBuckets implements PlacedModel {
       measured.set(bucket.id, { item, units, usage });
     });
     return [...measured.values()];
+  }
+
+  async #restartMoves(): Promise<void> {
+    const { catalog, links } = this.#host;
+    if (links.isClosed) return;
+    // Release 0.2.0 stores a move only in the bucket's definition.
+    for (const name of catalog.layouts.select(({ isMoving }) => isMoving)) {
+      const bucket = must(this.#named(name));
+      this.#queueOnce(bucket, must(bucket.placement?.move));
+    }
+    await cancelBucketMoves(this.#host);
   }
 
   get #owners(): readonly number[] {

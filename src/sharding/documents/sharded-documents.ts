@@ -144,6 +144,11 @@ export class ShardedDocumentService implements DocumentRouter {
     return this.#host.catalog.workflowBuckets;
   }
 
+  /** See CatalogReplicator.loaded. */
+  get loaded(): Promise<void> {
+    return this.#host.catalog.loaded;
+  }
+
   get layouts(): CatalogReplicator["layouts"] {
     return this.#host.catalog.layouts;
   }

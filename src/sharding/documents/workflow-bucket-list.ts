@@ -24,11 +24,10 @@ export function isWorkflowBucketKey(key: Key): boolean {
 export class WorkflowBucketList {
   readonly #own: LocalShardServices;
   readonly #copy: CatalogCopy<Messages>;
-  #keys: Set<Key>;
+  #keys = new Set<Key>();
 
-  constructor(own: LocalShardServices, stored: readonly Key[]) {
+  constructor(own: LocalShardServices) {
     this.#own = own;
-    this.#keys = new Set(stored);
     this.#copy = own.feed.add<Messages>({
       name: "workflow buckets",
       capability: "directCalls",
@@ -38,6 +37,11 @@ export class WorkflowBucketList {
         changed: (changes) => this.#apply(changes),
       },
     });
+  }
+
+  /** Adds a bucket that the meta shard finds while it starts. */
+  addStored(key: Key): void {
+    this.#keys.add(key);
   }
 
   /** Returns true only if the bucket is named after a workflow, and certainly does not exist. */

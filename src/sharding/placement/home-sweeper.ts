@@ -130,6 +130,7 @@ export class HomeSweeper {
 
   async #run(sweep: Sweep): Promise<void> {
     const { model, queue, shard } = this.#deps;
+    await model.loaded;
     await this.#pause();
     const isSelected = selectorOf(sweep.request, queue.ids());
     // The scan can yield an item again after a failed move, which the queue repeats by itself.

@@ -61,6 +61,8 @@ export interface MeasuredItem {
 
 export interface PlacedModel {
   readonly kind: ItemKind;
+  /** Until this resolves, looking for items would load all of them in one step. */
+  readonly loaded?: Promise<void>;
   /** The result must be consumed without a pause. */
   list(isWanted: ItemFilter): Iterable<ItemName>;
   /**

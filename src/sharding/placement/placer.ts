@@ -148,6 +148,7 @@ export class Placer {
 
   async #attempt(model: PlacedModel, request: MoveRequest, backlog: number): Promise<void> {
     const { to, isNeeded } = request;
+    await model.loaded;
     await this.#checkShardsRespond(isNeeded);
     const item = model.find(request.item);
     if (item === undefined) return;
