@@ -27,6 +27,8 @@ const impliedCapabilities = [
 export const announcedCapabilities = [
   /** The leader evaluates alert and recording rules. */
   "alertRules",
+  /** The snapshot of the bucket definitions can be sent to a shard in several messages. */
+  "catalogParts",
   /** Changes of documents can be stored in chunks, and updates without their description. */
   "changeChunks",
   /** A bucket with a collation has an implicit index on its ids. */

@@ -1,9 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { DefaultSerializer } from "node:v8";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
+import { defineBuckets } from "../../../test/support/many-buckets.ts";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
 import { removeCollatedIdIndexes } from "../../../test/support/stale-indexes.ts";
+import { must } from "../../base/assert.ts";
 import { hashedKeyPattern, shardOfDocument } from "../../models/documents/placement.ts";
+import { bucketDefinitionRange } from "../../models/documents/rows.ts";
+import { PART_DEFINITIONS_MAX } from "./catalog-replicator.ts";
+import { DefinitionInbox, OPERATION_DEFINITIONS_MAX } from "./definition-inbox.ts";
 
 test("a definition applies on all shards when it is acknowledged", async (t) => {
   const db = await BucketShards.divided(t, 30);
@@ -62,4 +68,139 @@ test("indexing the first array on shard 0 does not change the definition on othe
   const { written } = shard;
   await db.run({ insert: "b", documents: [{ ...own, k: [1, 2] }] });
   assert.equal(shard.written, written);
+});
+
+const MANY = 2 * PART_DEFINITIONS_MAX + 100;
+
+function definitionsOn({ all }: BucketShards, shard: number): string[] {
+  const { start, end } = bucketDefinitionRange();
+  return Array.from(all.engine(shard).shardParts.shard.tip.range(start, end), ([key, row]) => {
+    return key + Buffer.from(row).toString("hex");
+  });
+}
+
+function rename(db: BucketShards, from: string, to: string) {
+  return db.run({ renameCollection: `global.${from}`, to: `global.${to}`, $db: "admin" });
+}
+
+/** Restarts a shard, and advances the clock until `isReached` returns true. */
+async function restartUntil({ all }: BucketShards, shard: number, isReached: () => boolean) {
+  all.kill(shard);
+  void all.open(shard);
+  for (let ms = 0; all.processes[shard]?.shards === undefined || !isReached(); ms++) {
+    assert.ok(ms < 10_000, "It hangs");
+    await all.time.advance(1);
+  }
+}
+
+for (const acceptsParts of [true, false]) {
+  const sent = acceptsParts ? "in parts" : "in one message, as between releases";
+  test(`a catalog that is sent ${sent} is stored in slices, and only if it differs`, async (t) => {
+    const db = await BucketShards.start(t, { balancer: "off" });
+    const { all } = db;
+    const { links } = all.shards(0);
+    links.shardSupports = (_, name) => acceptsParts || name !== "catalogParts";
+    all.kill(2);
+    await defineBuckets(all, { count: MANY, shard: 1 });
+    const messages: number[] = [];
+    const serializer = t.mock.method(DefaultSerializer.prototype, "writeValue");
+    await restartUntil(db, 2, () => definitionsOn(db, 2).length === MANY);
+    await all.time.advance(100);
+    for (const call of serializer.mock.calls) {
+      const [, frame] = call.arguments[0] as [number, [number, string, [{ rows: Set<string> }]][]];
+      for (const [, name, args] of frame)
+        if (name === "buckets.update") messages.push(args[0].rows.size);
+    }
+    assert.equal(Math.max(...messages), acceptsParts ? PART_DEFINITIONS_MAX : MANY);
+    assert.deepEqual(definitionsOn(db, 2), definitionsOn(db, 0));
+    assert.ok(all.engine(2).shardParts.shard.lastIndex > MANY / OPERATION_DEFINITIONS_MAX);
+    const saves = t.mock.method(all.engine(2).documents.shardParts.parts.buckets.catalog, "save");
+    links.drop(2);
+    await all.time.advance(2_000);
+    assert.equal(all.shards(2).documents.whenDefined(false), undefined);
+    assert.equal(saves.mock.callCount(), 0);
+  });
+}
+
+test("renamed buckets keep their documents if the shard crashes while it stores a catalog", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off", delayMsMax: 2 });
+  const { all } = db;
+  for (const [at, name] of ["a", "c", "y", "gone"].entries()) {
+    await db.run({ insert: name, documents: keyedDocuments(at + 1) });
+    await db.move(name, 2);
+  }
+  all.kill(2);
+  await defineBuckets(all, { count: MANY, shard: 1 });
+  await rename(db, "a", "z");
+  await rename(db, "y", "a");
+  await rename(db, "c", "y");
+  await db.run({ drop: "gone" });
+  await all.restart(0);
+  const { prototype } = DefinitionInbox;
+  const { remove } = prototype;
+  for (let crashes = 0; crashes < 3; crashes++) {
+    // The power fails when one operation is durable, and the second one has just run.
+    let operations = 0;
+    const removal = t.mock.method(prototype, "remove", function (this: DefinitionInbox, rows: []) {
+      remove.call(this, rows);
+      if (rows.length > 0 && ++operations === 2) all.kill(2, "power loss");
+    });
+    void all.open(2).catch(() => {});
+    for (let ms = 0; ms < 500; ms++) await all.time.advance(1);
+    removal.mock.restore();
+    assert.equal(all.processes[2], undefined);
+  }
+  await all.restart(2);
+  await all.time.advance(1_000);
+  assert.deepEqual(definitionsOn(db, 2), definitionsOn(db, 0));
+  const found = [];
+  for (const name of ["z", "y", "a", "c"]) found.push((await db.find(name, {}, 2)).length);
+  assert.deepEqual(found, [1, 2, 3, 0]);
+  assert.deepEqual(db.stored(), [0, 0, 6]);
+});
+
+test("changes between the parts of a catalog are kept, and reads wait for the last part", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off", delayMsMax: 5 });
+  const { all } = db;
+  await db.run({ insert: "a", documents: keyedDocuments(3) });
+  await db.move("a", 2);
+  await defineBuckets(all, { count: 4 * PART_DEFINITIONS_MAX, shard: 1 });
+  await all.time.advance(1_000);
+  all.shards(0).links.drop(2);
+  while (!all.shards(0).links.others.includes(2)) await all.time.advance(1);
+  const last = `b${4 * PART_DEFINITIONS_MAX - 1}`;
+  const changes = [{ drop: "b0" }, { drop: last }, { collMod: "b1", validator: { k: 1 } }];
+  const replies = changes.map((change) => db.send(change));
+  await rename(db, "a", "z");
+  const defined = all.shards(2).documents.whenDefined(false);
+  assert.notEqual(defined, undefined, "The snapshot is still arriving");
+  assert.deepEqual(await db.find("z", {}, 2), keyedDocuments(3));
+  await all.until(Promise.all(replies));
+  await all.time.advance(1_000);
+  assert.deepEqual(definitionsOn(db, 2), definitionsOn(db, 0));
+  assert.equal(definitionsOn(db, 2).length, 4 * PART_DEFINITIONS_MAX - 1);
+});
+
+test("a shard that loses a rename keeps the documents, also if the bucket changes again", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  await db.run({ insert: "a", documents: keyedDocuments(5) });
+  await db.move("a", 2);
+  await db.all.time.advance(2000);
+  must(db.all.storages[2]).disk.failNext("write", "EIO");
+  await db.run({ renameCollection: "global.a", to: "global.z", $db: "admin" });
+  await db.all.time.advance(300);
+  await db.run({ collMod: "z", validator: { k: { $gte: 0 } } });
+  for (let step = 0; step < 50; step++) await db.all.time.advance(100);
+  assert.deepEqual(await db.find("z"), keyedDocuments(5));
+  assert.deepEqual(db.stored(), [0, 0, 5]);
+});
+
+test("a shard serves documents after lost writes, although no bucket has been moved", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  await db.run({ insert: "a", documents: keyedDocuments(5) });
+  must(db.all.storages[2]).disk.failNext("write", "EIO");
+  const lost = db.all.engine(2).shardParts.shard.execute((tx) => tx.delete("\xff"));
+  await assert.rejects(db.all.until(lost), { code: "IO" });
+  for (let step = 0; step < 30; step++) await db.all.time.advance(100);
+  assert.deepEqual(await db.find("a", {}, 2), keyedDocuments(5));
 });

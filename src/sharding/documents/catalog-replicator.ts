@@ -4,7 +4,8 @@
  *
  * Unlike the rows of meta-row-replicator.ts, a definition can be locked by a prepared transaction
  * that is waiting for the meta shard. So a process replies before it has stored the definition, and
- * delays its document calls until it has.
+ * delays its document calls until it has. For the same reason, a large catalog can be sent and stored
+ * in slices: no call sees it half updated.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
@@ -22,7 +23,6 @@ import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isBlockedByMove, isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { isSameBucketDefinition } from "../../models/documents/query-views.ts";
 import {
-  bucketDefinitionKey,
   bucketDefinitionRange,
   parseBucketDefinitionKey,
   historyPlacementsKey,
@@ -35,6 +35,7 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
 import { BucketLayoutIndex } from "./bucket-layout-index.ts";
+import { DefinitionInbox } from "./definition-inbox.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
 import type { WorkflowBucketChanges } from "./workflow-bucket-list.ts";
@@ -42,8 +43,8 @@ import type { BucketTrafficTracker } from "./bucket-traffic.ts";
 import type { CatalogCopy } from "../links/catalog-copy.ts";
 
 const POLL_MS = 5;
-/** The number of buckets that one operation drops, if an update does nothing else. */
-const OPERATION_DROPS_MAX = 256;
+/** The number of definitions in one message of a snapshot. */
+export const PART_DEFINITIONS_MAX = 500;
 
 type Host = DocumentShardDependencies & { readonly traffic: BucketTrafficTracker };
 type Rows = Map<Key, Uint8Array | undefined>;
@@ -55,6 +56,8 @@ interface Update {
   readonly histories?: readonly HistoryPlacement[];
   /** Whether `rows` is the full catalog, so that the receiver deletes all other definitions. */
   readonly isAll: boolean;
+  /** The updates from the first part to the last are together the full catalog. */
+  readonly part?: "first" | "last";
 }
 
 interface Messages {
@@ -76,25 +79,26 @@ export class CatalogReplicator {
   readonly loaded: Promise<void>;
   readonly #host: Host;
   readonly #copy: CatalogCopy<Messages>;
-  /**
-   * Bucket definitions by row key. On the meta shard, these are the definitions sent to the other
-   * shards. Elsewhere, they are those received but not yet stored.
-   */
+  /** On the meta shard, the definitions that the other shards get, by row key. */
   readonly #rows: Rows = new Map();
+  readonly #inbox: DefinitionInbox;
   #scopes: readonly WatchedScope[] = [];
   #histories: readonly HistoryPlacement[] = [];
   #isStoring = false;
+  /** Whether a rollback may have undone definitions since the last snapshot began. */
+  #needsSnapshot = false;
 
   constructor(host: Host) {
     this.#host = host;
     const { feed, shard, links, clock } = host;
     this.layouts = new BucketLayoutIndex(shard.tip, (key, row) => this.#noteStored(key, row));
     shard.attach(this.layouts);
+    this.#inbox = new DefinitionInbox(shard.tip);
     if (feed.isSource) {
       this.#histories = readHistoryPlacements(shard.tip);
       this.wasSent = this.#histories.length > 0;
       this.#scopes = readWatchedScopes(shard.tip);
-    }
+    } else shard.attach({ rebuild: () => this.#awaitSnapshot() });
     this.workflowBuckets = new WorkflowBucketList(host);
     const loading = this.layouts.load(() => links.isClosed);
     this.loaded = runInSlices(loading, clock);
@@ -102,33 +106,28 @@ export class CatalogReplicator {
     this.loaded.catch(() => {});
     this.#copy = feed.add<Messages>({
       name: "buckets",
-      snapshot: () => [
-        [
-          "update",
-          {
-            rows: new Map(this.#rows),
-            scopes: this.#scopes,
-            histories: this.#histories,
-            isAll: true,
-          },
-        ],
-      ],
-      isSnapshot: ([, { isAll }]) => isAll,
+      snapshot: () => [["update", { ...this.#updateOf(new Map(this.#rows)), isAll: true }]],
+      snapshotInParts: () => this.#snapshotInParts(),
+      isSnapshot: ([, { isAll, part }]) => isAll || part === "last",
       isEmpty: () =>
         host.parts.changes.histories.isEmpty &&
-        (feed.isSource ? this.#rows.size === 0 : !this.#isStoring && this.#stored().length === 0),
+        (feed.isSource ? this.#rows.size === 0 : !this.#isBehind && !this.#hasStored()),
       apply: { update: (update) => this.#receive(update) },
     });
   }
 
   /** Whether this shard has stored all acknowledged definitions that concern it. */
   get isCurrent(): boolean {
-    return this.#copy.isCurrent && !this.#isStoring;
+    return this.#copy.isCurrent && !this.#isBehind;
+  }
+
+  get #isBehind(): boolean {
+    return this.#isStoring || this.#inbox.isReceiving;
   }
 
   /** Returns whether the bucket may be used although the link to the meta shard is down. */
   isLeased(bucket: Bucket | undefined): boolean {
-    if (bucket === undefined || this.#isStoring) return false;
+    if (bucket === undefined || this.#isBehind) return false;
     return this.#copy.isUsable && leaseHolderOf(bucket) !== undefined;
   }
 
@@ -143,7 +142,7 @@ export class CatalogReplicator {
 
   /** Whether some bucket has documents outside of the meta shard, or is about to. */
   get hasRemoteBuckets(): boolean {
-    return this.#isStoring || this.layouts.hasRemote;
+    return this.#isBehind || this.layouts.hasRemote;
   }
 
   /**
@@ -188,6 +187,26 @@ export class CatalogReplicator {
     if (!isPlaced(row)) return;
     this.#rows.set(key, Buffer.from(row));
     this.wasSent = true;
+  }
+
+  #updateOf(rows: Rows): Update {
+    return { rows, scopes: this.#scopes, histories: this.#histories, isAll: false };
+  }
+
+  /** Each part has the rows as they are when it is sent, so it never undoes an earlier change. */
+  *#snapshotInParts(): Iterable<readonly ["update", Update]> {
+    let rows: Rows = new Map();
+    let isFirst = true;
+    for (const [key, row] of this.#rows) {
+      if (rows.set(key, row).size < PART_DEFINITIONS_MAX) continue;
+      yield ["update", { ...this.#updateOf(rows), ...(isFirst && { part: "first" }) }];
+      rows = new Map();
+      isFirst = false;
+    }
+    yield [
+      "update",
+      { ...this.#updateOf(rows), ...(isFirst ? { isAll: true } : { part: "last" }) },
+    ];
   }
 
   async #send(update: Update): Promise<void> {
@@ -238,31 +257,39 @@ export class CatalogReplicator {
     return holders;
   }
 
-  #updateGate({ rows, isAll }: Update): void {
+  #updateGate({ rows, isAll, part }: Update): void {
     const { gate } = this.#host.traffic;
-    if (isAll) gate.release("bucket");
+    if (isAll || part === "first") gate.release("bucket");
     for (const [key, row] of rows) {
       if (isBlockedByMove(decodeRow(key, row) ?? {})) gate.hold("bucket", key);
       else gate.release("bucket", key);
     }
   }
 
+  /**
+   * A change on top of a lost rename would store the bucket under two names, and deleting the old
+   * one would drop its documents. After a rollback, meta-row-replicator.ts opens a new link.
+   */
+  #awaitSnapshot(): void {
+    this.#needsSnapshot = true;
+    this.#inbox.beginSnapshot();
+  }
+
   #receive(update: Update): void {
-    const { rows, scopes, isAll } = update;
+    const { rows, scopes, isAll, part } = update;
     this.#updateGate(update);
+    if (isAll || part === "first") this.#needsSnapshot = false;
+    if (this.#needsSnapshot) return;
     const { shard } = this.#host;
-    if (isAll) {
-      this.#rows.clear();
-      for (const { namespaceId, name } of this.#stored()) {
-        this.#rows.set(bucketDefinitionKey(namespaceId, name), undefined);
-      }
-    }
-    for (const [key, row] of rows) this.#rows.set(key, row);
+    if (isAll || part === "first") this.#inbox.beginSnapshot();
+    for (const change of rows) this.#inbox.add(change);
+    if (isAll || part === "last") this.#inbox.endSnapshot();
     this.#scopes = scopes;
     this.#histories = update.histories ?? [];
     if (this.#isStoring) return;
     try {
-      withoutQuotas(shard, () => shard.run(this.#store));
+      if (this.#inbox.prepare()) withoutQuotas(shard, () => shard.run(this.#store));
+      else this.#isStoring = true;
     } catch {
       this.#isStoring = true;
     }
@@ -272,19 +299,10 @@ export class CatalogReplicator {
   async #storeRest(): Promise<void> {
     const { shard, clock } = this.#host;
     for (;;) {
-      await executeWithoutQuotas(shard, this.#store);
+      if (this.#inbox.prepare()) await executeWithoutQuotas(shard, this.#store);
       if (!this.#isStoring) return;
       await nextUpkeepSlice(clock, storing);
     }
-  }
-
-  /**
-   * Returns the received rows that the next operation stores. Only drops can be divided: a rename
-   * deletes a definition too, and its documents are kept only if the new one is stored with it.
-   */
-  #nextRows(): readonly (readonly [Key, Uint8Array | undefined])[] {
-    const rows = [...this.#rows];
-    return rows.every(([, row]) => row === undefined) ? rows.slice(0, OPERATION_DROPS_MAX) : rows;
   }
 
   readonly #store = (tx: Transaction): void => {
@@ -292,7 +310,7 @@ export class CatalogReplicator {
     const { catalog } = parts.buckets;
     const before: Bucket[] = [];
     const after: Bucket[] = [];
-    const rows = this.#nextRows();
+    const rows = this.#inbox.next();
     for (const [key, row] of rows) {
       const { namespaceId, name } = parseBucketDefinitionKey(key);
       const own = catalog.find(tx, namespaceId, name);
@@ -314,17 +332,16 @@ export class CatalogReplicator {
     tx.onApplied(() => {
       // The definitions were stored without quota accounting, so have the namespaces' usage
       // measured again.
-      if (this.#rows.size > 0) namespaces.touch();
-      for (const [key, row] of rows) {
-        this.#rows.delete(key);
-        this.layouts.update(key, row);
-      }
-      this.#isStoring = this.#rows.size > 0;
+      if (rows.length > 0) namespaces.touch();
+      for (const [key, row] of rows) this.layouts.update(key, row);
+      this.#inbox.remove(rows);
+      this.#isStoring = this.#inbox.hasWork;
     });
   };
 
-  #stored(): Bucket[] {
-    return [...this.#host.parts.buckets.catalog.list(this.#host.shard.tip)];
+  #hasStored(): boolean {
+    const [first] = this.#host.shard.tip.range(definitions.start, definitions.end, { limit: 1 });
+    return first !== undefined;
   }
 }
 

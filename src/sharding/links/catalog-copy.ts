@@ -25,7 +25,12 @@ export interface Catalog<Messages> {
   readonly apply: Messages;
   /** Returns the messages that replace a copy. Runs on the meta shard. */
   snapshot(): readonly CatalogMessage<Messages>[];
-  /** By default, a snapshot begins with the message "all". */
+  /**
+   * Replaces snapshot() when a link comes up, if the catalog can be large. Each message is computed
+   * when the previous one has been answered, so changes are sent between them.
+   */
+  snapshotInParts?(): Iterable<CatalogMessage<Messages>>;
+  /** Returns whether the message makes a copy complete. By default, the message "all" does. */
   isSnapshot?(message: CatalogMessage<Messages>): boolean;
   /**
    * If present, an empty catalog is sent only on request, to a shard whose copy is not empty. A
@@ -60,6 +65,8 @@ export class CatalogCopy<Messages> {
   readonly #service: ShardRpcClient<Calls>;
   /** Whether the whole catalog has arrived over the latest link. */
   #isComplete: boolean;
+  /** The links on which a snapshot is being sent in parts. */
+  readonly #sending = new Set<object>();
 
   constructor(catalog: Catalog<Messages>, feed: Feed, links: ShardLinkManager) {
     this.#catalog = catalog;
@@ -76,10 +83,10 @@ export class CatalogCopy<Messages> {
     });
     this.#service = links.offer<Calls>(catalog.name, {
       ...Object.fromEntries(handlers),
-      resend: (from) => this.resend([from]),
+      resend: (from) => this.#sendSnapshot(from),
     });
     links.onUp((other) => {
-      if (feed.isSource && catalog.isEmpty?.() !== true) this.resend([other]);
+      if (feed.isSource && catalog.isEmpty?.() !== true) this.#sendSnapshot(other);
       if (other !== META_SHARD) return;
       const isEmpty = catalog.isEmpty?.();
       this.#isComplete = isEmpty === true;
@@ -120,6 +127,32 @@ export class CatalogCopy<Messages> {
   /** Replaces the copies of the given shards, by default of all linked shards. */
   resend(shards?: readonly number[]): void {
     for (const message of this.#catalog.snapshot()) this.announce(message, shards);
+  }
+
+  #sendSnapshot(shard: number): void {
+    const link = this.#links.linkToken(shard);
+    // The snapshot that is being sent also answers a request for one.
+    if (link === undefined || this.#sending.has(link)) return;
+    const acceptsParts = this.#links.shardSupports(shard, "catalogParts");
+    const parts = acceptsParts ? this.#catalog.snapshotInParts?.() : undefined;
+    if (parts === undefined) return this.resend([shard]);
+    this.#sending.add(link);
+    void this.#sendParts(shard, parts).finally(() => this.#sending.delete(link));
+  }
+
+  async #sendParts(shard: number, parts: Iterable<CatalogMessage<Messages>>): Promise<void> {
+    const link = this.#links.linkToken(shard);
+    const isLinked = (): boolean => this.#links.linkToken(shard) === link;
+    try {
+      for (const part of parts) {
+        const [name, ...args]: readonly [string, ...unknown[]] = part;
+        await this.#service.call(shard, name, ...args);
+        if (!isLinked()) return;
+      }
+    } catch {
+      // The copy would stay incomplete, and the next link carries a new snapshot.
+      if (isLinked()) this.#links.drop(shard);
+    }
   }
 
   #receivers(shards = this.#links.others): readonly number[] {
