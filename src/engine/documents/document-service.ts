@@ -230,7 +230,7 @@ export class DocumentService extends BucketDefinitionService {
     this.#maintenance.checkDroppedHistory();
   }
 
-  /** Starts the background work. `stored` has the definitions of all buckets. */
+  /** Starts the background work. `stored` has the buckets that needsStartupWork() selects. */
   start(stored: readonly Bucket[]): void {
     const { buckets, shard, collations } = this.#parts;
     this.#parts.images.start();

@@ -3,11 +3,12 @@
  * Each part is handed out once, so that this object does not keep it in memory.
  */
 import { must } from "../../base/assert.ts";
-import { mapInSteps } from "../../base/steps.ts";
+import { forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { needsStartupWork } from "../documents/needs-startup-work.ts";
 import { preloadSeries } from "../series/state/series-models.ts";
 import type { PreloadedSeries } from "../series/state/series-models.ts";
 
@@ -19,7 +20,12 @@ export class PreloadedState {
   static *read(snapshot: ReadView): Steps<PreloadedState> {
     const state = new PreloadedState();
     state.#series = yield* preloadSeries(snapshot);
-    state.#buckets = yield* mapInSteps(new BucketCatalog().list(snapshot), (bucket) => bucket);
+    const buckets: Bucket[] = [];
+    yield* forEachInSteps(new BucketCatalog().list(snapshot), (bucket) => {
+      if (needsStartupWork(bucket)) buckets.push(bucket);
+      return 0;
+    });
+    state.#buckets = buckets;
     return state;
   }
 
