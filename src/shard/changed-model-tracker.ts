@@ -15,7 +15,9 @@ export class ChangedModelTracker {
     if (rowPrefix === undefined) return onWrite;
     return (start, end, index) => {
       const isAfter = start > rowPrefix && !start.startsWith(rowPrefix);
-      if (!isAfter && (end === undefined || end >= rowPrefix)) this.add(model, index);
+      if (isAfter || (end !== undefined && end < rowPrefix)) return;
+      this.add(model, index);
+      onWrite?.(start, end, index);
     };
   }
 

@@ -129,8 +129,8 @@ export interface DerivedState {
   /** If the state depends only on rows with this prefix, it is rebuilt only if they change. */
   readonly rowPrefix?: Key;
   /**
-   * Called before a rebuild, for each write that a follower has applied or a leader has lost. It
-   * replaces `rowPrefix` for a model that rebuilds only the changed parts of its state.
+   * Called before a rebuild, for each write that a follower has applied or a leader has lost, so
+   * that a model can rebuild only the changed parts of its state. A `rowPrefix` limits the calls.
    */
   readonly onWrite?: WriteListener;
   /** Called when the shard has become read-only, for example because the disk is full. */

@@ -2,9 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { CronosError } from "../../src/base/errors.ts";
+import { Catalog } from "../../src/models/series/catalog/catalog.ts";
 import { nextSlice } from "../../src/ports/scheduler.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
+import type { Transaction } from "../../src/shard/transaction.ts";
 import { HOUR_MS, randomChange, startPair, stateOf } from "../support/follower-pair.ts";
 import { seeds } from "../support/torture.ts";
 
@@ -144,4 +147,41 @@ test("the points in memory, the series and the measurements are not read again",
       ],
     );
   }
+});
+
+test("only the measurements of lost writes are read again", async (t) => {
+  const { leader, until, lose } = await startLeader(t);
+  const series = leader.series("db");
+  const { shard } = leader.shardParts;
+  const { catalog } = leader.shardParts.series.models;
+  const long = "é".repeat(600);
+  await until(leader.series("db").query("CREATE DATABASE other"));
+  await until(leader.series("other").write("m v=1 1\nn v=1 1"));
+  await until(series.write(`kept v=1 1\nmé v=1,w=2 1\n${long} v=1 1`));
+  const find = (name: string) => must(catalog.measurement(catalog.requireDatabase("db"), name));
+  const change = (operation: (tx: Transaction) => unknown) => () => shard.execute(operation);
+  const contentOf = (each: Catalog) =>
+    each.databases.map((database) => {
+      const all = [...each.measurements(database)].toSorted((a, b) => a.id - b.id);
+      return all.map((it) => [it, it.fields, each.measurementById(it.id)]);
+    });
+  const kept = find("kept");
+  for (const write of [
+    () => series.write("new v=1 1"),
+    () => series.write("mé added=1 1"),
+    change((tx) => catalog.dropField(tx, find("mé"), "w")),
+    change((tx) => catalog.renameMeasurement(tx, find("mé"), "renamed")),
+    change((tx) => catalog.removeMeasurement(tx, find("mé"))),
+    change((tx) => catalog.dropDatabase(tx, "other")),
+    change((tx) => {
+      catalog.renameMeasurement(tx, find("mé"), "renamed");
+      catalog.ensureMeasurement(tx, catalog.requireDatabase("db"), "mé");
+    }),
+  ]) {
+    await lose(write);
+    assert.deepEqual(contentOf(catalog), contentOf(new Catalog(shard.tip)));
+    assert.equal(find("kept"), kept);
+  }
+  await lose(change((tx) => catalog.renameMeasurement(tx, find("mé"), `${long}2`)));
+  assert.deepEqual(contentOf(catalog), contentOf(new Catalog(shard.tip)));
 });

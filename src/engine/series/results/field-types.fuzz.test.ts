@@ -139,7 +139,7 @@ test("fields have the types of a plain model, whatever is written, set and merge
       const { models, shard, writes, ask } = fixture;
       const model = new Model();
       for (const each of steps) {
-        if (each === "read anew") models.catalog.rebuild(shard.tip);
+        if (each === "read anew") models.catalog.load(shard.tip);
         else if (typeof each === "string") await models.storage[each]();
         else if (Array.isArray(each)) {
           const stored = each.filter(({ time, field: name, value: [, typed] }) => {

@@ -17,6 +17,8 @@ import type { Key } from "../../../base/key.ts";
 import {
   keyAfterPrefix,
   keyFromBytes,
+  keyToBytes,
+  readKeyU32,
   encodeKeyU16,
   encodeKeyU32,
   encodeKeyU8,
@@ -95,6 +97,14 @@ export function databaseKey(name: string): Key {
 
 export function measurementKey(databaseId: number, name: string): Key {
   return measurementPrefix + encodeKeyU32(databaseId) + encodeNameKeyPart(name);
+}
+
+/** Reverses measurementKey(). Returns undefined if the name was cut. */
+export function parseMeasurementKey(key: Key): { databaseId: number; name: string } | undefined {
+  const name = key.slice(measurementPrefix.length + 4);
+  if (name.length > NAME_KEY_BYTES_MAX) return undefined;
+  const databaseId = readKeyU32(key, measurementPrefix.length);
+  return { databaseId, name: keyToBytes(name).toString("utf8") };
 }
 
 export function fieldKey(measurementId: number, fieldId: number): Key {

@@ -6,11 +6,11 @@
  * Removing a measurement or a database removes only catalog rows. The caller must remove the index
  * rows (SeriesIndex.removeMeasurement) and the stored points in the same operation.
  */
+import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DerivedState, Rebuild } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { deleteMeasurementRows } from "./delete-measurement-rows.ts";
-import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { CatalogIdCounters, DatabaseRow, MeasurementRow } from "./catalog-rows.ts";
 import {
@@ -28,6 +28,7 @@ import {
 import type { FieldType } from "../columns/field-type.ts";
 import type { UnitAndDescription, Field, PendingMeasurementChange } from "./measurement.ts";
 import { Measurement } from "./measurement.ts";
+import { MeasurementTable } from "./measurement-table.ts";
 import { readMeasurements } from "./read-measurements.ts";
 import type { PolicySpec, RetentionPolicy } from "./retention-policy.ts";
 import {
@@ -69,9 +70,7 @@ export interface SeriesDatabase {
 export class Catalog implements DerivedState {
   readonly rowPrefix = catalogPrefix;
   readonly #databases = new Map<string, SeriesDatabase>();
-  /** The measurements, keyed by database id and then by name. */
-  readonly #measurements = new Map<number, Map<string, Measurement>>();
-  readonly #measurementsById = new Map<number, Measurement>();
+  readonly #measurements = new MeasurementTable();
   /** A cache of database names by id, which is rebuilt whenever a lookup misses. */
   #names = new Map<number, string>();
   #generation = 0;
@@ -81,7 +80,7 @@ export class Catalog implements DerivedState {
    * Loads the catalog. The caller attaches it to the shard so that it is rebuilt after a rollback.
    */
   constructor(view: ReadView, measurements?: Map<number, Measurement>) {
-    this.rebuild(view, measurements);
+    this.load(view, measurements);
   }
 
   /** A counter that changes on every removal, rename or rollback, which invalidates cached ids. */
@@ -127,15 +126,15 @@ export class Catalog implements DerivedState {
 
   /** Returns the measurements of a database in no particular order. */
   measurements(database: SeriesDatabase): Iterable<Measurement> {
-    return this.#measurements.get(database.id)?.values() ?? [];
+    return this.#measurements.of(database.id)?.values() ?? [];
   }
 
   measurement(database: SeriesDatabase, name: string): Measurement | undefined {
-    return this.#measurements.get(database.id)?.get(name);
+    return this.#measurements.of(database.id)?.get(name);
   }
 
   measurementById(id: number): Measurement | undefined {
-    return this.#measurementsById.get(id);
+    return this.#measurements.byId(id);
   }
 
   /**
@@ -294,8 +293,8 @@ export class Catalog implements DerivedState {
     deleteMeasurementRows(tx, ids, (id) => [measurementFieldsPrefix(id)]);
     for (const measurement of measurements) {
       tx.delete(measurementKey(measurement.databaseId, measurement.name));
-      this.#forget(measurement);
-      tx.onUndone(() => this.#remember(measurement));
+      this.#measurements.remove(measurement);
+      tx.onUndone(() => this.#measurements.add(measurement));
     }
     this.#invalidateCachedIds(tx);
   }
@@ -380,15 +379,15 @@ export class Catalog implements DerivedState {
   /** Renames a measurement. Throws if the new name is taken. */
   renameMeasurement(tx: Transaction, measurement: Measurement, name: string): void {
     const { databaseId, name: before } = measurement;
-    const named = this.#measurements.get(databaseId);
+    const named = this.#measurements.of(databaseId);
     if (name === before) return;
     if (named?.has(name) === true) {
       throw seriesError("ALREADY_EXISTS", `measurement already exists: ${name}`);
     }
     const rename = (to: string): void => {
-      this.#forget(measurement);
+      this.#measurements.remove(measurement);
       measurement.name = to;
-      this.#remember(measurement);
+      this.#measurements.add(measurement);
     };
     rename(name);
     tx.onUndone(() => rename(before));
@@ -488,12 +487,23 @@ export class Catalog implements DerivedState {
   }
 
   /** Reloads the in-memory catalog from its rows. */
-  rebuild(view: ReadView, measurements = finishSteps(readMeasurements(view))): void {
+  load(view: ReadView, measurements?: Map<number, Measurement>): void {
+    this.#loadDatabases(view);
+    this.#measurements.load(view, measurements);
+  }
+
+  readonly onWrite = (key: Key): void => this.#measurements.noteLost(key);
+
+  /** Reloads the databases, and the measurements that lost writes have changed. */
+  rebuild(view: ReadView): void {
+    this.#loadDatabases(view);
+    this.#measurements.reloadLost(view);
+  }
+
+  #loadDatabases(view: ReadView): void {
     this.#generation++;
     this.#hasGroups = hasShardGroups(view);
     this.#databases.clear();
-    this.#measurements.clear();
-    this.#measurementsById.clear();
     const databases: SeriesDatabase[] = [];
     for (const [, value] of view.range(databasePrefix, prefixUpperBound(databasePrefix))) {
       const row = decodeJsonBytes<DatabaseRow>(value);
@@ -501,12 +511,11 @@ export class Catalog implements DerivedState {
     }
     databases.sort((a, b) => a.id - b.id);
     for (const database of databases) this.#databases.set(database.name, database);
-    for (const measurement of measurements.values()) this.#remember(measurement);
   }
 
   *prepareRebuild(snapshot: ReadView): Steps<Rebuild> {
     const measurements = yield* readMeasurements(snapshot);
-    return (view) => this.rebuild(view, measurements);
+    return (view) => this.load(view, measurements);
   }
 
   #checkSamePolicy(database: SeriesDatabase, spec: PolicySpec): void {
@@ -528,31 +537,18 @@ export class Catalog implements DerivedState {
   }
 
   #createMeasurement(tx: Transaction, database: SeriesDatabase, name: string): Measurement {
-    if (this.#measurementsById.size >= MEASUREMENTS_MAX) {
+    if (this.#measurements.size >= MEASUREMENTS_MAX) {
       throw seriesError("TOO_LARGE", `measurements must be at most ${MEASUREMENTS_MAX}`);
     }
     const identity = { id: allocateId(tx, "measurement"), databaseId: database.id, name };
     const measurement = new Measurement(identity, {});
-    this.#remember(measurement);
+    this.#measurements.add(measurement);
     tx.onUndone(() => {
-      this.#forget(measurement);
+      this.#measurements.remove(measurement);
       this.#generation++;
     });
     putMeasurement(tx, measurement);
     return measurement;
-  }
-
-  #remember(measurement: Measurement): void {
-    const { databaseId } = measurement;
-    let named = this.#measurements.get(databaseId);
-    if (named === undefined) this.#measurements.set(databaseId, (named = new Map()));
-    named.set(measurement.name, measurement);
-    this.#measurementsById.set(measurement.id, measurement);
-  }
-
-  #forget(measurement: Measurement): void {
-    this.#measurements.get(measurement.databaseId)?.delete(measurement.name);
-    this.#measurementsById.delete(measurement.id);
   }
 
   /** Invalidates cached ids now, and again if the operation is undone. */

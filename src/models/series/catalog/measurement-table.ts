@@ -1,0 +1,87 @@
+/**
+ * The catalog's measurements in memory, by name and by id. After lost writes, only the measurements
+ * that those had changed are read again.
+ */
+import { readKeyU32 } from "../../../base/key.ts";
+import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import {
+  fieldPrefix,
+  measurementKey,
+  measurementPrefix,
+  parseMeasurementKey,
+} from "./catalog-rows.ts";
+import type { Measurement } from "./measurement.ts";
+import { readMeasurement, readMeasurements } from "./read-measurements.ts";
+
+export class MeasurementTable {
+  /** The measurements, keyed by database id and then by name. */
+  readonly #byName = new Map<number, Map<string, Measurement>>();
+  readonly #byId = new Map<number, Measurement>();
+  /** The keys of the measurements' own rows that were in lost writes. */
+  readonly #lostKeys = new Set<Key>();
+  /** The ids of the measurements whose fields were in lost writes. */
+  readonly #lostIds = new Set<number>();
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  /** Returns the measurements of a database by name. */
+  of(databaseId: number): ReadonlyMap<string, Measurement> | undefined {
+    return this.#byName.get(databaseId);
+  }
+
+  byId(id: number): Measurement | undefined {
+    return this.#byId.get(id);
+  }
+
+  add(measurement: Measurement): void {
+    const { databaseId } = measurement;
+    let named = this.#byName.get(databaseId);
+    if (named === undefined) this.#byName.set(databaseId, (named = new Map()));
+    named.set(measurement.name, measurement);
+    this.#byId.set(measurement.id, measurement);
+  }
+
+  remove(measurement: Measurement): void {
+    this.#byName.get(measurement.databaseId)?.delete(measurement.name);
+    this.#byId.delete(measurement.id);
+  }
+
+  /** Replaces all measurements. */
+  load(view: ReadView, measurements = finishSteps(readMeasurements(view))): void {
+    for (const each of [this.#byName, this.#byId, this.#lostKeys, this.#lostIds]) each.clear();
+    for (const measurement of measurements.values()) this.add(measurement);
+  }
+
+  /**
+   * Takes the first key of a lost write. That is enough, because fields are deleted as a range only
+   * together with their measurement's row.
+   */
+  noteLost(key: Key): void {
+    if (key.startsWith(measurementPrefix)) this.#lostKeys.add(key);
+    else if (key.startsWith(fieldPrefix)) this.#lostIds.add(readKeyU32(key, fieldPrefix.length));
+  }
+
+  reloadLost(view: ReadView): void {
+    for (const id of this.#lostIds) {
+      const known = this.#byId.get(id);
+      if (known !== undefined) this.#lostKeys.add(measurementKey(known.databaseId, known.name));
+    }
+    // All are removed first, because a lost rename has one measurement under two keys.
+    for (const key of this.#lostKeys) {
+      const parsed = parseMeasurementKey(key);
+      if (parsed === undefined) return this.load(view);
+      const known = this.of(parsed.databaseId)?.get(parsed.name);
+      if (known !== undefined) this.remove(known);
+    }
+    for (const key of this.#lostKeys) {
+      const stored = readMeasurement(view, key);
+      if (stored !== undefined) this.add(stored);
+    }
+    this.#lostKeys.clear();
+    this.#lostIds.clear();
+  }
+}
