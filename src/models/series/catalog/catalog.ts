@@ -6,6 +6,7 @@
  * Removing a measurement or a database removes only catalog rows. The caller must remove the index
  * rows (SeriesIndex.removeMeasurement) and the stored points in the same operation.
  */
+import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DerivedState, Rebuild } from "../../../shard/shard-options.ts";
@@ -166,7 +167,9 @@ export class Catalog implements DerivedState {
   dropDatabase(tx: Transaction, name: string): SeriesDatabase | undefined {
     const database = this.#databases.get(name);
     if (database === undefined) return undefined;
-    this.#removeRows(tx, [...this.measurements(database)]);
+    const prefix = measurementKey(database.id, "");
+    tx.deleteRange(prefix, keyAfterPrefix(prefix));
+    this.#removeFields(tx, [...this.measurements(database)]);
     for (const { id } of database.policies) removePolicyShardGroups(tx, id);
     tx.delete(databaseKey(name));
     this.#databases.delete(name);
@@ -285,17 +288,16 @@ export class Catalog implements DerivedState {
       if (database.id !== databaseId) continue;
       for (const policy of database.policies) removeGroupFieldIds(tx, policy.id, id);
     }
-    this.#removeRows(tx, [measurement]);
+    tx.delete(measurementKey(measurement.databaseId, measurement.name));
+    this.#removeFields(tx, [measurement]);
   }
 
-  #removeRows(tx: Transaction, measurements: readonly Measurement[]): void {
+  /** Removes the measurements from memory too. The caller deletes their own rows. */
+  #removeFields(tx: Transaction, measurements: readonly Measurement[]): void {
     const ids = measurements.map(({ id }) => id);
     deleteMeasurementRows(tx, ids, (id) => [measurementFieldsPrefix(id)]);
-    for (const measurement of measurements) {
-      tx.delete(measurementKey(measurement.databaseId, measurement.name));
-      this.#measurements.remove(measurement);
-      tx.onUndone(() => this.#measurements.add(measurement));
-    }
+    for (const measurement of measurements) this.#measurements.remove(measurement);
+    tx.onUndone(() => measurements.forEach((measurement) => this.#measurements.add(measurement)));
     this.#invalidateCachedIds(tx);
   }
 

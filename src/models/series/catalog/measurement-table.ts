@@ -2,7 +2,7 @@
  * The catalog's measurements in memory, by name and by id. After lost writes, only the measurements
  * that those had changed are read again.
  */
-import { readKeyU32 } from "../../../base/key.ts";
+import { keyAfterPrefix, readKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -69,6 +69,11 @@ export class MeasurementTable {
     for (const id of this.#lostIds) {
       const known = this.#byId.get(id);
       if (known !== undefined) this.#lostKeys.add(measurementKey(known.databaseId, known.name));
+    }
+    // A key without a name begins the range that the drop of a database has deleted.
+    for (const key of this.#lostKeys) {
+      if (parseMeasurementKey(key)?.name !== "") continue;
+      for (const [stored] of view.range(key, keyAfterPrefix(key))) this.#lostKeys.add(stored);
     }
     // All are removed first, because a lost rename has one measurement under two keys.
     for (const key of this.#lostKeys) {

@@ -421,17 +421,21 @@ export class SeriesIndex implements DerivedState {
   removeMeasurements(tx: Transaction, ids: readonly number[]): void {
     this.#invalidateCachedIds(tx, ids);
     deleteMeasurementRows(tx, ids, measurementIndexPrefixes);
-    for (const id of ids) this.#forgetMeasurement(tx, id);
-  }
-
-  #forgetMeasurement(tx: Transaction, measurementId: number): void {
-    this.#renamed.forget(tx, measurementId);
-    const counts = this.#counts.get(measurementId);
-    this.#counts.delete(measurementId);
-    if (counts === undefined) return;
-    tx.onUndone(() => this.#counts.set(measurementId, counts));
+    const removed = ids.map((id) => this.#counts.get(id));
+    let series = 0;
+    for (const [at, id] of ids.entries()) {
+      this.#renamed.forget(tx, id);
+      this.#counts.delete(id);
+      series += removed[at]?.count ?? 0;
+    }
+    tx.onUndone(() => {
+      for (const [at, id] of ids.entries()) {
+        const counts = removed[at];
+        if (counts !== undefined) this.#counts.set(id, counts);
+      }
+    });
     tx.onApplied(() => {
-      this.#hashes.countRemoved(counts.count);
+      this.#hashes.countRemoved(series);
       this.#scheduleWork();
     });
   }

@@ -71,6 +71,7 @@ export class TagRenameMap {
   /** Discards the mapping of a dropped measurement. The caller deletes its row. */
   forget(tx: Transaction, measurementId: number): void {
     const before = this.#names.get(measurementId);
+    if (before === undefined) return;
     this.#names.delete(measurementId);
     tx.onUndone(() => this.#restore(measurementId, before));
   }
