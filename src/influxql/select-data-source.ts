@@ -60,8 +60,8 @@ export interface SelectDataSource {
    * the database or the policy does not exist.
    */
   policyId(database: string, policy: string): number;
-  /** Returns the measurement names in byte order. */
-  measurementNames(policyId: number): Iterable<string>;
+  /** Returns the measurement names that match, in byte order. */
+  measurementNames(policyId: number, matches: (name: string) => boolean): Iterable<string>;
   /**
    * Returns a measurement with the field types that it has in `range`, or undefined if it is
    * missing.

@@ -114,9 +114,12 @@ export class MemorySelectData implements SelectDataSource {
     throw new QueryError(`retention policy not found: ${policy}`);
   }
 
-  measurementNames(policyId: number): string[] {
+  measurementNames(policyId: number, matches: (name: string) => boolean): string[] {
     const all = [...this.#measurements.values()].filter((each) => each.policyId === policyId);
-    return all.map(({ name }) => name).toSorted();
+    return all
+      .map(({ name }) => name)
+      .filter(matches)
+      .toSorted();
   }
 
   measurement(policyId: number, name: string): MemoryMeasurement | undefined {

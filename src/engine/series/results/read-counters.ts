@@ -21,7 +21,7 @@ export class QueryReadCounters {
   wrap(data: SelectDataSource): SelectDataSource {
     return {
       policyId: (database, policy) => data.policyId(database, policy),
-      measurementNames: (policyId) => data.measurementNames(policyId),
+      measurementNames: (policyId, matches) => data.measurementNames(policyId, matches),
       measurement: (policyId, name, range) => data.measurement(policyId, name, range),
       allSeries: (measurement) => data.allSeries(measurement),
       seriesWithTag: (measurement, key, value) => data.seriesWithTag(measurement, key, value),

@@ -16,6 +16,7 @@ import { compareNamesByUtf8 } from "../state/statement-context.ts";
 import { selectedMeasurements, tagKeyPredicate } from "./show-schema.ts";
 import type { LazyShowResult } from "./show-schema.ts";
 import { ITEMS_BETWEEN_PAUSES } from "../state/steps.ts";
+import type { PausableSteps } from "../state/steps.ts";
 
 type Statement = StatementOf<"show cardinality">;
 
@@ -35,7 +36,8 @@ export function* showGroupedCardinality(
   const namesOf = counted(statement);
   const strict = { ...state, needsTag: of === "tag values" };
   let groups = new Map<string, Group>();
-  for (const measurement of selectedMeasurements(statement, state)) {
+  for (const measurement of yield* selectedMeasurements(statement, state)) {
+    yield undefined;
     const ids = yield* findSeriesInTimeRange(measurement, condition, strict);
     for (let i = 0; i < ids.length; i++) {
       if (i % ITEMS_BETWEEN_PAUSES === 0) yield undefined;
@@ -53,7 +55,10 @@ export function* showGroupedCardinality(
 }
 
 /** Returns the tags that the statement groups by, which may be none. */
-export function cardinalityGroupByTags(statement: Statement, state: ShowContext): string[] {
+export function* cardinalityGroupByTags(
+  statement: Statement,
+  state: ShowContext,
+): PausableSteps<string[]> {
   if (statement.dimensions.length === 0) return [];
   const isTag = ({ kind }: Expression): boolean =>
     kind === "reference" || kind === "wildcard" || kind === "regex";
@@ -61,8 +66,9 @@ export function cardinalityGroupByTags(statement: Statement, state: ShowContext)
     throw seriesError("INVALID_ARGUMENT", "only time and tag dimensions allowed");
   }
   const tags = new Set<string>();
-  for (const { id } of selectedMeasurements(statement, state)) {
+  for (const { id } of yield* selectedMeasurements(statement, state)) {
     for (const key of state.models.index.tagKeys(state.view, id)) tags.add(key);
+    yield;
   }
   return expandGroupByTags(statement.dimensions, { fields: new Map(), tags });
 }

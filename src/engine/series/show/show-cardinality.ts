@@ -37,20 +37,20 @@ export function* showCardinality(requested: Statement, state: ShowContext): Lazy
     const exact = of === "field key" ? "" : " EXACT";
     rejectTimeCondition(condition, `SHOW ${of.toUpperCase()}${exact} CARDINALITY`);
   }
-  const groupedBy = cardinalityGroupByTags(statement, state);
+  const groupedBy = yield* cardinalityGroupByTags(statement, state);
   // Each table has only one row, so any offset skips everything.
   if (offset > 0) return;
   if (groupedBy.length > 0) return yield* showGroupedCardinality(statement, groupedBy, state);
   if (of === "measurement") {
     let count = 0;
-    for (const each of selectedMeasurements(statement, state)) {
+    for (const each of yield* selectedMeasurements(statement, state)) {
       yield undefined;
       if (yield* hasMatchingSeries(each, condition, state)) count++;
     }
     if (count > 0) yield createResultTable(["count"], [[count]]);
     return;
   }
-  for (const measurement of selectedMeasurements(statement, state)) {
+  for (const measurement of yield* selectedMeasurements(statement, state)) {
     yield undefined;
     const count = yield* countOf(measurement, statement, state);
     if (count > 0) yield createResultTable(["count"], [[count]], measurement.name);

@@ -38,7 +38,7 @@ export function* showFieldTypes(
   state: ShowContext,
 ): LazyShowResult {
   const database = resolveStatementDatabase(state, statement.database);
-  for (const measurement of matchingMeasurements(state, database, statement.sources)) {
+  for (const measurement of yield* matchingMeasurements(state, database, statement.sources)) {
     const rows: (string | null)[][] = measurement.newestFields
       .filter(({ isSet }) => isSet === true)
       .map(({ name, type }) => [name, fieldTypeName(type), null, null, null]);

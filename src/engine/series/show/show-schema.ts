@@ -89,7 +89,7 @@ export function* showMeasurements(
   if (name !== "" && state.models.catalog.database(name) === undefined) return;
   const database = resolveStatementDatabase(state, statement.database);
   rejectTimeCondition(condition, "SHOW MEASUREMENTS");
-  const named = matchingMeasurements(state, database, filter === undefined ? [] : [filter]);
+  const named = yield* matchingMeasurements(state, database, filter === undefined ? [] : [filter]);
   const rows = measurementRows(named, condition, state);
   const columns = ["name", ...(named.some(isDescribed) ? descriptionColumns : [])];
   const { limit, offset } = statement;
@@ -142,11 +142,12 @@ export function* showSeries(
 ): LazyShowResult {
   const { limit, offset } = statement;
   const keys = new SmallestStringsCollector(limit > 0 ? offset + limit : Number.POSITIVE_INFINITY);
+  let seen = 0;
   const condition = withoutFieldEqualities(statement.condition);
-  for (const measurement of selectedMeasurements(statement, state)) {
+  for (const measurement of yield* selectedMeasurements(statement, state)) {
     const { index } = state.models;
     const writer = new SeriesKeyFormatter(measurement.name);
-    let seen = 0;
+    if (++seen % ITEMS_BETWEEN_PAUSES === 0) yield;
     if (condition === undefined) {
       for (const tags of index.tagsOfAll(state.view, measurement.id)) {
         keys.add(writer.write(tags));
@@ -170,15 +171,15 @@ function* seriesKeyRows(keys: readonly string[]): RowGroups {
 }
 
 /** Returns the measurements that the ON and FROM clauses select. */
-export function selectedMeasurements(
+export function* selectedMeasurements(
   statement: { readonly database: string; readonly sources: readonly MeasurementSource[] },
   state: ShowContext,
-): readonly Measurement[] {
+): PausableSteps<readonly Measurement[]> {
   const database = resolveStatementDatabase(state, statement.database);
   for (const { policy } of statement.sources) {
     if (policy !== "") state.models.catalog.requirePolicy(database, policy);
   }
-  return matchingMeasurements(state, database, statement.sources);
+  return yield* matchingMeasurements(state, database, statement.sources);
 }
 
 export function* showTagKeys(
@@ -187,7 +188,7 @@ export function* showTagKeys(
 ): LazyShowResult {
   const { filter } = statement;
   const condition = withoutFieldEqualities(statement.condition);
-  for (const measurement of selectedMeasurements(statement, state)) {
+  for (const measurement of yield* selectedMeasurements(statement, state)) {
     yield undefined;
     const keys = (yield* tagKeysOfMatchingSeries(measurement, condition, state)).filter(
       tagKeyPredicate(filter),
@@ -237,7 +238,7 @@ export function* showTagValues(
 ): LazyShowResult {
   const { filter, limit, offset } = statement;
   const condition = withoutFieldEqualities(statement.condition);
-  for (const measurement of selectedMeasurements(statement, state)) {
+  for (const measurement of yield* selectedMeasurements(statement, state)) {
     const pairs = matchingTagPairs(measurement, { filter, condition }, state);
     yield* limitedRowChunks(["key", "value"], pairs, { limit, offset, name: measurement.name });
   }
@@ -291,15 +292,15 @@ function overlap(a: SeriesIds, b: SeriesIds): boolean {
   return intersectIds(a, b).length > 0;
 }
 
-export function showFieldKeys(
+export function* showFieldKeys(
   statement: StatementOf<"show field keys">,
   state: ShowContext,
-): readonly ResultSeries[] {
-  const tables: ResultSeries[] = [];
+): LazyShowResult {
   const { policies } = resolveStatementDatabase(state, statement.database);
   const span = shardGroupsInRange(state.view, { policyIds: policies.map(({ id }) => id) });
   const nameOf = ({ type }: Field): string => fieldTypeName(type);
-  for (const measurement of selectedMeasurements(statement, state)) {
+  for (const measurement of yield* selectedMeasurements(statement, state)) {
+    yield undefined;
     const fields = fieldTypesInTimeRange(measurement, span).toSorted((a, b) => {
       return compareNamesByUtf8(a.name, b.name) || compareNamesByUtf8(nameOf(a), nameOf(b));
     });
@@ -310,7 +311,6 @@ export function showFieldKeys(
     const rows = shown.map(({ name, type, unit = "", description = "" }) => {
       return [name, fieldTypeName(type), ...(hasDescriptions ? [unit, description] : [])];
     });
-    tables.push(createResultTable(columns, rows, measurement.name));
+    yield createResultTable(columns, rows, measurement.name);
   }
-  return tables;
 }

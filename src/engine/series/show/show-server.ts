@@ -1,4 +1,5 @@
 /** Implements the SHOW statements for databases, background tasks and the server. */
+import { pushToMapList } from "../../../base/maps.ts";
 import type { StatementOf } from "../../../influxql/ast.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -202,18 +203,18 @@ export function showShards(
 ): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
   const columns = ["id", "database", "retention_policy", "shard_group", ...times, "owners"];
-  const shards = windowsAsInfluxShards(state.models, windows);
+  const shards = new Map<string, InfluxShard[]>();
+  for (const shard of windowsAsInfluxShards(state.models, windows))
+    pushToMapList(shards, shard.database, shard);
   return state.models.catalog.databases.map(({ name }: SeriesDatabase) => {
-    const rows = shards
-      .filter(({ database }) => database === name)
-      .map((shard): ResultCell[] => [
-        shard.id,
-        name,
-        shard.policy,
-        shard.id,
-        ...timesOf(shard),
-        "",
-      ]);
+    const rows = (shards.get(name) ?? []).map((shard): ResultCell[] => [
+      shard.id,
+      name,
+      shard.policy,
+      shard.id,
+      ...timesOf(shard),
+      "",
+    ]);
     return createResultTable(columns, rows, name);
   });
 }

@@ -1,6 +1,7 @@
 /**
  * The context of statements about measurements and series, and helpers that resolve their names.
  */
+import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
 import type { Measurement as MeasurementSource, ShowClauses } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -44,37 +45,45 @@ export function resolveStatementDatabase(
  * Returns the measurements that match the sources, sorted by name. An empty list of sources matches
  * all.
  */
-export function matchingMeasurements(
+export function* matchingMeasurements(
   state: SeriesStatementContext,
   database: SeriesDatabase,
   sources: readonly MeasurementSource[],
-): readonly Measurement[] {
-  const { catalog } = state.models;
-  if (sources.length === 0) return sortedByName(catalog.measurements(database));
-  const found = new Map<string, Measurement>();
-  for (const { name, regex } of sources) {
-    if (regex === undefined) {
-      const measurement = catalog.measurement(database, name);
-      if (measurement !== undefined) found.set(name, measurement);
-      continue;
-    }
-    const matches = createRegexPredicate(regex.source);
-    for (const measurement of catalog.measurements(database)) {
-      if (matches(measurement.name)) found.set(measurement.name, measurement);
-    }
-  }
-  return sortedByName(found.values());
+): PausableSteps<readonly Measurement[]> {
+  const found = yield* unsortedMatchingMeasurements(state, database, sources);
+  return yield* sortInSteps(found, (a, b) => compareNamesByUtf8(a.name, b.name));
 }
 
-function sortedByName(measurements: Iterable<Measurement>): Measurement[] {
-  return [...measurements].toSorted((a, b) => compareNamesByUtf8(a.name, b.name));
+export function* unsortedMatchingMeasurements(
+  { models: { catalog } }: SeriesStatementContext,
+  database: SeriesDatabase,
+  sources: readonly MeasurementSource[],
+): PausableSteps<Measurement[]> {
+  const patterns = sources.flatMap(({ regex }) =>
+    regex ? createRegexPredicate(regex.source) : [],
+  );
+  const names = new Set(sources.flatMap(({ name, regex }) => (regex ? [] : name)));
+  if (sources.length > 0 && patterns.length === 0)
+    return [...names].flatMap((name) => catalog.measurement(database, name) ?? []);
+  // The catalog may change during the pauses.
+  const all = [...catalog.measurements(database)];
+  if (sources.length === 0) return all;
+  const found: Measurement[] = [];
+  yield* forEachInSteps(all, (measurement) => {
+    const { name } = measurement;
+    if (names.has(name) || patterns.some((matches) => matches(name))) found.push(measurement);
+    return name.length * patterns.length;
+  });
+  return found;
 }
+
+const surrogate = /[\uD800-\uDFFF]/;
 
 /** Compares names by their UTF-8 bytes. */
 export function compareNamesByUtf8(a: string, b: string): number {
   if (a === b) return 0;
   // UTF-16 and UTF-8 sort in the same order unless a string has surrogate pairs.
-  if (!/[\uD800-\uDFFF]/.test(a + b)) return a < b ? -1 : 1;
+  if (!surrogate.test(a) && !surrogate.test(b)) return a < b ? -1 : 1;
   return toBinaryString(a) < toBinaryString(b) ? -1 : 1;
 }
 

@@ -28,6 +28,7 @@ import type { Snapshot } from "../../../store/base-tree.ts";
 import type { CachedSeriesLookups } from "./lookup-cache.ts";
 import { fieldsInTimeRange, shardGroupsInRange } from "./measurement-fields.ts";
 import type { SeriesModels } from "./series-models.ts";
+import { compareNamesByUtf8 } from "./statement-context.ts";
 
 /** The maximum number of series whose tags are cached between queries. */
 export const TAG_CACHE_SERIES_MAX = 200_000;
@@ -106,11 +107,13 @@ export class StorageDataSource implements SelectDataSource {
     return catalog.requirePolicy(database, policyName).id;
   }
 
-  measurementNames(policyId: number): Iterable<string> {
+  measurementNames(policyId: number, matches: (name: string) => boolean): Iterable<string> {
     const database = this.#databaseOf(policyId);
     if (database === undefined) return [];
-    const names = Array.from(this.#state.models.catalog.measurements(database), ({ name }) => name);
-    return names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+    const names: string[] = [];
+    for (const { name } of this.#state.models.catalog.measurements(database))
+      if (matches(name)) names.push(name);
+    return names.sort(compareNamesByUtf8);
   }
 
   measurement(

@@ -68,7 +68,7 @@ export function restrictDataToTimeRange(
   });
   return {
     policyId: (database, policy) => data.policyId(database, policy),
-    measurementNames: (policyId) => data.measurementNames(policyId),
+    measurementNames: (policyId, matches) => data.measurementNames(policyId, matches),
     measurement: (policyId, name, range = {}) => data.measurement(policyId, name, clip(range)),
     allSeries: (measurement) => data.allSeries(measurement),
     seriesWithTag: (measurement, key, value) => data.seriesWithTag(measurement, key, value),

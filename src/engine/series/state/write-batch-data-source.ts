@@ -48,8 +48,8 @@ export class WriteBatchDataSource implements SelectDataSource {
     return this.#stored.policyId(database, policy);
   }
 
-  *measurementNames(policyId: number): Iterable<string> {
-    for (const name of this.#stored.measurementNames(policyId)) {
+  *measurementNames(policyId: number, matches: (name: string) => boolean): Iterable<string> {
+    for (const name of this.#stored.measurementNames(policyId, matches)) {
       const measurement = this.#stored.measurement(policyId, name);
       if (measurement !== undefined && this.#series.has(measurement.measurementId)) yield name;
     }

@@ -3,6 +3,7 @@
  * series. Series that become empty are removed from the index.
  */
 import { afterCommittedSteps } from "../../../base/outcome.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { Expression, StatementOf } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import { someSubexpression } from "../../../influxql/walk.ts";
@@ -21,7 +22,7 @@ import { fieldsInTimeRange, shardGroupsInRange } from "../state/measurement-fiel
 import type { PolicyTimeRange } from "../state/measurement-fields.ts";
 import type { FieldCondition, PointDeleteRequest } from "../points/point-store.ts";
 import { readTipInSlices } from "../state/read-tip-in-slices.ts";
-import { matchingMeasurements } from "../state/statement-context.ts";
+import { matchingMeasurements, unsortedMatchingMeasurements } from "../state/statement-context.ts";
 import type { SeriesStatementContext } from "../state/statement-context.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 import type { PossiblyEmptySeries } from "./empty-series.ts";
@@ -47,9 +48,8 @@ export function isPartialSeriesDelete(
   if (mentionsTime(condition)) return true;
   const database = state.models.catalog.database(state.database);
   if (database === undefined) return false;
-  return matchingMeasurements(state, database, sources).some((each) =>
-    mentionsField(condition, each),
-  );
+  const measurements = finishSteps(unsortedMatchingMeasurements(state, database, sources));
+  return measurements.some((each) => mentionsField(condition, each));
 }
 
 export function mentionsField(condition: Expression, measurement: Measurement): boolean {
@@ -68,7 +68,10 @@ export async function deletePoints(
   const { range, rest } = extractTimeRange(condition, { now: state.now, zone: undefined });
   const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = range;
   const { models } = state;
-  const measurements = matchingMeasurements(state, database, sources);
+  const measurements = await runInSlices(
+    matchingMeasurements(state, database, sources),
+    models.clock,
+  );
   let hasApplied = false;
   try {
     for await (const batch of candidateBatches(measurements, rest, { ...state, shard })) {

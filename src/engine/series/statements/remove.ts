@@ -4,7 +4,7 @@
  */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { afterCommittedSteps } from "../../../base/outcome.ts";
-import { finishSteps } from "../../../base/steps.ts";
+import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
 import type { Expression, Statement, StatementOf } from "../../../influxql/ast.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
@@ -66,15 +66,14 @@ export async function executeSeriesRemoval(
   if (statement.kind === "drop measurement") {
     return await dropMeasurementByName(statement.name, database, { ...context, models });
   }
-  const { sources, condition, kind } = statement;
+  const { condition, kind } = statement;
   if (kind === "drop series" && mentionsTime(condition)) {
     const message = "DROP SERIES doesn't support time in WHERE clause";
     throw seriesError("INVALID_ARGUMENT", message);
   }
   // Validate the condition even if there is nothing to remove.
   extractTimeRange(condition, { now: state.now, zone: undefined });
-  const measurements = matchingMeasurements(state, database, sources);
-  for (const measurement of measurements) refuseFields(condition, measurement);
+  const measurements = await context.run(measurementsWithoutFields(statement, database, state));
   const progress = { hasRemoved: false };
   const sliced = { ...context, models, nextSlice, progress };
   try {
@@ -92,6 +91,19 @@ export async function executeSeriesRemoval(
   } catch (error) {
     throw progress.hasRemoved ? afterCommittedSteps(error) : error;
   }
+}
+
+function* measurementsWithoutFields(
+  { sources, condition }: StatementOf<"drop series" | "delete">,
+  database: SeriesDatabase,
+  state: SeriesStatementContext,
+): PausableSteps<readonly Measurement[]> {
+  const measurements = yield* matchingMeasurements(state, database, sources);
+  yield* forEachInSteps(measurements, (measurement) => {
+    refuseFields(condition, measurement);
+    return 0;
+  });
+  return measurements;
 }
 
 /** Reads a durable snapshot, which is released before the possibly long removal begins. */

@@ -129,14 +129,10 @@ export function findMeasurementNames(
   if (database === "") throw new QueryError("database name required");
   const policy = source.policy === "" && source.database === "" ? context.policy : source.policy;
   const policyId = context.data.policyId(database, policy);
-  const names = source.regex === undefined ? [source.name] : [];
-  if (source.regex !== undefined) {
-    const pattern = compileCachedRegex(source.regex.source);
-    for (const name of context.data.measurementNames(policyId)) {
-      if (pattern.test(name)) names.push(name);
-    }
-  }
-  return { policyId, names };
+  if (source.regex === undefined) return { policyId, names: [source.name] };
+  const pattern = compileCachedRegex(source.regex.source);
+  const names = context.data.measurementNames(policyId, (name) => pattern.test(name));
+  return { policyId, names: [...names] };
 }
 
 export function measurementInput(info: MeasurementInfo): MeasurementInput {

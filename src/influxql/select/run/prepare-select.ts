@@ -3,15 +3,14 @@
  * join or merge becomes a separate SELECT *, grouped by the tags that must match.
  */
 import { must } from "../../../base/assert.ts";
-import type { Expression, Join, Measurement, Merge, SelectStatement, Source } from "../../ast.ts";
+import type { Expression, Join, Merge, SelectStatement, Source } from "../../ast.ts";
 import { buildSelectAll } from "../../select-all.ts";
 import { someSubexpression } from "../../walk.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compileSelect } from "../compile/compile.ts";
-import { compileCachedRegex } from "../plan/evaluate.ts";
 import type { JoinInput } from "./join-source.ts";
 import { JoinRowSource, MergeRowSource } from "./join-source.ts";
-import { planSelect } from "../plan/plan.ts";
+import { findMeasurementNames, planSelect } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { RowSource } from "../plan/row-source.ts";
 import type { SelectExecutionSettings } from "./run-select.ts";
@@ -82,15 +81,8 @@ function prepareMerge(merge: Merge, compiled: CompiledSelect, scope: Scope): Row
  */
 function namedSources(source: Source, { context }: SelectExecutionSettings): Source[] {
   if (source.kind !== "measurement" || source.regex === undefined) return [source];
-  const database = source.database === "" ? context.database : source.database;
-  const policy = source.policy === "" && source.database === "" ? context.policy : source.policy;
-  const policyId = context.data.policyId(database, policy);
-  const pattern = compileCachedRegex(source.regex.source);
-  const named: Measurement[] = [];
-  for (const name of context.data.measurementNames(policyId)) {
-    if (pattern.test(name)) named.push({ ...source, name, regex: undefined });
-  }
-  return named;
+  const { names } = findMeasurementNames(source, context);
+  return names.map((name) => ({ ...source, name, regex: undefined }));
 }
 
 function makeSide(source: Source, compiled: CompiledSelect, { settings, outer }: Scope): JoinInput {
