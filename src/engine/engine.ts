@@ -346,10 +346,6 @@ export class Engine implements SliceableDatabase, StatsSource {
     return new AtomicEventChange(this.#model, request, () => this.#deps.clock.now());
   }
 
-  countCancelledEvents(count: number): void {
-    if (count > 0) this.#deps.metrics.count("eventsCancelled", count);
-  }
-
   /** Returns an operation that may throw LongCommitError, for a command outside of a transaction. */
   slicedEventCall<T>(topic: TopicName, call: SlicedCall<T>): (tx: Transaction) => T {
     const sliced = new SlicedCalls<T>({

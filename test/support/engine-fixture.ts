@@ -16,6 +16,7 @@ import { Engine } from "../../src/engine/engine.ts";
 import type { EventInput, StoredEvent, TopicSettings } from "../../src/engine/events/events-api.ts";
 import type { NamespaceEventsApi } from "../../src/engine/events/events-service.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
+import type { EngineMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { resolveEngineSettings } from "../../src/engine/common/settings.ts";
 import type { Log, LogRecordToAppend, LogRecord, LogStats } from "../../src/log/log.ts";
@@ -35,6 +36,7 @@ export interface FixtureOptions {
   readonly settings?: Partial<EngineSettings>;
   /** The settings of topic "t", which has one partition by default. */
   readonly topic?: Partial<TopicSettings>;
+  readonly metrics?: EngineMetrics;
   /** The maximum size of a log record's body. */
   readonly recordBytesMax?: number;
   /** Creates the clock of each simulated process, starting at the given time. */
@@ -52,12 +54,14 @@ export class EngineFixture {
   clock: SimulatedClock;
   readonly #newClock: (start: number) => SimulatedClock;
   readonly #settings: EngineSettings;
+  readonly #metrics: EngineMetrics;
   readonly #storage = new MemoryTreeStorage();
   #engine: Engine | undefined;
   #process: ProcessLog | undefined;
   #starts = 0;
 
-  private constructor({ settings = {}, recordBytesMax, clock }: FixtureOptions) {
+  private constructor({ settings = {}, recordBytesMax, clock, metrics }: FixtureOptions) {
+    this.#metrics = metrics ?? noMetrics;
     this.#newClock = clock ?? ((start) => new SimulatedClock(start));
     this.clock = this.#newClock(T0);
     this.log = new MemoryLog(recordBytesMax);
@@ -174,7 +178,7 @@ export class EngineFixture {
       clock: this.clock,
       random: new SeededRandom(++this.#starts),
       settings: this.#settings,
-      metrics: noMetrics,
+      metrics: this.#metrics,
       warn: (message) => void this.warnings.push(message),
       release: async () => {},
       freeBytes: async () => 0,

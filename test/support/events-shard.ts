@@ -14,6 +14,8 @@ import { openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 const nothing = (): void => {};
 
 const silent: EventMetricsListener = {
+  published: nothing,
+  cancelled: nothing,
   delivered: nothing,
   acknowledged: nothing,
   failed: nothing,

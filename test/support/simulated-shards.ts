@@ -9,6 +9,8 @@ import { hashSlotOfKey } from "../../src/base/crc16.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { openDirectory } from "../../src/engine/open/open.ts";
 import type { PointSender } from "../../src/engine/series/standing/subscription-sender.ts";
+import { noMetrics } from "../../src/engine/common/metrics.ts";
+import type { EngineMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import type { CommandRelayChannel } from "../../src/protocols/mongo/command-relay-channel.ts";
 import type { BalancerMode } from "../../src/sharding/placement/load-balancer.ts";
@@ -55,6 +57,8 @@ export interface SimulatedShardsOptions {
   readonly delayMsMax?: number;
   readonly settings?: Partial<EngineSettings>;
   readonly sendPoints?: PointSender;
+  /** Receives the metrics of all shards. */
+  readonly metrics?: EngineMetrics;
 }
 
 /** The state of a shard that survives a restart of its process. */
@@ -174,8 +178,14 @@ export class SimulatedShards {
     this.processes[own] = life;
     const { disk, tree } = must(this.storages[own]);
     const openBaseTree = async () => openMemoryTree(tree);
-    const { settings = {}, sendPoints } = this.#plan;
-    const options = { settings, warn: () => {}, isShard: true, ...(sendPoints && { sendPoints }) };
+    const { settings = {}, sendPoints, metrics = noMetrics } = this.#plan;
+    const options = {
+      settings,
+      metrics,
+      warn: () => {},
+      isShard: true,
+      ...(sendPoints && { sendPoints }),
+    };
     const parts = { clock, disk, random: this.random, openBaseTree };
     const engine = await openDirectory("data", parts, options);
     const onFault = (fault: unknown): void => {

@@ -13,7 +13,7 @@ export const engineCounters = {
   eventsPublished: "Events stored",
   eventsDuplicate: "Published events rejected as duplicates: their id is known",
   eventsRejected: "Published events rejected as invalid",
-  eventsCancelled: "Events cancelled before they were done",
+  eventsCancelled: "Events cancelled or replaced before they were done",
   eventsDelivered: "Events delivered to a consumer, counting every attempt",
   eventsAcknowledged: "Events acknowledged by a consumer",
   eventsFailed: "Events rejected by a consumer, or not acknowledged in time",

@@ -23,7 +23,6 @@ import type {
   PendingQuery,
   StoredEvent,
 } from "./events-api.ts";
-import type { EngineMetrics } from "../common/metrics.ts";
 import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 
 /** A page token's bytes: due u48, partition u16, offset u48, big-endian. */
@@ -32,26 +31,22 @@ const TOKEN_BYTES = 14;
 export interface EventLookupAndChangeOptions {
   readonly shard: Shard;
   readonly model: EventsModel;
-  readonly metrics: EngineMetrics;
   readonly clock: Clock;
 }
 
 export class EventLookupAndChangeService {
   readonly #shard: Shard;
   readonly #model: EventsModel;
-  readonly #metrics: EngineMetrics;
   readonly #clock: Clock;
 
   constructor(options: EventLookupAndChangeOptions) {
     this.#shard = options.shard;
     this.#model = options.model;
-    this.#metrics = options.metrics;
     this.#clock = options.clock;
   }
 
   async cancel(selector: WithTopicRef<EventSelector>): Promise<ChangedEvents> {
     const counts = await this.#model.changes.changeAll(selector, { kind: "cancel" });
-    if (counts.changed > 0) this.#metrics.count("eventsCancelled", counts.changed);
     return toChangedEventCounts(counts);
   }
 

@@ -260,8 +260,6 @@ export class EventPublishService {
   #run(operation: (tx: Transaction) => Published): Published {
     const published = this.#shard.run(operation);
     const { outcome } = published;
-    if (outcome.published > 0) this.#metrics.count("eventsPublished", outcome.published);
-    if (outcome.duplicates > 0) this.#metrics.count("eventsDuplicate", outcome.duplicates);
     if (outcome.errors > 0) this.#metrics.count("eventsRejected", outcome.errors);
     return published;
   }

@@ -19,15 +19,17 @@ export function createEventsModelListener(
   const { metrics, warn } = parts;
   const rare = new WarningThrottle(parts);
   return {
+    published: (stored, duplicates) => {
+      if (stored > 0) metrics.count("eventsPublished", stored);
+      if (duplicates > 0) metrics.count("eventsDuplicate", duplicates);
+    },
+    cancelled: (events) => metrics.count("eventsCancelled", events),
     delivered: (events) => metrics.count("eventsDelivered", events),
     acknowledged: (events) => metrics.count("eventsAcknowledged", events),
     failed: (events) => metrics.count("eventsFailed", events),
     timedOut: (events) => metrics.count("eventsTimedOut", events),
     died: (events) => metrics.count("eventsDeadLettered", events),
-    scheduleRuns: (runs) => {
-      metrics.count("scheduleRuns", runs);
-      metrics.count("eventsPublished", runs);
-    },
+    scheduleRuns: (runs) => metrics.count("scheduleRuns", runs),
     scheduleFailed: (error) => warn(`Schedule could not run: ${toCronosError(error).message}`),
     scheduleRefused: (message) => rare.warn("refused runs", message),
     warn,

@@ -11,7 +11,6 @@ import type { Timer } from "../../ports/clock.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { EngineMetrics } from "../common/metrics.ts";
 import { cancelsEvents, isTaskFinished } from "./bulk-task.ts";
 import type { BulkTaskRequest, BulkTaskRow, BulkTaskState } from "./bulk-task.ts";
 import { planNextTaskStep, runCrossShardDeleteStep } from "./bulk-task-step.ts";
@@ -25,7 +24,6 @@ const ENDED_TASKS_MAX = 100;
 const RETRY_MS = 1000;
 
 export interface BulkTaskRunnerDependencies extends BulkTaskStepDependencies {
-  readonly metrics: EngineMetrics;
   /** Runs a step on the shard that has the task's topic. See RemoteMonitorCalls. */
   readonly awayStep?: RemoteMonitorCalls["step"];
 }
@@ -216,7 +214,6 @@ export class BulkTaskRunner {
     // A step without matches is not stored, because repeating it after a restart is harmless.
     if (count === 0 && !isTaskFinished(row)) this.#rows.set(row.id, row);
     else await this.#save(row, change);
-    if (cancelsEvents(task) && count > 0) this.#deps.metrics.count("eventsCancelled", count);
     return count;
   }
 

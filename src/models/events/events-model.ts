@@ -221,6 +221,7 @@ export class EventsModel implements DerivedState {
       },
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
       onFired: (partition, spans) => this.#becameFired(partition, spans),
+      onDurable: (stored, duplicates) => listener.published(stored, duplicates),
     });
     this.#firing = new DueEventScheduler({
       shard,
@@ -247,7 +248,7 @@ export class EventsModel implements DerivedState {
     const history = new EventHistory(options, ({ id }) => this.retention.touch(id));
     this.history = history;
     this.largeBatches = this.#openLargeBatches(options);
-    this.changes = this.#openChanges();
+    this.changes = this.#openChanges(options);
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
     this.#successors = new WaitingReplacementTracker({
       ...this,
@@ -302,7 +303,7 @@ export class EventsModel implements DerivedState {
     });
   }
 
-  #openChanges(): CancelRescheduleService {
+  #openChanges({ listener }: EventsModelOptions): CancelRescheduleService {
     return new CancelRescheduleService({
       shard: this.#shard,
       clock: this.#clock,
@@ -322,8 +323,10 @@ export class EventsModel implements DerivedState {
       open: this.dispatcher.open,
       revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
       onChanging: (...args) => this.results.changing(...args),
+      reportCancelCount: (tx, count) => tx.onDurable(() => listener.cancelled(count)),
       publish: (tx, { topic, number: partition }, events) => {
-        return this.#publishAgain(tx, { topic: topic.ref, partition, knownIds: "moved" }, events);
+        const how = { partition, knownIds: "moved", isRescheduled: true } as const;
+        return this.#publishAgain(tx, { topic: topic.ref, ...how }, events);
       },
     });
   }

@@ -296,7 +296,6 @@ export interface RespEngine extends CommandItemLimitOptions {
   /** Returns the event operations that run inside the transaction `tx`. */
   eventsIn(tx: Transaction, namespaceId: number): EventsScope;
   atomicEventChange(request: AtomicEventChangeRequest): AtomicEventChange;
-  countCancelledEvents?(count: number): void;
   slicedEventCall<T>(topic: TopicName, call: SlicedCall<T>): (tx: Transaction) => T;
   deferredCommands(transaction: InteractiveTransaction): DeferredCommands;
   /** Throws INVALID_ARGUMENT unless the event can be published. */

@@ -135,5 +135,7 @@ export class ChangeStep {
     const change = this.#change;
     this.#counts.pending += yield* this.#pending.store(drafted);
     yield* this.#fired.store(change.kind === "cancel" ? undefined : change.at);
+    const { changed } = this.#counts;
+    if (change.kind === "cancel" && changed > 0) this.#hooks.reportCancelCount(this.#tx, changed);
   }
 }

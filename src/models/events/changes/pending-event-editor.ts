@@ -42,6 +42,8 @@ export interface PendingEventEditorHooks extends EditHook {
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
   onCancelled(place: EventLocation, block: EventBlock): void;
+  /** Adds the events that the operation has cancelled to the metrics, if it becomes durable. */
+  reportCancelCount(tx: Transaction, count: number): void;
   readonly history: HistoryRecorder;
 }
 

@@ -385,8 +385,10 @@ export class ChangePreparer {
     if (count > 0) tx.onApplied(() => topic.partitions.forEach((it) => (it.dueTally = undefined)));
     if (written.some(({ partition }) => waiters.has(partition)))
       tx.onApplied(() => waiters.wakeTopics([topic]));
-    if (change.kind === "cancel")
+    if (change.kind === "cancel" && count > 0) {
+      hooks.reportCancelCount(tx, count);
       tx.onDurable(() => void runInSlices(forgetIds(written, hooks), hooks.clock));
+    }
     return count;
   }
 }

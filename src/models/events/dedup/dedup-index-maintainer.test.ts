@@ -56,6 +56,7 @@ class Database {
       onPublished: (partition, { bytes }) => this.maintenance.published(partition, bytes),
       onScheduled: () => {},
       onFired: () => {},
+      onDurable: () => {},
     });
     shard.attach({
       rebuild: () => {

@@ -33,6 +33,7 @@ function newPublisher() {
     onScheduled: (_, dueMin) => told.push(`scheduled ${dueMin}`),
     onFired: (_, spans) =>
       told.push(...spans.map(({ offset, due }) => `fired ${offset} at ${due}`)),
+    onDurable: () => {},
   });
   const list = new EventList();
   const publish = (events: readonly (readonly [string, number])[], allowDuplicate = false) => {

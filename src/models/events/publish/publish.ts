@@ -47,6 +47,8 @@ export interface PublishHooks {
   onScheduled(partition: Partition, dueMin: number): void;
   /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
+  /** Called when a publish is durable, so never for an operation that is undone or lost. */
+  onDurable(stored: number, duplicates: number): void;
 }
 
 /**
@@ -64,6 +66,8 @@ export interface PublisherOptions {
   readonly knownIds?: DuplicateIdPolicy;
   /** A fixed partition, for republished events that must stay in their partition. */
   readonly partition?: number;
+  /** Whether the events are copies of rescheduled events, which do not count as published again. */
+  readonly isRescheduled?: boolean;
 }
 
 /** The outcome for each event of a list; refilled by every publish. */
@@ -230,6 +234,9 @@ export class Publisher {
       this.#partitionBatches.clear();
       this.#blocks = undefined;
     }
+    const { published, duplicates } = outcome;
+    if (how.isRescheduled !== true && published + duplicates > 0)
+      tx.onDurable(() => this.#hooks.onDurable(published, duplicates));
     return outcome;
   }
 

@@ -3,6 +3,10 @@
  * hot paths and must never throw.
  */
 export interface EventMetricsListener {
+  /** Counts the events of a publish once it is durable. Either number may be 0. */
+  published(stored: number, duplicates: number): void;
+  /** Counts cancelled and replaced events once their removal is durable. */
+  cancelled(events: number): void;
   delivered(events: number): void;
   acknowledged(events: number): void;
   /** Counts events that a consumer rejected or that timed out. */

@@ -137,11 +137,7 @@ export class EventChangeCommand {
   }
 
   #reportWhenDurable(tx: Transaction, count: number): number {
-    tx.onDurable(() => {
-      this.#audit(count);
-      if (this.#isAlone && this.#change.at === undefined)
-        this.#client.server.engine.countCancelledEvents?.(count);
-    });
+    tx.onDurable(() => this.#audit(count));
     return count;
   }
 

@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { sliceCommits } from "../../../../test/support/sliced-commits.ts";
 import { must } from "../../../base/assert.ts";
+import { noMetrics } from "../../../engine/common/metrics.ts";
 import { PREPARED_EVENTS_MIN } from "../../../models/events/changes/prepared-change.ts";
 import { sleep } from "../../../ports/sleep.ts";
 
@@ -12,8 +13,8 @@ const OWNER = 2;
 const cancel = "EVENT.CANCEL t PREFIX t";
 const reschedule = "EVENT.RESCHEDULE t IN 9000000 PREFIX t";
 
-async function start(t: TestContext, count: number) {
-  const world = await TopicShards.start(t);
+async function start(t: TestContext, count: number, metrics = noMetrics) {
+  const world = await TopicShards.start(t, { metrics });
   const { all } = world;
   await world.create("t", OWNER);
   await world.publish("t", count, { in: 1e6 });
@@ -64,15 +65,15 @@ test("a sliced cancel follows a transaction that is prepared meanwhile", async (
 });
 
 test("a cancel is audited and counted", async (t) => {
-  const { world, call } = await start(t, 3);
-  const counted = t.mock.method(world.all.engine(OWNER), "countCancelledEvents").mock;
+  const counted: unknown[] = [];
+  const { world, call } = await start(t, 3, {
+    ...noMetrics,
+    count: (counter, by) => void (counter === "eventsCancelled" && counted.push(by)),
+  });
   assert.equal(await call(cancel), "3");
   await world.pass(2000);
   assert.equal(world.all.engine(0).users.changes.oldest()?.operation, "cancelled events");
-  assert.deepEqual(
-    counted.calls.map((each) => each.arguments),
-    [[3]],
-  );
+  assert.deepEqual(counted, [3]);
 });
 
 for (const count of [1000, 2000]) {
