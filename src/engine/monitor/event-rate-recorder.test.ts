@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { EngineFixture, T0 } from "../../../test/support/engine-fixture.ts";
+import { Inbox, TopicShards } from "../../../test/support/sharded-topics.ts";
+import { CronosError } from "../../base/errors.ts";
+import { DiskReserve } from "../../shard/disk-reserve.ts";
 import { RATE_POINTS_PER_INTERVAL_MAX } from "./event-rate-recorder.ts";
 
 test("rates without a topic are the sum over the namespace, of any number of topics", async (t) => {
@@ -49,3 +53,38 @@ test("the sum follows topics that have only had pending events for a while", asy
   await db.events.cancel({ topic: "v", ids: ["y"] });
   assert.deepEqual(await next(), [1, 0]);
 });
+
+/** Returns a function that makes the disk full, or gives it space again. */
+function mockFullDisk(t: TestContext): (isFull: boolean) => void {
+  let cause: CronosError | undefined;
+  t.mock.getter(DiskReserve.prototype, "cause", () => cause);
+  t.mock.getter(DiskReserve.prototype, "consumerRoomBytes", () => 1e6);
+  return (isFull) => (cause = isFull ? new CronosError("DISK_FULL", "Disk is full") : undefined);
+}
+
+for (const shard of [0, 1]) {
+  test(`the counts of shard ${shard} during a full disk are added to the next point`, async (t) => {
+    const world = await TopicShards.start(t, { count: shard + 1 });
+    const { monitors } = world.all.engine(0);
+    if (shard > 0) await world.create("t", shard);
+    await world.publish("t", 3);
+    const inbox = new Inbox();
+    const request = { topic: "t", group: "g", batchSize: 1, credits: 3, handlers: 3 };
+    const subscription = await world.done(world.events.subscribeEncoded(request, inbox));
+    const setFull = mockFullDisk(t);
+    const from = world.all.time.now();
+    monitors.recordRates(1000);
+    await world.pass(2000);
+    setFull(true);
+    for (const { deliveryId } of inbox.deliveries) {
+      await world.done(subscription.ack(deliveryId));
+      await world.pass(1500);
+    }
+    setFull(false);
+    await world.pass(3000);
+    const query = { from, to: world.all.time.now(), bins: 100 };
+    const { acknowledged, out } = await world.done(monitors.of("global").rates(query));
+    assert.deepEqual(acknowledged.filter(Boolean), [3]);
+    assert.equal(out[acknowledged.indexOf(3)], 0, "Sampled values are not carried over");
+  });
+}

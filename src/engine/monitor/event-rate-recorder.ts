@@ -10,10 +10,14 @@
  * server without events writes nothing. Beyond RATE_POINTS_PER_INTERVAL_MAX, the remaining topics
  * of each namespace are summed into points without topic and group tags.
  *
+ * If the write of an interval is refused, for example by a full disk, its counts are added to the
+ * next interval's, so that sums over time stay correct.
+ *
  * A topic without points is not visited again until it changes. If it only has pending events, it
  * is *resting*, and only their number is read.
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
+import { isPartlyApplied, outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { TOPICS_MAX } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -30,6 +34,8 @@ import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
 const RETENTION = "7d";
 /** The maximum number of individual points per interval. The oldest topics get them first. */
 export const RATE_POINTS_PER_INTERVAL_MAX = 2000;
+/** The fields that count what has happened in an interval. The others are sampled at its end. */
+const countFields = new Set(["published", "fired", "acknowledged", "failed", "died"]);
 
 export interface EventRateRecorderDependencies extends MonitorDependencies {
   readonly series: (database: string) => SeriesApi;
@@ -59,6 +65,8 @@ export class EventRateRecorder {
   #active: Set<number> | undefined;
   /** The number of pending events of each resting topic, by id. */
   readonly #resting = new Map<number, number>();
+  /** The counts of the intervals whose write was refused. */
+  #unwritten: readonly StatisticsPoint[] = [];
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
   #lastTime = 0;
@@ -162,8 +170,17 @@ export class EventRateRecorder {
     const sums = new PointSums();
     const others = (await this.#deps.awayPoints?.(time)) ?? [];
     for (const point of [...own, ...others]) sums.add(point, point.tags);
-    const points: Point[] = sums.points;
+    for (const point of this.#unwritten) sums.add({ ...point, time }, point.tags);
+    this.#unwritten = [];
+    const { points } = sums;
     if (points.length === 0) return;
+    await this.#store(points).catch((error: unknown) => {
+      if (wasRefused(error)) this.#unwritten = countsOf(points);
+      throw error;
+    });
+  }
+
+  async #store(points: readonly Point[]): Promise<void> {
     const database = this.#deps.series(serverStatsDatabaseName);
     await database.write(points).catch(async (error: unknown) => {
       if (!isCronosError(error, "NOT_FOUND")) throw error;
@@ -225,6 +242,27 @@ class PointSums {
       sums[name] = name === "age" ? Math.max(sum, value) : sum + value;
     }
   }
+}
+
+/** Returns whether none of the points was stored, so that carrying them over counts nothing twice. */
+function wasRefused(error: unknown): boolean {
+  if (!isCronosError(error) || error.kind !== "retry") return false;
+  return !isPartlyApplied(error) && outcomeOfFailedCall(error) !== "unknown";
+}
+
+/** Returns the points' counts. Their number is limited like that of an interval's own points. */
+function countsOf(points: readonly StatisticsPoint[]): StatisticsPoint[] {
+  const sums = new PointSums();
+  let added = 0;
+  for (const point of points) {
+    const counts = Object.entries(point.fields).filter(([name]) => countFields.has(name));
+    if (counts.every(([, count]) => count === 0)) continue;
+    const { tags } = point;
+    const hasRoom = added++ < RATE_POINTS_PER_INTERVAL_MAX;
+    const fields = Object.fromEntries(counts);
+    sums.add({ ...point, fields }, hasRoom ? tags : { namespace: tags.namespace });
+  }
+  return sums.points;
 }
 
 function totalsOf({ partitions }: Topic): Totals {
