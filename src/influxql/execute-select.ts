@@ -16,8 +16,8 @@ import { createPointLimitCounter } from "./select/run/run-select.ts";
 
 /** A chunk is encoded in one step. This many cells are 10,000 rows of 20 columns. */
 const CHUNK_CELLS_MAX = 200_000;
-/** This many characters of a string take as long to encode as a cell. */
-const CELL_CHARACTERS = 32;
+/** This many characters of a string take as long to escape, send and garbage-collect as a cell. */
+const CELL_CHARACTERS = 8;
 
 /**
  * Yields the result in chunks, series by series. Errors match InfluxDB 1.x, and those that 1.x

@@ -14,13 +14,17 @@ const lines = Array.from({ length: ROWS }, (_, n) => `m v=${n},s="${text}" ${n}0
 data.write("db", "autogen", lines.join("\n"));
 
 const columns = (column: string) => Array.from({ length: 300 }, () => column).join(", ");
-const queries = {
-  "many fields": `SELECT ${columns("v")} FROM m`,
-  "many aggregates": `SELECT ${columns("max(v)")} FROM m WHERE time >= 0 AND time < ${ROWS}s GROUP BY time(1s)`,
-  "long strings": "SELECT v, s FROM m",
-};
+const queries = [
+  ["many fields", `SELECT ${columns("v")} FROM m`, 2],
+  [
+    "many aggregates",
+    `SELECT ${columns("max(v)")} FROM m WHERE time >= 0 AND time < ${ROWS}s GROUP BY time(1s)`,
+    2,
+  ],
+  ["long strings", "SELECT v, s FROM m", 8],
+] as const;
 
-for (const [name, query] of Object.entries(queries)) {
+for (const [name, query, chunkCount] of queries) {
   test(`a result with ${name} comes in small chunks and steps`, async (t) => {
     const [statement] = parseQuery(query);
     assert.ok(statement?.kind === "select");
@@ -37,7 +41,7 @@ for (const [name, query] of Object.entries(queries)) {
 
     assert.deepEqual(
       chunks.map(({ isPartial }) => isPartial),
-      [true, false],
+      Array.from({ length: chunkCount }, (_, at) => at < chunkCount - 1),
     );
     assert.deepEqual(
       chunks.flatMap(({ rows }) => rows.map((row) => row[1])),
