@@ -93,6 +93,7 @@ export const slowUnitTests: readonly string[] = [
   "src/engine/series/results/drafted-writes.test.ts",
   "src/engine/series/results/refreshed-drafts.test.ts",
   "src/engine/series/standing/continuous-runner.fuzz.test.ts",
+  "src/engine/series/statements/long-strings.test.ts",
   "src/influxql/execute-select.fuzz.test.ts",
   "src/log/jetstream/jetstream-log.fuzz.test.ts",
   "src/log/segments/log-end.fuzz.test.ts",

@@ -58,7 +58,7 @@ export class QueryReadCounters {
 
   *#counted(batches: Iterable<PointBatch>): Generator<PointBatch, void, undefined> {
     for (const batch of batches) {
-      this.batches++;
+      if (batch.count > 0) this.batches++;
       this.points += batch.count;
       yield batch;
     }

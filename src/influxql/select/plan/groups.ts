@@ -431,10 +431,14 @@ export class SeriesStream implements PointStream, SeriesReadPlan {
   }: ScanTimeBounds): Iterable<StreamStep> {
     const { source, reader, filters } = this.#factory;
     const { policyId, measurementId } = source;
-    const range = { from, to, descending: !isAscending, takesFew };
+    const range = { from, to, descending: !isAscending, takesFew, mayPause: true };
     const location = { policyId, measurementId, seriesId: this.id };
     let isCounted = isAgain === true;
     for (const batch of reader.view.scan(location, this.binding.fieldIds, range)) {
+      if (batch.count === 0) {
+        yield;
+        continue;
+      }
       if (!isCounted) reader.countPoints(batch.count);
       isCounted = false;
       yield batch.count > filters.rowsPerStep

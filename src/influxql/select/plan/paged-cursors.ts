@@ -123,14 +123,15 @@ export class PagedStreamCursors implements StreamCursors {
     const copy = new PageBuilder(this.#options, this.#length);
     if (!(Symbol.iterator in source)) return this.#readLater(streamIndex, source, copy);
     const steps = source[Symbol.iterator]();
-    for (let step = steps.next(); step.done !== true; step = steps.next()) {
-      if (step.value === undefined) {
-        if (this.#options.pacer.isDue())
-          return this.#readLater(streamIndex, { [Symbol.iterator]: () => steps }, copy);
-      } else if (copy.isFullWith(step.value)) break;
+    // Any batch may take long to read, even one that has few rows or none for the query.
+    while (!this.#options.pacer.isDue()) {
+      const { done, value } = steps.next();
+      if (done === true || (value !== undefined && copy.isFullWith(value))) {
+        steps.return?.();
+        return this.#put(streamIndex, copy);
+      }
     }
-    steps.return?.();
-    return this.#put(streamIndex, copy);
+    return this.#readLater(streamIndex, { [Symbol.iterator]: () => steps }, copy);
   }
 
   async #readLater(
@@ -139,6 +140,7 @@ export class PagedStreamCursors implements StreamCursors {
     copy: PageBuilder,
   ): Promise<boolean> {
     const { pacer } = this.#options;
+    if (pacer.isDue()) await pacer.pause();
     for await (const points of source) {
       if (pacer.isDue()) await pacer.pause();
       if (points === undefined) continue;

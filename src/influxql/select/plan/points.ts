@@ -68,6 +68,7 @@ export class QueryPointBatch {
   readonly #columns: (Column | typeof absent | undefined)[] = [];
   readonly #readers: (SlotReader | undefined)[] = [];
   #offsets: Float64Array | undefined;
+  #isTextCounted = false;
 
   constructor(batch: PointBatch, binding: InputColumnBinding, tags: Tags) {
     this.startHour = batch.startHour;
@@ -85,6 +86,16 @@ export class QueryPointBatch {
 
   get isRows(): boolean {
     return this.binding.isRows;
+  }
+
+  /**
+   * Returns the size of the batch's encoded strings at the first call, and 0 afterwards, because
+   * reading one row decodes its columns for all rows.
+   */
+  takeTextBytes(): number {
+    if (this.#isTextCounted) return 0;
+    this.#isTextCounted = true;
+    return this.#batch.textBytes?.() ?? 0;
   }
 
   /**
@@ -192,6 +203,10 @@ export class RowSubsetBatch implements PointBatch {
   column(field: number): Column | undefined {
     const column = this.#batch.column(field);
     return column === undefined ? undefined : pickColumnRows(column, this.#rows);
+  }
+
+  textBytes(): number {
+    return this.#batch.textBytes?.() ?? 0;
   }
 
   summary(): undefined {

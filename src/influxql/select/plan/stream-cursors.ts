@@ -148,11 +148,12 @@ function reader(stream: PointStream, bounds: ScanTimeBounds, pacer: EventLoopPac
   }
   const steps = source[Symbol.iterator]();
   return () => {
-    do {
+    // Any batch may take long to read, even one that has few rows or none for the query.
+    while (!pacer.isDue()) {
       const { done, value } = steps.next();
       if (done === true) return undefined;
       if (value !== undefined) return value;
-    } while (!pacer.isDue());
+    }
     return pacer.pause().then(() => nextBatchOf(steps, pacer));
   };
 }

@@ -26,6 +26,10 @@ export interface PointRefBlock {
 }
 
 const BLOCK_ROWS = 1024;
+/** A caller reads a block in one step, which decodes the strings of all batches that begin in it. */
+const BLOCK_TEXT_BYTES = 1024 * 1024;
+/** first() and last() resolve a tie between the first two rows of the first block. */
+const BLOCK_ROWS_MIN = 2;
 /** The default maximum number of streams that are kept open at once. */
 const FEW_STREAMS = 10_000;
 /**
@@ -111,17 +115,21 @@ export async function* mergePointStreams(
     const { heap, cursors } = await openStreams(streams, options, memory);
     let blockRows = Math.min(rowsWanted, BLOCK_ROWS);
     let block: PointRefBlock = { points: [], rows: [] };
+    let textBytes = 0;
     for (;;) {
       if (heap.isBeforeLargeWindow) await pacer.run(heap.enterWindow());
       const next = heap.pop();
       if (next === undefined) break;
       const hour = heap.hours[next] ?? 0;
-      block.points.push(cursors.pointsOf(next));
-      block.rows.push(cursors.rowOf(next));
-      if (block.rows.length >= blockRows) {
+      const points = cursors.pointsOf(next);
+      block.points.push(points);
+      const count = block.rows.push(cursors.rowOf(next));
+      textBytes += points.takeTextBytes();
+      if (count >= blockRows || (textBytes >= BLOCK_TEXT_BYTES && count >= BLOCK_ROWS_MIN)) {
         // Yield before reading the next point, because the query may already have enough rows.
         yield block;
         blockRows = BLOCK_ROWS;
+        textBytes = 0;
         block = { points: [], rows: [] };
         if (pacer.isDue()) await pacer.pause();
       }

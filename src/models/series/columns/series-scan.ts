@@ -17,6 +17,8 @@ export interface ScanRange {
   readonly descending?: boolean;
   /** A hint that the caller probably needs only the first batch, which is then read separately. */
   readonly takesFew?: boolean;
+  /** Whether a long read between two batches yields empty ones, after which the caller can pause. */
+  readonly mayPause?: boolean;
 }
 
 /** Statistics of a column that are available without decoding its values. */
@@ -39,6 +41,8 @@ export interface PointBatch {
   offsets(): Float64Array;
   /** Returns the column at an index of the scan's field list, or undefined if no point has it. */
   column(field: number): Column | undefined;
+  /** Returns the encoded size of the strings that column() may have to decode, in all columns. */
+  textBytes?(): number;
   /**
    * Returns a column's summary, "absent" if no point has the field, or undefined if the column has
    * no stored summary and must be decoded.

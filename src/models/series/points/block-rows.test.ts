@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
 import { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
@@ -27,7 +28,7 @@ test("WindowBlockEditor keeps the statistics of the window in step with its bloc
     edit.put(4, source, { start: 0, end: 2500 });
     edit.finishSeal(true);
   });
-  const blocks = readBlocks(shard.tip, at, all);
+  const blocks = finishSteps(readBlocks(shard.tip, at, all));
   assert.deepEqual(blocks.map(({ source: block }) => [block.count, block.sequence]).sort(), [
     [1024, 3],
     [1024, 3],
@@ -38,7 +39,9 @@ test("WindowBlockEditor keeps the statistics of the window in step with its bloc
   const dirty = { dirtyFrom: 0, dirtyTo: 2499e9 };
   const { spans } = stats;
   assert.deepEqual(stats, { points: 2500, blocks: 3, bytes, spans, seals: 1, ...dirty, newest: 0 });
-  const late = readBlocks(shard.tip, at, { from: 2300e9, to: 2400e9, spans: stats.spans });
+  const late = finishSteps(
+    readBlocks(shard.tip, at, { from: 2300e9, to: 2400e9, spans: stats.spans }),
+  );
   assert.ok(late.some(({ source: block }) => block.firstOffset === 2048e9));
   shard.run((tx) => {
     const edit = new WindowBlockEditor(tx, at);
@@ -46,6 +49,6 @@ test("WindowBlockEditor keeps the statistics of the window in step with its bloc
     edit.finish();
   });
   assert.deepEqual(readWindowStats(shard.tip, at), emptyWindowStats);
-  assert.deepEqual(readBlocks(shard.tip, at, all), []);
+  assert.deepEqual(finishSteps(readBlocks(shard.tip, at, all)), []);
   await shard.close();
 });

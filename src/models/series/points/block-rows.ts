@@ -4,8 +4,11 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { KeyRange } from "../../../shard/commit-history.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
+import type { ReadView, Row } from "../../../store/base-tree.ts";
 import {
   BLOCK_POINTS_MAX,
   BlockPointSource,
@@ -71,15 +74,39 @@ export interface SeriesWindowId extends TimeWindowId {
   readonly seriesId: number;
 }
 
+/**
+ * Yields the block rows of a key range, and undefined after every READ_BYTES. A key does not say
+ * where its block ends, so even a read of one point may pass all blocks of a minute. No cursor is
+ * open at undefined, so the caller may pause there.
+ */
+function* rowsInSteps(view: ReadView, keys: KeyRange, reverse = false): Generator<Row | undefined> {
+  for (let { start, end } = keys; ;) {
+    let bytes = 0;
+    for (const row of view.range(start, end, { reverse })) {
+      yield row;
+      bytes += readCostOf(row[1]);
+      if (bytes < READ_BYTES) continue;
+      if (reverse) end = row[0];
+      else start = `${row[0]}\x00`;
+      break;
+    }
+    if (bytes < READ_BYTES) return;
+    yield;
+  }
+}
+
 /** Returns the blocks of a series in a window that may have points between `from` and `to`. */
-export function readBlocks(
+export function* readBlocks(
   view: ReadView,
   at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
-): StoredBlock[] {
+): Steps<StoredBlock[]> {
   const blocks: StoredBlock[] = [];
-  for (const { start, end } of blockKeyRangesForTimeRange(at, range)) {
-    for (const [key, bytes] of view.range(start, end)) blocks.push(openStoredBlock(key, bytes));
+  for (const keys of blockKeyRangesForTimeRange(at, range)) {
+    for (const row of rowsInSteps(view, keys)) {
+      if (row === undefined) yield;
+      else blocks.push(openStoredBlock(row[0], row[1]));
+    }
   }
   return blocks;
 }
@@ -115,19 +142,29 @@ export function readLeadingBlocks(
   at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): LeadingBlocks {
+  return finishSteps(readLeadingBlocksInSteps(view, at, range));
+}
+
+export function* readLeadingBlocksInSteps(
+  view: ReadView,
+  at: SeriesWindowId,
+  range: { readonly from: number; readonly to: number; readonly spans: number },
+): Steps<LeadingBlocks> {
   const blocks: StoredBlock[] = [];
   let end = Number.POSITIVE_INFINITY;
   for (const keys of blockKeyRangesForTimeRange(at, range)) {
     let bytes = 0;
     let earlierBytes = 0;
-    for (const [key, value] of view.range(keys.start, keys.end)) {
+    for (const row of rowsInSteps(view, keys)) {
+      if (row === undefined) {
+        yield;
+        continue;
+      }
+      const [key, value] = row;
       const block = openStoredBlock(key, value);
       const { firstOffset, lastOffset } = block.source;
       // A read passes earlier blocks again, so it must gain at least as much, or the cost is quadratic.
       if (bytes >= Math.max(READ_BYTES, earlierBytes) && firstOffset > range.from) {
-        // The keys of a whole window are not in time order. From 1 on, each class has its own range.
-        if (range.from <= 0 && range.to >= WINDOW_OFFSET_END_NS)
-          return readLeadingBlocks(view, at, { ...range, from: 1 });
         end = Math.min(end, firstOffset);
         break;
       }
@@ -136,6 +173,9 @@ export function readLeadingBlocks(
       else bytes += readCostOf(value);
     }
   }
+  // The keys of a whole window are not in time order. From 1 on, each class has its own range.
+  if (end < Infinity && range.from <= 0 && range.to >= WINDOW_OFFSET_END_NS)
+    return yield* readLeadingBlocksInSteps(view, at, { ...range, from: 1 });
   return { blocks, end };
 }
 
@@ -143,11 +183,11 @@ export function readLeadingBlocks(
  * Works like readLeadingBlocks() from the end of the range. The result has all blocks that may have
  * points from `start` on, which is within the range.
  */
-export function readTrailingBlocks(
+export function* readTrailingBlocks(
   view: ReadView,
   at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
-): { readonly blocks: StoredBlock[]; readonly start: number } {
+): Steps<{ readonly blocks: StoredBlock[]; readonly start: number }> {
   const blocks: StoredBlock[] = [];
   let start = range.from;
   for (const keys of blockKeyRangesForTimeRange(at, { ...range, from: Math.max(1, range.from) })) {
@@ -155,7 +195,12 @@ export function readTrailingBlocks(
     let next = blocks.length;
     let gainedBytes = 0;
     let bytes = 0;
-    for (const [key, value] of view.range(keys.start, keys.end, { reverse: true })) {
+    for (const row of rowsInSteps(view, keys, true)) {
+      if (row === undefined) {
+        yield;
+        continue;
+      }
+      const [key, value] = row;
       const beyond = offsetBeyondBlock(key);
       while ((blocks[next]?.source.firstOffset ?? -1) >= beyond)
         gainedBytes += readCostOf((blocks[next++] as StoredBlock).source);
@@ -180,18 +225,22 @@ export function* readBlockByteSizes(
 }
 
 /** Returns the earliest-starting block that overlaps the range, or undefined if there is none. */
-export function readEarliestBlockInRange(
+export function* readEarliestBlockInRange(
   view: ReadView,
   at: SeriesWindowId,
   range: { readonly from: number; readonly to: number; readonly spans: number },
-): PointSource | undefined {
+): Steps<PointSource | undefined> {
   let first: PointSource | undefined;
   // Starting at 1 or later makes blockKeyRangesForTimeRange() return a separate range for each
   // class of block duration.
   const from = Math.max(1, range.from);
-  for (const { start, end } of blockKeyRangesForTimeRange(at, { ...range, from })) {
-    for (const [key, bytes] of view.range(start, end)) {
-      const { source } = openStoredBlock(key, bytes);
+  for (const keys of blockKeyRangesForTimeRange(at, { ...range, from })) {
+    for (const row of rowsInSteps(view, keys)) {
+      if (row === undefined) {
+        yield;
+        continue;
+      }
+      const { source } = openStoredBlock(row[0], row[1]);
       if (source.lastOffset < range.from) continue;
       if (first === undefined || source.firstOffset < first.firstOffset) first = source;
       break;

@@ -213,6 +213,13 @@ export class BlockPointSource implements PointSource {
     return entry === undefined ? "absent" : entry.summary;
   }
 
+  textBytes(fieldIds: readonly number[]): number {
+    let bytes = 0;
+    for (const { type, fieldId, length } of this.#entries)
+      if (type === fieldTypeCodes.string && fieldIds.includes(fieldId)) bytes += length;
+    return bytes;
+  }
+
   #entryOf(fieldId: number): ColumnEntry | undefined {
     return this.#entries.find((entry) => entry.fieldId === fieldId);
   }

@@ -74,6 +74,10 @@ export class MergedPointSource implements PointSource {
     return column;
   }
 
+  textBytes(fieldIds: readonly number[]): number {
+    return this.#sources.reduce((sum, source) => sum + (source.textBytes?.(fieldIds) ?? 0), 0);
+  }
+
   summary(fieldId: number): "absent" | undefined {
     const isAbsent = this.#sources.every((source) => source.summary(fieldId) === "absent");
     return isAbsent ? "absent" : undefined;

@@ -4,6 +4,7 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { WindowBlockEditor, readPointSourceColumns, readBlocks } from "./block-rows.ts";
 import { BlockPointSource } from "./block.ts";
 import { HeadBuffer } from "./head-buffer.ts";
@@ -80,7 +81,11 @@ test("the newest point is found in the blocks after its row was deleted", async 
   seal(parts, 2, { from: 10, count: 10, field: 0 });
   assert.deepEqual(newest(parts), [29, { 0: 1 }]);
   const range = { from: 0, to: Number.POSITIVE_INFINITY, spans: allBlockDurationsMask };
-  assert.equal(readBlocks(parts.shard.tip, at, range).length, 2, "blocks are apart from it");
+  assert.equal(
+    finishSteps(readBlocks(parts.shard.tip, at, range)).length,
+    2,
+    "blocks are apart from it",
+  );
   await parts.shard.close();
 });
 

@@ -107,6 +107,11 @@ class SlicedSource implements PointSource {
     return column && sliceColumn(column, this.#start, this.#start + this.count);
   }
 
+  /** A slice decodes the whole column of its source. */
+  textBytes(fieldIds: readonly number[]): number {
+    return this.#source.textBytes?.(fieldIds) ?? 0;
+  }
+
   summary(fieldId: number): "absent" | undefined {
     return this.#source.summary(fieldId) === "absent" ? "absent" : undefined;
   }

@@ -21,6 +21,8 @@ export interface PointSource {
   fieldIds(): readonly number[];
   /** Returns a field's values, or undefined if no point has it. The caller must not modify them. */
   column(fieldId: number): Column | undefined;
+  /** Returns the encoded size of the strings that reading these fields may have to decode. */
+  textBytes?(fieldIds: readonly number[]): number;
   /** Returns a field's summary, "absent" if no point has it, or undefined if it must be decoded. */
   summary(fieldId: number): ColumnSummary | "absent" | undefined;
 }

@@ -13,6 +13,17 @@ import type { ColumnSummary, PointBatch } from "../columns/series-scan.ts";
 /** The maximum number of points in a batch. */
 const BATCH_POINTS_MAX = 8192;
 
+/** Marks where the reader of a scan may pause. See ScanRange.mayPause. */
+export const emptyBatch: PointBatch = {
+  startHour: 0,
+  count: 0,
+  firstOffset: 0,
+  lastOffset: 0,
+  offsets: () => new Float64Array(0),
+  column: () => undefined,
+  summary: () => "absent",
+};
+
 /** The part of a window that is requested. */
 export interface WindowScanOptions {
   readonly startHour: number;
@@ -108,6 +119,10 @@ class SourceBatch implements PointBatch {
     const column = this.#source.column(this.#fieldIds[field] as number);
     if (column === undefined || this.#isWhole) return column;
     return sliceColumn(column, this.#start, this.#end);
+  }
+
+  textBytes(): number {
+    return this.#source.textBytes?.(this.#fieldIds) ?? 0;
   }
 
   summary(field: number): ColumnSummary | "absent" | undefined {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
 import { BLOCK_BYTES_MAX, BLOCK_BYTES_PER_OPERATION, readBlocks } from "./block-rows.ts";
 import { DropMarkerRegistry } from "./drop-markers.ts";
@@ -112,7 +113,7 @@ test("HeadBufferSealer continues within a series that is too large for one opera
     );
   }
   const range = { from: 0, to: times.length, spans: allBlockDurationsMask };
-  const blocks = readBlocks(shard.tip, { ...at, seriesId: 1 }, range);
+  const blocks = finishSteps(readBlocks(shard.tip, { ...at, seriesId: 1 }, range));
   const offsets = blocks.flatMap(({ source }) => [...source.offsets()]);
   assert.deepEqual(
     offsets.toSorted((a, b) => a - b),

@@ -4,7 +4,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
-import { forEachInSteps } from "../../../base/steps.ts";
+import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { sortAndDeduplicateIds } from "../index/series-id-union.ts";
@@ -18,7 +18,7 @@ import {
   latestBlockStartOffset,
   readBlocks,
   readBlocksIfFew,
-  readLeadingBlocks,
+  readLeadingBlocksInSteps,
   readTrailingBlocks,
 } from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
@@ -27,7 +27,7 @@ import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
 import { HeadBufferPointSource } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
-import { scanPointSources } from "./scan.ts";
+import { emptyBatch, scanPointSources } from "./scan.ts";
 import type { WindowScanOptions } from "./scan.ts";
 import type {
   PointBatch,
@@ -133,6 +133,17 @@ export class SeriesStorageReadView implements SeriesReadView {
     fieldIds: readonly number[],
     range: ScanRange,
   ): Generator<PointBatch, void, undefined> {
+    for (const batch of this.#scanInSteps(series, fieldIds, range)) {
+      if (batch !== undefined) yield batch;
+      else if (range.mayPause === true) yield emptyBatch;
+    }
+  }
+
+  *#scanInSteps(
+    series: SeriesLocation,
+    fieldIds: readonly number[],
+    range: ScanRange,
+  ): Generator<PointBatch | undefined, void, undefined> {
     const descending = range.descending === true;
     this.#assertOpen();
     for (const window of this.#filterOf(series.policyId).windowsOf(series.seriesId, range)) {
@@ -150,7 +161,7 @@ export class SeriesStorageReadView implements SeriesReadView {
       }
       // If the query needs only a few points, start with that end of the range, to avoid reading
       // all blocks.
-      const end = range.takesFew === true ? this.#endOf(series, window, part) : undefined;
+      const end = range.takesFew === true ? yield* this.#endOf(series, window, part) : undefined;
       if (end !== undefined) {
         yield* scanPointSources(end.sources, { ...part, from: end.from, to: end.to });
         if (descending) part.to = end.from - 1;
@@ -159,8 +170,8 @@ export class SeriesStorageReadView implements SeriesReadView {
       for (let isFirst = true; part.to >= part.from; isFirst = false) {
         this.#assertOpen();
         const next = descending
-          ? this.#trailingPart(series, window, { ...part, isFirst })
-          : this.#leadingPart(series, window, part);
+          ? yield* this.#trailingPart(series, window, { ...part, isFirst })
+          : yield* this.#leadingPart(series, window, part);
         const isAll = next.from === part.from && next.to === part.to;
         yield* scanPointSources(
           next.sources,
@@ -245,7 +256,7 @@ export class SeriesStorageReadView implements SeriesReadView {
     const near = window.ahead?.blocksOf(series.seriesId)?.map(({ source }) => source);
     const { sources, to } =
       near === undefined
-        ? this.#leadingPart(series, window, part)
+        ? finishSteps(this.#leadingPart(series, window, part))
         : { sources: [...near, ...headSources(window, series.seriesId, part)], to: part.to };
     // A read ends early only before a block that begins within the range.
     if (to < part.to) return true;
@@ -306,28 +317,32 @@ export class SeriesStorageReadView implements SeriesReadView {
     });
   }
 
-  #sourcesOf(
+  *#sourcesOf(
     series: SeriesInPolicy,
     window: WindowParts,
     range: { readonly from: number; readonly to: number },
-  ): readonly PointSource[] {
+  ): Steps<readonly PointSource[]> {
     const { policyId, seriesId } = series;
     const { startHour, spans } = window;
     const at = { policyId, startHour, seriesId };
     const { from, to } = range;
-    const blocks = spans === 0 ? [] : readBlocks(this.#snapshot, at, { from, to, spans });
+    const blocks = spans === 0 ? [] : yield* readBlocks(this.#snapshot, at, { from, to, spans });
     return [...blocks.map(({ source }) => source), ...headSources(window, seriesId, range)];
   }
 
-  /** Returns as much of the start of the range as one step may read. */
-  #leadingPart(series: SeriesInPolicy, window: WindowParts, part: WindowScanOptions): PartEnd {
+  /** Returns the first few megabytes of the range. */
+  *#leadingPart(
+    series: SeriesInPolicy,
+    window: WindowParts,
+    part: WindowScanOptions,
+  ): Steps<PartEnd> {
     const { policyId, seriesId } = series;
     const { startHour, spans } = window;
     const { from } = part;
     const { blocks, end } =
       spans === 0
         ? { blocks: [], end: Infinity }
-        : readLeadingBlocks(
+        : yield* readLeadingBlocksInSteps(
             this.#snapshot,
             { policyId, startHour, seriesId },
             { from, to: part.to, spans },
@@ -337,20 +352,21 @@ export class SeriesStorageReadView implements SeriesReadView {
     return { from, to, sources: [...blocks.map(({ source }) => source), ...heads] };
   }
 
-  /** Returns as much of the end of the range as one step may read. */
-  #trailingPart(
+  /** Returns the last few megabytes of the range. */
+  *#trailingPart(
     { policyId, seriesId }: SeriesInPolicy,
     window: WindowParts,
     { from, to, isFirst }: WindowScanOptions & { readonly isFirst: boolean },
-  ): PartEnd {
+  ): Steps<PartEnd> {
     const { startHour, spans } = window;
     const at = { policyId, startHour, seriesId };
     const range = { from, to, spans };
     // Most series fit in one read, which takes fewer seeks in ascending order.
     const few = spans === 0 ? [] : isFirst && readBlocksIfFew(this.#snapshot, at, range);
+    if (few === undefined) yield;
     const { blocks, start } = few
       ? { blocks: few, start: from }
-      : readTrailingBlocks(this.#snapshot, at, range);
+      : yield* readTrailingBlocks(this.#snapshot, at, range);
     const heads = headSources(window, seriesId, { from: start, to });
     return { from: start, to, sources: [...blocks.map(({ source }) => source), ...heads] };
   }
@@ -358,27 +374,29 @@ export class SeriesStorageReadView implements SeriesReadView {
   /**
    * Returns roughly the first block of points in scan order, or undefined to read the whole range.
    */
-  #endOf(
+  *#endOf(
     series: SeriesLocation,
     window: WindowParts,
     part: WindowScanOptions,
-  ): PartEnd | undefined {
+  ): Steps<PartEnd | undefined> {
     const { from, to, descending } = part;
-    if (descending) return this.#newestPart(series, window, { from, to });
+    if (descending) return yield* this.#newestPart(series, window, { from, to });
     const { policyId, seriesId } = series;
     const { startHour, spans } = window;
     const at = { policyId, startHour, seriesId };
     const first =
-      spans === 0 ? undefined : readEarliestBlockInRange(this.#snapshot, at, { from, to, spans });
+      spans === 0
+        ? undefined
+        : yield* readEarliestBlockInRange(this.#snapshot, at, { from, to, spans });
     if (first === undefined || first.lastOffset >= to) return undefined;
-    return this.#leadingPart(series, window, { ...part, to: first.lastOffset });
+    return yield* this.#leadingPart(series, window, { ...part, to: first.lastOffset });
   }
 
-  #newestPart(
+  *#newestPart(
     series: SeriesLocation,
     window: WindowParts,
     range: { readonly from: number; readonly to: number },
-  ): PartEnd | undefined {
+  ): Steps<PartEnd | undefined> {
     const { policyId, seriesId } = series;
     const { startHour, spans, heads, hasNewest } = window;
     let from = range.from;
@@ -400,7 +418,7 @@ export class SeriesStorageReadView implements SeriesReadView {
     }
     if (from === range.from) return undefined;
     const end = { from, to: range.to };
-    return { ...end, sources: this.#sourcesOf(series, window, end) };
+    return { ...end, sources: yield* this.#sourcesOf(series, window, end) };
   }
 
   #windowsOf(policyId: number): readonly WindowParts[] {
