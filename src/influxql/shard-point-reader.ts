@@ -42,7 +42,7 @@ export interface ScanRequest {
   readonly sources: readonly MeasurementReadSpec[];
   readonly series: readonly RequestedSeries[];
   readonly bounds: ScanTimeBounds;
-  /** The maximum number of points to return per series. */
+  /** The maximum number of points to return per series. Long strings make pages shorter, or empty. */
   readonly pointsMax: number;
 }
 

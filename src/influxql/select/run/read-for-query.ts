@@ -4,6 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { forEachInSteps, sortInSteps } from "../../../base/steps.ts";
+import { fieldTypeCodes } from "../../../models/series/columns/field-type.ts";
 import type { SeriesReadView } from "../../../models/series/columns/series-scan.ts";
 import type { MemoryAccount } from "../../memory-account.ts";
 import type {
@@ -35,13 +36,23 @@ export interface ShardReadContext {
   readonly memory: MemoryAccount;
 }
 
+/** A reply is encoded and decoded in one step each, so it ends once its strings have this length. */
+export const REPLY_CHARACTERS_MAX = 4 * 1024 * 1024;
+
 export async function scanSeries(
   { sources, series, bounds, pointsMax }: ScanRequest,
   { view, pacer }: ShardReadContext,
 ): Promise<SeriesScanPage[]> {
   const reader = new CountingReader(sources, view);
   const pages: SeriesScanPage[] = [];
+  const room = { characters: REPLY_CHARACTERS_MAX };
   for (const requested of series) {
+    if (room.characters <= 0) {
+      // The query requests the rest of each page by itself, which here is the whole range.
+      const next = bounds.isAscending ? bounds.from : bounds.to;
+      pages.push({ sent: [], next, batches: 0, points: 0 });
+      continue;
+    }
     const sent: SerializedPoints[] = [];
     let remainingPoints = pointsMax;
     let left = 0;
@@ -49,13 +60,14 @@ export async function scanSeries(
     for (const points of reader.read(requested, bounds)) {
       if (pacer.isDue()) await pacer.pause();
       if (points === undefined) continue;
-      const count = Math.min(points.count, remainingPoints);
+      const wanted = Math.min(points.count, remainingPoints);
+      const count = takeRowsThatFit(points, { wanted, isAscending: bounds.isAscending }, room);
       const first = bounds.isAscending ? 0 : points.count - count;
       left = points.count - count;
       const rows = left > 0 ? Uint32Array.from({ length: count }, (_, i) => first + i) : undefined;
       sent.push(serializePoints(points, rows));
       remainingPoints -= count;
-      if (remainingPoints === 0 || bounds.takesFew === true) {
+      if (remainingPoints === 0 || room.characters <= 0 || bounds.takesFew === true) {
         next = bounds.isAscending ? points.time(count - 1) + 1n : points.time(first) - 1n;
         break;
       }
@@ -65,6 +77,29 @@ export async function scanSeries(
     if (pacer.isDue()) await pacer.pause();
   }
   return pages;
+}
+
+/**
+ * Subtracts the strings of up to `wanted` rows from `room`, in scan order, until it is used up.
+ * Returns the number of those rows.
+ */
+function takeRowsThatFit(
+  points: QueryPointBatch,
+  { wanted, isAscending }: { readonly wanted: number; readonly isAscending: boolean },
+  room: { characters: number },
+): number {
+  const texts: (readonly string[])[] = [];
+  for (const slot of points.binding.slots.keys()) {
+    const column = points.column(slot);
+    if (column?.type === fieldTypeCodes.string) texts.push(column.values);
+  }
+  if (texts.length === 0) return wanted;
+  let count = 0;
+  for (; count < wanted && room.characters > 0; count++) {
+    const row = isAscending ? count : points.count - 1 - count;
+    for (const values of texts) room.characters -= values[row]?.length ?? 0;
+  }
+  return count;
 }
 
 export async function computePartialAggregates(
