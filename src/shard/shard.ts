@@ -57,6 +57,7 @@ import { CommitStager } from "./staged-commits.ts";
 import { CommitStampGenerator } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
 import { RetryPriorityRegistry } from "./retry-priorities.ts";
+import { RowIdIndexRegistry } from "./row-id-index-registry.ts";
 import { RowReservations } from "./row-reservations.ts";
 import { RowWatchRegistry } from "./row-watch-registry.ts";
 import { DraftRegistry } from "./write-draft.ts";
@@ -93,6 +94,7 @@ export class Shard {
   readonly drafts: DraftRegistry;
   readonly sliced: SlicedOperationRunner;
   readonly stamps: CommitStampGenerator;
+  readonly idIndexes: RowIdIndexRegistry;
   readonly watched = new RowWatchRegistry();
   /** The cleanups that writers of keys and documents must not outrun. See room(). */
   readonly backlogs: UpkeepBacklog[] = [];
@@ -129,6 +131,7 @@ export class Shard {
     this.#leadership = options.leadership;
     this.#clock = clock;
     this.retryPriorities = new RetryPriorityRegistry(clock, (it) => this.#delayPriority(it));
+    this.idIndexes = new RowIdIndexRegistry(this, clock);
     this.pauses = this.#protectPauses();
     this.reservations = new RowReservations(clock);
     this.longWrites = new LongWriteTracker(clock);
@@ -359,7 +362,9 @@ export class Shard {
     const copy = this.crossShard?.copying(tx);
     if (copy !== undefined) (this.#commits.open.copies ??= new Set()).add(copy);
     const mayStack = tx.staged !== undefined && this.#storage.canStack;
+    const updateIndexes = this.idIndexes.prepareUpdate(tx);
     const wrote = tx.finish(this.#store, mayStack ? this.#stack : undefined);
+    updateIndexes?.();
     const applied = tx.takeAppliedHooks();
     const durable = tx.takeDurableHooks();
     if (wrote) {
@@ -605,6 +610,10 @@ export class Shard {
    */
   onSnapshotCost(listener: (grownBytes: number) => void): void {
     this.#storage.costListeners.push(listener);
+  }
+
+  get isClosed(): boolean {
+    return this.#status.isClosed;
   }
 
   /** Whether `current` and snapshot() succeed. */

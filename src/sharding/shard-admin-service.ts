@@ -109,7 +109,7 @@ export class ShardAdminService {
     const { shards: all, leaders, replicas: reconciler } = this.#deps;
     const { balancer, placer } = all;
     const isMoving = [balancer, leaders, reconciler, placer].some((each) => each?.isMoving);
-    const homes = all.namespacesByHome();
+    const homes = await all.namespacesByHome();
     const reports = await all.report();
     const { plan } = balancer;
     const replicas = leaders?.replicas ?? [];

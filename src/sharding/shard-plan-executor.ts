@@ -11,7 +11,6 @@ import type { ShardRpcClient } from "../cluster/shard-link-manager.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../engine/common/all-settled-or-throw.ts";
 import { homeSlotOf } from "../engine/layout/placement.ts";
-import { namespacePathsById } from "../models/namespaces/namespaces.ts";
 import { encodeJsonRowValue } from "../models/events/topics/rows.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import { runDataMove } from "./moves/run-move.ts";
@@ -22,7 +21,8 @@ import type { PointMover } from "./points/point-mover.ts";
 import type { OrderedMapMover } from "./moves/map-mover.ts";
 import type { KeyMover } from "./moves/key-mover.ts";
 import type { LocalShardServices } from "./links/local-shard.ts";
-import { plannedHomes, withEvenHomes, withHome } from "./placement/homes.ts";
+import { plannedHomes, readHomeSlots, withEvenHomes, withHome } from "./placement/homes.ts";
+import type { HomeSlots } from "./placement/homes.ts";
 import { readShardPlan } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
 import {
@@ -106,16 +106,27 @@ export class ShardPlanExecutor {
     return !isReached || !this.#points.hasReached(plan.map);
   }
 
-  /** Resolves when the new plan is stored. */
+  /**
+   * Resolves when the new plan is stored. If `change` reassigns slots, it is called again after the
+   * namespaces have been read, and must write nothing.
+   */
   async change(change: (plan: ShardPlan, tx: Transaction) => ShardPlan): Promise<void> {
-    await this.#own.shard.execute((tx) => {
+    const { shard, namespaces } = this.#own;
+    const store = (tx: Transaction, slots?: HomeSlots): boolean => {
       const plan = readShardPlan(tx);
       let next = change(plan, tx);
-      if (next.map !== plan.map && next.homes === undefined)
-        next = withEvenHomes(next, plannedHomes(plan), tx);
+      if (next.map !== plan.map && next.homes === undefined) {
+        if (slots === undefined) return false;
+        next = withEvenHomes(next, plannedHomes(plan), slots);
+      }
       tx.useReserve();
       if (next !== plan) tx.put(shardPlanKey, encodeJsonRowValue(next));
-    });
+      return true;
+    };
+    if (!(await shard.execute((tx) => store(tx)))) {
+      const slots = await readHomeSlots(namespaces, shard.tip);
+      await shard.execute((tx) => store(tx, slots));
+    }
     this.resume();
   }
 
@@ -215,9 +226,12 @@ export class ShardPlanExecutor {
   }
 
   /** Pauses the transactions of the namespaces whose home slots are moving. */
-  #pauseSlots(isMoving: (slot: number) => boolean): Promise<(() => void) | undefined> {
-    const all = [...namespacePathsById(this.#own.shard.tip)];
-    return this.#pauser.pause(all.flatMap(([id, path]) => (isMoving(homeSlotOf(id)) ? path : [])));
+  async #pauseSlots(isMoving: (slot: number) => boolean): Promise<(() => void) | undefined> {
+    const paths: string[] = [];
+    await this.#own.namespaces.forEach((id, path) => {
+      if (isMoving(homeSlotOf(id))) paths.push(path);
+    });
+    return this.#pauser.pause(paths);
   }
 
   async #finishSlotMoves(): Promise<void> {

@@ -13,7 +13,6 @@ import type {
 import { shardNumbers, META_SHARD } from "../cluster/slot-map.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
-import { namespacePathsById } from "../models/namespaces/namespaces.ts";
 import type { Random } from "../ports/random.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
 import { allKeysReadWriteSet } from "../shard/retry-priorities.ts";
@@ -325,10 +324,9 @@ export class ShardingRuntime implements CrossShardServices {
   }
 
   /** Returns the paths of the namespaces, by their home shards. */
-  namespacesByHome(): Map<number, string[]> {
+  async namespacesByHome(): Promise<Map<number, string[]>> {
     const homes = new Map<number, string[]>();
-    for (const [id, path] of namespacePathsById(this.#own.shard.tip))
-      pushToMapList(homes, this.homeOf(id), path);
+    await this.#own.namespaces.forEach((id, path) => pushToMapList(homes, this.homeOf(id), path));
     return homes;
   }
 

@@ -104,7 +104,7 @@ for (const seed of seeds(1, 100)) {
     working.catch(() => (maps.isOver = true));
     const { random } = all;
     for (let move = 0; move < rounds(16, 60) && !maps.isOver; move++) {
-      const paths = [...all.shards(0).namespacesByHome().values()].flat();
+      const paths = [...(await all.shards(0).namespacesByHome()).values()].flat();
       const path = must(paths[random.below(paths.length)]);
       await all.until(all.shards(0).balancer.moveNamespace(path, random.below(SHARDS)), 1);
       await all.time.advance(random.below(60));

@@ -133,3 +133,43 @@ test("a change during the check of a tree is not missed", async (t) => {
     assert.equal(await engine.namespaces.exists("a"), true);
   }
 });
+
+test("the path of an id is found without a scan, also after changes and inside them", async (t) => {
+  const { engine } = await openWithChildren(t, 300);
+  const { shard, namespaces } = engine.shardParts;
+  const { id } = namespaces.find(shard.tip, "a.n7");
+  const scans = t.mock.method(shard.tip, "range");
+  const scanned = <T>(read: () => T): [T, number] => {
+    scans.mock.resetCalls();
+    return [read(), scans.mock.callCount()];
+  };
+  const pathOf = (each: number) => scanned(() => namespaces.pathOf(each));
+  assert.deepEqual(pathOf(id), ["a.n7", 0]);
+  await engine.namespaces.move("a", "global.b");
+  assert.deepEqual(pathOf(id), ["global.b.n7", 0]);
+  assert.deepEqual(pathOf(9_999), [undefined, 0]);
+  const move = namespaces.prepareChange({
+    from: "global.b",
+    to: "c.d",
+    guard: { check: () => {}, permissions: () => undefined },
+    mayPause: false,
+  });
+  await shard.execute((tx) => {
+    assert.ok(typeof move === "function");
+    move(tx);
+    assert.deepEqual([namespaces.pathIn(tx, id), namespaces.pathOf(id)], ["c.d.n7", "global.b.n7"]);
+  });
+  assert.deepEqual(pathOf(id), ["c.d.n7", 0]);
+  await engine.namespaces.remove("c");
+  assert.deepEqual(pathOf(id), [undefined, 0]);
+});
+
+test("forEach() pauses, and visits the namespaces that were live when it began", async (t) => {
+  const { engine, turn } = await openWithChildren(t);
+  const paths: string[] = [];
+  const visited = engine.shardParts.namespaces.forEach((_, path) => paths.push(path));
+  const removed = engine.namespaces.remove("a");
+  assert.equal(await Promise.race([visited, turn()]), "turn");
+  await Promise.all([visited, removed]);
+  assert.deepEqual([paths.length, ...paths.slice(0, 3)], [COUNT + 2, "global", "a", "a.n0"]);
+});

@@ -6,6 +6,8 @@
  */
 import { must } from "../../base/assert.ts";
 import { encodeKeyU32, readKeyU32 } from "../../base/key.ts";
+import type { Key } from "../../base/key.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { keyCountPrefix, keyCountPrefixEnd, Keyspace } from "../../models/keys/rows.ts";
 import {
@@ -21,16 +23,22 @@ import {
   liveNamespacePaths,
   moveNamespace,
   namespaceExistsInView,
-  namespacePathsById,
   descendantNamespacePaths,
   purgeNamespace,
   removeNamespace,
+  rowsAlongPath,
 } from "../../models/namespaces/namespaces.ts";
 import type { NamespaceMove, NamespaceRowRanges } from "../../models/namespaces/namespaces.ts";
+import {
+  forEachNamespace,
+  namespaceIdTable,
+  namespacePathOf,
+} from "../../models/namespaces/paths-by-id.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
-import { runSlice } from "../../ports/run-slice.ts";
+import { runInSlices, runSlice } from "../../ports/run-slice.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
+import type { RowIdIndex } from "../../shard/row-id-index.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -102,8 +110,11 @@ export class NamespacesService {
   readonly #additions = new NamespaceAdditions();
   /** Caches the namespace at each path, as of the shard's newest state. */
   readonly #known = new Map<string, SessionNamespace>();
-  /** Maps ids to paths. It is built on first use. */
-  #paths: ReadonlyMap<number, string> | undefined;
+  /** Caches the path of each id, as of the shard's newest state. */
+  readonly #paths = new Map<number, string>();
+  readonly #index: RowIdIndex;
+  /** The keys that the running transaction has given to namespaces, which `#index` lacks. */
+  readonly #unapplied = new Map<number, Set<Key>>();
   /** Removes the data of a purged namespace that plain range deletions do not cover. */
   readonly #onPurge: PurgeNamespace;
   readonly #onMoved: () => void;
@@ -120,6 +131,7 @@ export class NamespacesService {
     this.#shard = shard;
     this.#onMoved = onMoved;
     this.#onPurge = onPurge;
+    this.#index = shard.idIndexes.of(namespaceIdTable);
     shard.attach({ rebuild: () => this.#replaced() });
   }
 
@@ -189,30 +201,63 @@ export class NamespacesService {
     return namespacePathFromId(id, (base) => this.#pathOfBase(base));
   }
 
+  /** Works like pathOf() in a transaction for which isChangedIn() is true. */
+  pathIn(view: ReadView, id: number): string | undefined {
+    return namespacePathFromId(id, (base) => namespacePathOf(view, base, this.#keysOf));
+  }
+
+  /** Calls `visit` in slices for the namespaces that are live now, parents before their children. */
+  async forEach(visit: (id: number, path: string) => void): Promise<void> {
+    const snapshot = this.#shard.tipSnapshot();
+    try {
+      await runInSlices(forEachNamespace(snapshot, visit), this.#clock);
+    } finally {
+      snapshot.release();
+    }
+  }
+
   /**
    * Yields all live namespaces, then the numbered databases in which this shard has stored keys.
    */
   *names(): Iterable<string> {
     const { tip } = this.#shard;
     yield* liveNamespacePaths(tip);
-    const paths = (this.#paths = namespacePathsById(tip));
     for (const [row] of tip.range(
       keyCountPrefix + encodeKeyU32(NUMBERED_DATABASE_IDS_START),
       keyCountPrefixEnd,
     )) {
-      const path = namespacePathFromId(readKeyU32(row, keyCountPrefix.length), (id) =>
-        paths.get(id),
-      );
+      const path = this.pathOf(readKeyU32(row, keyCountPrefix.length));
       if (path !== undefined) yield path;
     }
   }
 
   #pathOfBase(id: number): string | undefined {
     if (id === globalNamespace.id) return globalNamespace.name;
-    const path = this.#assumed?.get(id) ?? this.#paths?.get(id);
-    if (path !== undefined) return path;
-    this.#paths = namespacePathsById(this.#shard.tip);
-    return this.#paths.get(id);
+    const known = this.#assumed?.get(id) ?? this.#paths.get(id);
+    if (known !== undefined) return known;
+    if (this.#paths.size >= KNOWN_MAX) this.#paths.clear();
+    const path = namespacePathOf(this.#shard.tip, id, this.#keysOf);
+    if (path !== undefined) this.#paths.set(id, path);
+    return path;
+  }
+
+  readonly #keysOf = (id: number): readonly Key[] => {
+    const indexed = this.#index.keyOf(id);
+    return [...(indexed === undefined ? [] : [indexed]), ...(this.#unapplied.get(id) ?? [])];
+  };
+
+  /** Lets pathIn() find the namespaces that the transaction has just created or moved. */
+  #notePath(tx: Transaction, path: string): void {
+    for (const [id, key] of rowsAlongPath(tx, path)) {
+      const keys = getOrCreate(this.#unapplied, id, () => new Set<Key>());
+      if (keys.has(key)) continue;
+      keys.add(key);
+      const forget = (): void => {
+        if (keys.delete(key) && keys.size === 0) this.#unapplied.delete(id);
+      };
+      tx.onApplied(forget);
+      tx.onUndone(forget);
+    }
   }
 
   /** Throws NOT_FOUND if the namespace is no longer at its path. */
@@ -234,6 +279,7 @@ export class NamespacesService {
 
   create(tx: Transaction, path: string): void {
     createNamespace(tx, path);
+    this.#notePath(tx, path);
     for (const move of this.#checkedMoves)
       if (path.startsWith(`${move.from}.`)) this.#checkedMoves.delete(move);
     tx.onApplied(() => this.#additions.add({ path, isTree: false }));
@@ -298,6 +344,7 @@ export class NamespacesService {
 
   #move(tx: Transaction, move: NamespaceMove): void {
     moveNamespace(tx, move);
+    this.#notePath(tx, move.to);
     tx.onApplied(() => this.#additions.add({ path: move.to, isTree: true }));
     this.#changes(tx);
   }
@@ -407,7 +454,7 @@ export class NamespacesService {
     this.#version++;
     this.#known.clear();
     this.#checkedMoves.clear();
-    this.#paths = undefined;
+    this.#paths.clear();
   }
 }
 

@@ -19,8 +19,6 @@ import type {
   PublishQuotaUsage,
   QuotaRoom,
 } from "../../models/events/events-model.ts";
-import { namespacePathFromId } from "../../models/namespaces/databases.ts";
-import { namespacePathsById } from "../../models/namespaces/namespaces.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -248,7 +246,7 @@ export class QuotaEnforcer {
     // If the running operation has created or moved a namespace, resolve the path in its view
     // instead of the cache.
     const tree = this.#deps.namespaces.isChangedIn(view) ? view : undefined;
-    const path = tree && namespacePathFromId(namespaceId, (id) => namespacePathsById(tree).get(id));
+    const path = tree && this.#deps.namespaces.pathIn(tree, namespaceId);
     if (path !== undefined) return this.#usesAt(path);
     return this.#owners?.ofNamespace(namespaceId).filter((owner) => "subject" in owner) ?? [];
   }

@@ -2,6 +2,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import { finishSteps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
+import { namespaceIdTable } from "../../models/namespaces/paths-by-id.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import { TimerlessClock } from "../../ports/timerless-clock.ts";
@@ -55,6 +56,7 @@ async function recoverAndBuild<T>(
     const fireLag = new DeliveryLagStats();
     const model = createEventsModel(shard, deps, fireLag);
     const preloaded = await preload(shard, clock);
+    await shard.idIndexes.of(namespaceIdTable).load();
     const startModel = await runInSlices(model.load(), clock);
     const start = (): T => {
       startModel();
@@ -99,6 +101,7 @@ export function followShard<T>(
   const model = createEventsModel(shard, parts, fireLag);
   model.followFrom(rows.index);
   const keysShard = FollowerShard.follow(rows, clock);
+  void keysShard.idIndexes.of(namespaceIdTable).load();
   const preloaded = finishSteps(PreloadedState.read(emptyView));
   const built = build(parts, { shard, model, fireLag, keysShard, preloaded });
   shard.loadModels((error) => {

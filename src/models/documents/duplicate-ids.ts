@@ -8,7 +8,8 @@ import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
 import { formatValueForError } from "../../mql/format-value-for-error.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { namespacePathsById } from "../namespaces/namespaces.ts";
+import { finishSteps } from "../../base/steps.ts";
+import { forEachNamespace } from "../namespaces/paths-by-id.ts";
 import { readDocumentByIdKey } from "./bucket-writer.ts";
 import type { Bucket } from "./bucket.ts";
 import { BucketCatalog } from "./catalog.ts";
@@ -26,7 +27,8 @@ export interface DuplicateId {
 }
 
 export function findDuplicateIds(viewOf: (shard: number) => ReadView): DuplicateId[] {
-  const paths = namespacePathsById(viewOf(0));
+  const paths = new Map<number, string>();
+  finishSteps(forEachNamespace(viewOf(0), (id, path) => paths.set(id, path)));
   return bucketsDividedByNonIdKey(viewOf(0)).flatMap((bucket) => {
     const namespace = paths.get(bucket.namespaceId) ?? String(bucket.namespaceId);
     return Array.from(sharedIdKeys(bucket, viewOf), ([idKey, shards]) => {

@@ -159,22 +159,15 @@ export function* liveNamespacePaths(
   }
 }
 
-/** Returns the paths of all live namespaces, by their ids. */
-export function namespacePathsById(view: ReadView): Map<number, string> {
-  const paths = new Map([[globalNamespaceId, globalNamespaceName]]);
-  const add = (parentId: number, before: string): void => {
-    const { start, end } = childNamespacesRange(parentId);
-    for (const [key, bytes] of view.range(start, end)) {
-      const { id, isRemoved } = decodeNamespace(bytes);
-      if (isRemoved) continue;
-      const path = before + namespaceNameFromKey(key);
-      paths.set(id, path);
-      add(id, `${path}.`);
-    }
-  };
-  add(ROOT_PARENT_ID, "");
-  add(globalNamespaceId, `${globalNamespaceName}.`);
-  return paths;
+/** Yields the ids and row keys of the namespaces along a path, as far as they exist. */
+export function* rowsAlongPath(view: ReadView, path: string): Iterable<readonly [number, Key]> {
+  let parentId = ROOT_PARENT_ID;
+  for (const name of parseNamespacePath(path)) {
+    const row = child(view, parentId, name);
+    if (row === undefined) return;
+    yield [row.id, childNamespaceKey(parentId, name)];
+    parentId = row.id;
+  }
 }
 
 export interface NamespaceMove {

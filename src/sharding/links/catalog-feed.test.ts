@@ -87,7 +87,7 @@ test("a frozen shard delays the changes of other shards only once, and catches u
   const { all } = db;
   const admin = all.connect(0);
   await admin.pipeline("NAMESPACE CREATE a", "NAMESPACE CREATE b", "NAMESPACE CREATE c");
-  const $db = must(all.shards(0).namespacesByHome().get(1)?.[0]);
+  const $db = must((await all.shards(0).namespacesByHome()).get(1)?.[0]);
   const { clock } = must(all.processes[2]);
   for (const name of ["first", "second"]) {
     clock.pause();

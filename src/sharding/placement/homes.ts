@@ -10,7 +10,8 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import { homeSlotOf } from "../../engine/layout/placement.ts";
-import { namespacePathsById, nextNamespaceId } from "../../models/namespaces/namespaces.ts";
+import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
+import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import { globalNamespaceId } from "../../models/namespaces/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { ShardPlan } from "./plan.ts";
@@ -42,15 +43,36 @@ export function withHome(plan: ShardPlan, namespaceId: number, shard: number): S
   return { ...plan, homes: [...new Map(plan.homes).set(homeSlotOf(namespaceId), shard)] };
 }
 
+/** The slots of namespaces in the order of their ids, without the slot of "global". */
+export interface HomeSlots {
+  readonly existing: readonly number[];
+  readonly future: readonly number[];
+}
+
+/** Reads the namespaces in slices. Those that are created meanwhile count as future ones. */
+export async function readHomeSlots(
+  namespaces: NamespacesService,
+  tip: ReadView,
+): Promise<HomeSlots> {
+  const nextId = nextNamespaceId(tip);
+  const lowestIds = new Map<number, number>();
+  await namespaces.forEach((id) => {
+    const slot = homeSlotOf(id);
+    lowestIds.set(slot, Math.min(id, lowestIds.get(slot) ?? id));
+  });
+  return {
+    existing: slotsOf([...lowestIds.values()].sort((a, b) => a - b)),
+    future: slotsOf(Array.from({ length: FUTURE_NAMESPACES }, (_, at) => nextId + at)),
+  };
+}
+
 /**
  * Gives the shards of `plan` equal numbers of namespaces, and changes as few of the homes in
  * `before` as possible. "global" is not counted, and leaves only a drained shard.
  */
-export function withEvenHomes(plan: ShardPlan, before: SlotMap, view: ReadView): ShardPlan {
+export function withEvenHomes(plan: ShardPlan, before: SlotMap, slots: HomeSlots): ShardPlan {
   const { owners } = plan.map;
-  const existing = slotsOf([...namespacePathsById(view).keys()].sort((a, b) => a - b));
-  const nextId = nextNamespaceId(view);
-  const future = slotsOf(Array.from({ length: FUTURE_NAMESPACES }, (_, at) => nextId + at));
+  const { existing, future } = slots;
   const homes = new Map<number, number>();
   const counts = new Map(owners.map((shard) => [shard, 0]));
   const assign = (slot: number, shard: number): void => {

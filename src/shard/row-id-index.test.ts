@@ -1,0 +1,111 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bytes, openTestShard, text } from "../../test/support/test-shard.ts";
+import { CronosError } from "../base/errors.ts";
+import { logIndex } from "../base/ids.ts";
+import { finishSteps } from "../base/steps.ts";
+import { FollowerShard } from "./follower-shard.ts";
+import { UPDATED_ROWS_MAX } from "./row-id-index.ts";
+import type { IdTable } from "./row-id-index.ts";
+import type { WriteListener } from "./shard-options.ts";
+import { stageWrites } from "./staged-writes.ts";
+import type { Transaction } from "./transaction.ts";
+import { WriteOverlay } from "./write-overlay.ts";
+
+const table: IdTable = { prefix: "t:", idsOf: (row) => [Number(text(row))] };
+
+function swap(tx: Transaction): void {
+  tx.put("t:a", bytes("2"));
+  tx.put("t:b", bytes("1"));
+  tx.delete("t:c");
+}
+
+async function openWithThree() {
+  const parts = await openTestShard();
+  await parts.shard.execute((tx) => {
+    for (const [at, name] of ["a", "b", "c"].entries()) tx.put(`t:${name}`, bytes(`${at + 1}`));
+  });
+  return parts;
+}
+
+test("RowIdIndex follows applied and lost writes", async () => {
+  const { shard, log } = await openWithThree();
+  const index = shard.idIndexes.of(table);
+  const keys = () => [1, 2, 3].map((id) => index.keyOf(id));
+  await index.load();
+  log.failNext(new CronosError("IO", "Disk broke"));
+  const lost = shard.execute(swap);
+  assert.deepEqual(keys(), ["t:b", "t:a", undefined]);
+  await assert.rejects(lost);
+  assert.deepEqual(keys(), ["t:a", "t:b", "t:c"]);
+  await shard.close();
+});
+
+for (const count of [3, UPDATED_ROWS_MAX + 5]) {
+  test(`RowIdIndex follows a staged commit of ${count} rows`, async () => {
+    const { shard } = await openWithThree();
+    const index = shard.idIndexes.of(table);
+    await index.load();
+    const list = new WriteOverlay({ isBelowFixed: true });
+    for (let id = 10; id < 10 + count; id++) list.put(`t:n${id}`, bytes(`${id}`));
+    list.delete("t:a");
+    await shard.execute((tx) => tx.applyStaged?.(finishSteps(stageWrites(list))));
+    for (let id = 10; id < 10 + count; id++) assert.equal(index.keyOf(id), `t:n${id}`);
+    assert.deepEqual([index.keyOf(1), index.keyOf(2)], [undefined, "t:b"]);
+    await shard.close();
+  });
+}
+
+test("RowIdIndex follows a record that a follower reports before it is visible", async () => {
+  const { shard, clock } = await openWithThree();
+  const listeners: WriteListener[] = [];
+  const rows = {
+    index: logIndex(1),
+    snapshot: () => shard.snapshot(),
+    onWrite: (listener: WriteListener) => (listeners.push(listener), () => {}),
+  };
+  const follower = FollowerShard.follow(rows, clock);
+  const index = follower.idIndexes.of(table);
+  const keysAt = (record: number) => {
+    rows.index = logIndex(record);
+    assert.equal(follower.refresh(true), undefined);
+    return [1, 2, 3].map((id) => index.keyOf(id));
+  };
+  await index.load();
+  for (const key of ["t:a", "t:b", "t:c"]) listeners[0]?.(key, key, logIndex(3));
+  assert.deepEqual(keysAt(2), ["t:a", "t:b", "t:c"]);
+  await shard.execute(swap);
+  assert.deepEqual(keysAt(3), ["t:b", "t:a", undefined]);
+  await follower.close();
+  await shard.close();
+});
+
+test("RowIdIndex reports a damaged row in lookups, and not when it is loaded", async () => {
+  const { shard } = await openWithThree();
+  const idsOf = (row: Uint8Array) =>
+    text(row) === "2" ? assert.fail("damaged") : table.idsOf(row);
+  const index = shard.idIndexes.of({ ...table, idsOf });
+  await index.load();
+  assert.throws(() => index.keyOf(3), /damaged/);
+  await shard.execute((tx) => tx.delete("t:b"));
+  assert.equal(index.keyOf(3), "t:c");
+  await shard.close();
+});
+
+for (const isLoadedFirst of [true, false]) {
+  for (const [deleted, left] of [
+    ["t:a", "t:z"],
+    ["t:z", "t:a"],
+  ] as const) {
+    test(`an id of two rows stays if ${deleted} is deleted, loaded first: ${isLoadedFirst}`, async () => {
+      const { shard } = await openWithThree();
+      if (isLoadedFirst) await shard.idIndexes.of(table).load();
+      await shard.execute((tx) => tx.put("t:z", bytes("1")));
+      const index = shard.idIndexes.of(table);
+      await index.load();
+      await shard.execute((tx) => tx.delete(deleted));
+      assert.equal(index.keyOf(1), left);
+      await shard.close();
+    });
+  }
+}

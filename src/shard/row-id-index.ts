@@ -1,0 +1,167 @@
+/**
+ * Finds the row that defines an id, for rows whose key is a name, such as namespaces and buckets.
+ * The index is only in memory, and is loaded in steps. A lookup that misses before the last step
+ * continues the loading at once.
+ *
+ * Invariant: each id that a row at the tip defines leads to that row. After lost writes, an id that
+ * no row defines may still lead to the key of its lost row.
+ */
+import type { LogIndex } from "../base/ids.ts";
+import { keyAfterPrefix } from "../base/key.ts";
+import type { Key } from "../base/key.ts";
+import { tryOrUndefined } from "../base/or-undefined.ts";
+import { asOneStep } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
+import type { Clock } from "../ports/clock.ts";
+import { runInSlices } from "../ports/run-slice.ts";
+import type { ReadView } from "../store/base-tree.ts";
+import type { DerivedState, Rebuild } from "./shard-options.ts";
+
+const LOADED_ROWS_PER_STEP = 128;
+/** If more rows change at once, the index is loaded again in steps. */
+export const UPDATED_ROWS_MAX = 10_000;
+
+/**
+ * Describes a table whose rows define ids. Two rows may define the same id only for a while, as in a
+ * copy that has missed a rename. The id then leads to either.
+ */
+export interface IdTable {
+  readonly prefix: Key;
+  idsOf(row: Uint8Array): readonly number[];
+}
+
+export interface IndexedShard {
+  readonly tip: ReadView;
+  readonly durableIndex: LogIndex;
+  readonly isClosed: boolean;
+}
+
+export class RowIdIndex implements DerivedState {
+  readonly rowPrefix: Key;
+  readonly rowsEnd: Key;
+  readonly #table: IdTable;
+  readonly #shard: IndexedShard;
+  readonly #clock: Clock;
+  readonly #keys = new Map<number, Key>();
+  /** The ids that were found in several rows. */
+  readonly #ambiguous = new Set<number>();
+  /** The rows that were replicated or lost, each with the newest record that has written it. */
+  readonly #outdated = new Map<Key, LogIndex>();
+  /** The newest record whose writes did not fit into `#outdated`. */
+  #overflowIndex: LogIndex | undefined;
+  /** The key at which loading continues, or undefined when it is complete. */
+  #loadFrom: Key | undefined;
+  #loading: Promise<void> | undefined;
+
+  constructor(table: IdTable, shard: IndexedShard, clock: Clock) {
+    this.#table = table;
+    this.#shard = shard;
+    this.#clock = clock;
+    this.rowPrefix = this.#loadFrom = table.prefix;
+    this.rowsEnd = keyAfterPrefix(table.prefix) as Key;
+  }
+
+  keyOf(id: number): Key | undefined {
+    while (this.#loadFrom !== undefined && !this.#keys.has(id)) this.#loadStep(this.#loadFrom);
+    return this.#keys.get(id);
+  }
+
+  /**
+   * Loads the index in slices. It never rejects, so that a damaged row cannot prevent a start. The
+   * lookups that need such a row report the error.
+   */
+  load(): Promise<void> {
+    if (this.#loadFrom === undefined) return Promise.resolve();
+    return (this.#loading ??= runInSlices(this.#loadInSteps(), this.#clock)
+      .catch(() => {})
+      .finally(() => (this.#loading = undefined)));
+  }
+
+  /**
+   * Is called before the rows at `keys` change. Returns the function to call when the tip has the
+   * changes. Neither throws, because the writes can no longer be undone.
+   */
+  prepareUpdate(keys: readonly Key[]): () => void {
+    if (keys.length > UPDATED_ROWS_MAX) return () => this.reload();
+    const before = keys.map((key) => tryOrUndefined(() => this.#idsAt(key)) ?? []);
+    return () => {
+      try {
+        for (const [at, key] of keys.entries()) this.#update(key, before[at] ?? []);
+      } catch {
+        this.reload();
+      }
+    };
+  }
+
+  reload(): void {
+    this.#keys.clear();
+    this.#ambiguous.clear();
+    this.#loadFrom = this.rowPrefix;
+    void this.load();
+  }
+
+  readonly onWrite = (start: Key, end: Key | undefined, index: LogIndex): void => {
+    if (start === end && this.#outdated.size < UPDATED_ROWS_MAX) this.#outdated.set(start, index);
+    else this.#overflowIndex = index;
+  };
+
+  rebuild(): void {
+    this.#prepareCatchUp()();
+  }
+
+  /** A follower's tip still has the old rows here, which name the ids to remove. */
+  prepareRebuild(): Steps<Rebuild> {
+    return asOneStep(() => this.#prepareCatchUp());
+  }
+
+  #prepareCatchUp(): () => void {
+    const hasOverflow = this.#overflowIndex !== undefined;
+    const keys = [...this.#outdated.keys()];
+    const update = hasOverflow ? () => this.reload() : this.prepareUpdate(keys);
+    return () => {
+      update();
+      // A follower may have reported a part of a record that its tip does not have yet.
+      const { durableIndex } = this.#shard;
+      for (const [key, index] of this.#outdated)
+        if (index <= durableIndex) this.#outdated.delete(key);
+      if ((this.#overflowIndex ?? 0) <= durableIndex) this.#overflowIndex = undefined;
+    };
+  }
+
+  #update(key: Key, oldIds: readonly number[]): void {
+    // Only a scan finds the other row that defines such an id.
+    if (oldIds.some((id) => this.#ambiguous.has(id))) return this.reload();
+    // A rename may have reported the new key first.
+    for (const id of oldIds) if (this.#keys.get(id) === key) this.#keys.delete(id);
+    for (const id of this.#idsAt(key)) this.#set(id, key);
+  }
+
+  #set(id: number, key: Key): void {
+    const other = this.#keys.get(id) ?? key;
+    if (other !== key && this.#idsAt(other).includes(id)) this.#ambiguous.add(id);
+    this.#keys.set(id, key);
+  }
+
+  #idsAt(key: Key): readonly number[] {
+    const row = this.#shard.tip.get(key);
+    return row === undefined ? [] : this.#table.idsOf(row);
+  }
+
+  *#loadInSteps(): Steps<void> {
+    while (this.#loadFrom !== undefined && !this.#shard.isClosed) {
+      this.#loadStep(this.#loadFrom);
+      yield;
+    }
+  }
+
+  #loadStep(from: Key): void {
+    const limit = LOADED_ROWS_PER_STEP;
+    let count = 0;
+    for (const [key, row] of this.#shard.tip.range(from, this.rowsEnd, { limit })) {
+      for (const id of this.#table.idsOf(row)) this.#set(id, key);
+      this.#loadFrom = `${key}\0`;
+      count++;
+    }
+    if (count < limit) this.#loadFrom = undefined;
+  }
+}
