@@ -102,7 +102,7 @@ export function computeStorageUsageDeltas<Owner>(
   before: ReadView,
   owners: QuotaOwnerCache<Owner>,
 ): ReadonlyMap<Owner, StorageUsageDelta> {
-  owners.forgetOld();
+  owners.forgetNotedBuckets();
   const touched = new WrittenRowCollector(before, owners);
   operation.peek(touched);
   for (const key of touched.rows.keys()) touched.measure(key, operation);

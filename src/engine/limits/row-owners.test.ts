@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
 import {
+  bucketDefinitionKey,
   nextChangeNumberKey,
   documentRowPrefix,
   indexEntryPrefix,
@@ -47,5 +48,26 @@ test("QuotaOwnerCache finds the namespace of each kind of row, also of one that 
     [6, 7].flatMap((id) => owners.ofNamespace(id)),
     ["team.new", "top"],
   );
+  await shard.close();
+});
+
+test("a new QuotaOwnerCache finds the namespace of a renamed bucket without a scan", async (t) => {
+  const { shard } = await openTestShard();
+  const catalog = new BucketCatalog();
+  const bucket = await shard.execute((tx) => {
+    return catalog.create(tx, { namespaceId: 5, name: "b", uuid: Buffer.alloc(16) });
+  });
+  const ownersOfDocument = () => {
+    const owners = new QuotaOwnerCache({ shard, namespaces: { pathOf: String } }, (path) => [path]);
+    return owners.ofRow(documentRowPrefix(bucket.id), "document");
+  };
+  assert.deepEqual(ownersOfDocument(), ["5"]);
+  await shard.execute((tx) => {
+    catalog.save(tx, { ...bucket, namespaceId: 6 });
+    tx.delete(bucketDefinitionKey(5, "b"));
+  });
+  const scans = t.mock.method(shard.tip, "range");
+  assert.deepEqual(ownersOfDocument(), ["6"]);
+  assert.equal(scans.mock.callCount(), 0);
   await shard.close();
 });

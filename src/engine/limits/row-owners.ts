@@ -7,6 +7,7 @@ import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, encodeBucket } from "../../models/documents/bucket.ts";
+import { bucketIdTable } from "../../models/documents/bucket-id-table.ts";
 import { explicitIndexesOf } from "../../models/documents/collated-id-index.ts";
 import {
   bindingRowPrefix,
@@ -90,8 +91,6 @@ const kinds: ReadonlyMap<Key, QuotaRowKind> = new Map<Key, QuotaRowKind>([
   [bucketDefinitionRange().start, "bucket"],
   [withoutId(childNamespacesRange(0).start), "namespace"],
 ]);
-/** The cache of bucket and index ids is rebuilt once it has doubled and grown by this many more. */
-const SPARE_IDS = 1_000;
 
 /** Classifies a row by its key. Returns undefined for rows that quotas ignore. */
 export function kindOfRow(key: Key): QuotaRowKind | undefined {
@@ -126,7 +125,7 @@ export function countsBucketDefinitions(view: ReadView): boolean {
 }
 
 export interface QuotaOwnerCacheDependencies {
-  readonly shard: Pick<Shard, "tip">;
+  readonly shard: Pick<Shard, "idIndexes">;
   readonly namespaces: Pick<NamespacesService, "pathOf">;
   readonly model?: Pick<EventsModel, "catalog">;
 }
@@ -142,9 +141,8 @@ export class QuotaOwnerCache<Owner> {
   readonly #ownersAt: (path: string) => readonly Owner[];
   readonly #ownersOfKeys: ReadonlyMap<number, Owner> | undefined;
   readonly #namespaces = new Map<number, { path?: string; owners: readonly Owner[] }>();
-  /** Maps bucket and index ids to namespace ids. It is loaded on the first document write. */
-  #buckets: Map<number, number> | undefined;
-  #idsMax = 0;
+  /** The namespace ids of the buckets and indexes that the running operation defines. */
+  readonly #notedBuckets = new Map<number, number>();
 
   /** `ownersOfKeys` has the owners that count only the keys of one namespace, by its id. */
   constructor(
@@ -176,7 +174,7 @@ export class QuotaOwnerCache<Owner> {
     const ofKeys = key.startsWith(keysModelPrefix) ? this.#ownersOfKeys?.get(id) : undefined;
     if (ofKeys !== undefined) return [...this.ofNamespace(id), ofKeys];
     const isInBucket = kind === "document" || kind === "entry";
-    const namespaceId = isInBucket ? this.#knownBuckets().get(id) : id;
+    const namespaceId = isInBucket ? this.#namespaceOfBucket(id) : id;
     return namespaceId === undefined ? [] : this.ofNamespace(namespaceId);
   }
 
@@ -195,13 +193,12 @@ export class QuotaOwnerCache<Owner> {
 
   /** Registers a bucket that an operation is writing, since it may write into it next. */
   noteBucket(key: Key, ids: readonly number[]): void {
-    const buckets = this.#knownBuckets();
-    for (const id of ids) buckets.set(id, readKeyU32(key, 2));
+    for (const id of ids) this.#notedBuckets.set(id, readKeyU32(key, 2));
   }
 
-  /** Drops the id cache if it has grown too large. Call this only between operations. */
-  forgetOld(): void {
-    if ((this.#buckets?.size ?? 0) > this.#idsMax) this.#buckets = undefined;
+  /** Forgets the calls of noteBucket(). Call this only between operations. */
+  forgetNotedBuckets(): void {
+    if (this.#notedBuckets.size > 0) this.#notedBuckets.clear();
   }
 
   #namespace(id: number): { path?: string; owners: readonly Owner[] } {
@@ -214,14 +211,10 @@ export class QuotaOwnerCache<Owner> {
     return known;
   }
 
-  #knownBuckets(): Map<number, number> {
-    if (this.#buckets !== undefined) return this.#buckets;
-    const buckets = new Map<number, number>();
-    const { start, end } = bucketDefinitionRange();
-    for (const [key, value] of this.#deps.shard.tip.range(start, end)) {
-      for (const id of bucketAndIndexIds(key, value)) buckets.set(id, readKeyU32(key, 2));
-    }
-    this.#idsMax = 2 * buckets.size + SPARE_IDS;
-    return (this.#buckets = buckets);
+  #namespaceOfBucket(id: number): number | undefined {
+    const noted = this.#notedBuckets.get(id);
+    if (noted !== undefined) return noted;
+    const key = this.#deps.shard.idIndexes.of(bucketIdTable).keyOf(id);
+    return key === undefined ? undefined : readKeyU32(key, 2);
   }
 }

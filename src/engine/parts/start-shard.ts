@@ -1,6 +1,7 @@
 /** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
 import { toCronosError } from "../../base/errors.ts";
 import { finishSteps } from "../../base/steps.ts";
+import { bucketIdTable } from "../../models/documents/bucket-id-table.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { namespaceIdTable } from "../../models/namespaces/paths-by-id.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -56,7 +57,7 @@ async function recoverAndBuild<T>(
     const fireLag = new DeliveryLagStats();
     const model = createEventsModel(shard, deps, fireLag);
     const preloaded = await preload(shard, clock);
-    await shard.idIndexes.of(namespaceIdTable).load();
+    for (const table of [namespaceIdTable, bucketIdTable]) await shard.idIndexes.of(table).load();
     const startModel = await runInSlices(model.load(), clock);
     const start = (): T => {
       startModel();
