@@ -16,7 +16,13 @@ function assertIndexesMatchRows({ all }: BucketShards): void {
     const buckets = [...new BucketCatalog().list(all.engine(shard).shardParts.shard.tip)];
     const expected = buckets.map(({ namespaceId, name, uuid, ...bucket }) => {
       const { shards, key, move } = placementOf(bucket);
-      const layout = { shards, isDivided: key !== undefined, isMoving: move !== undefined };
+      const isPlaced = bucket.placement !== undefined;
+      const layout = {
+        shards,
+        isDivided: key !== undefined,
+        isMoving: move !== undefined,
+        isPlaced,
+      };
       return { namespaceId, name, uuid: uuid.toString("hex"), layout };
     });
     assert.deepEqual(new Set(layouts.select(() => true)), new Set(expected));

@@ -30,6 +30,8 @@ export interface BucketLayout {
   readonly shards: readonly number[];
   readonly isDivided: boolean;
   readonly isMoving: boolean;
+  /** Whether the bucket is assigned to shards. Otherwise only the meta shard knows it. */
+  readonly isPlaced: boolean;
 }
 
 export interface IndexedBucket extends BucketName {
@@ -82,6 +84,19 @@ export class BucketLayoutIndex implements DerivedState {
   shardsOf(namespaceId: number): ReadonlySet<number> {
     const groups = this.#loadedGroups().filter(({ namespaces }) => namespaces.has(namespaceId));
     return new Set(groups.flatMap(({ layout }) => layout.shards));
+  }
+
+  /** Returns the layouts of the buckets of a namespace, or of the one that is called `name`. */
+  layoutsIn(namespaceId: number, name?: string): BucketLayout[] {
+    return this.#loadedGroups().flatMap(({ layout, namespaces }) => {
+      const buckets = namespaces.get(namespaceId);
+      return buckets !== undefined && (name === undefined || buckets.has(name)) ? [layout] : [];
+    });
+  }
+
+  /** Returns each layout that some bucket has. */
+  allLayouts(): BucketLayout[] {
+    return this.#loadedGroups().map(({ layout }) => layout);
   }
 
   /** Yields the buckets with a wanted layout. `isChosen` is called once for each of its namespaces. */
@@ -147,7 +162,12 @@ export class BucketLayoutIndex implements DerivedState {
   #add({ namespaceId, name }: BucketName, row: Buffer): void {
     const stored = readField(row, "placement") as BsonDocument | undefined;
     const { shards, key, move } = placementOf({ placement: stored && decodePlacement(stored) });
-    const own = { shards, isDivided: key !== undefined, isMoving: move !== undefined };
+    const own = {
+      shards,
+      isDivided: key !== undefined,
+      isMoving: move !== undefined,
+      isPlaced: stored !== undefined,
+    };
     const { layout, namespaces } = getOrCreate(this.#groups, Object.values(own).join(" "), () => {
       return { layout: own, namespaces: new Map() };
     });

@@ -8,6 +8,7 @@ import { removeCollatedIdIndexes } from "../../../test/support/stale-indexes.ts"
 import { must } from "../../base/assert.ts";
 import { hashedKeyPattern, shardOfDocument } from "../../models/documents/placement.ts";
 import { bucketDefinitionRange } from "../../models/documents/rows.ts";
+import { CatalogFeed } from "../links/catalog-feed.ts";
 import { PART_DEFINITIONS_MAX } from "./catalog-replicator.ts";
 import { DefinitionInbox, OPERATION_DEFINITIONS_MAX } from "./definition-inbox.ts";
 
@@ -203,4 +204,25 @@ test("a shard serves documents after lost writes, although no bucket has been mo
   await assert.rejects(db.all.until(lost), { code: "IO" });
   for (let step = 0; step < 30; step++) await db.all.time.advance(100);
   assert.deepEqual(await db.find("a", {}, 2), keyedDocuments(5));
+});
+
+test("a first watch visits no other buckets, and waits only for the lease of its shard", async (t) => {
+  const { all } = await BucketShards.start(t, { balancer: "off" });
+  await defineBuckets(all, { count: 300, shard: 1 });
+  const { documents, shardParts } = all.engine(0);
+  const watch = (bucket: string) =>
+    all.until(Promise.resolve(documents.openFeed(shardParts.openSession().context, { bucket })));
+  const lookups = t.mock.method(shardParts.namespaces, "pathOf");
+  const changes = t.mock.method(CatalogFeed.prototype, "confirmed");
+  const awaited = () =>
+    changes.mock.calls.flatMap((call) => [...(call.arguments[1].holders ?? [])]);
+  await watch("absent");
+  assert.deepEqual(awaited(), []);
+  await watch("b99");
+  assert.deepEqual(new Set(awaited()), new Set([1]));
+  assert.ok(lookups.mock.callCount() < 30, `${lookups.mock.callCount()} lookups`);
+  const { isSharded } = documents.shardParts.parts.changes;
+  const scopes = ["", "global", "global\0b99", "global\0absent", "other"];
+  assert.deepEqual(scopes.map(isSharded), [true, true, true, false, false]);
+  assert.ok(lookups.mock.callCount() < 30, `${lookups.mock.callCount()} lookups`);
 });

@@ -18,7 +18,7 @@ import { dropIndexEntries, dropRemovedBucketAndIndexRows } from "../../models/do
 import { readWatchedScopes } from "../../models/documents/watched-scopes.ts";
 import { readHistoryPlacements } from "../../models/documents/namespace-histories.ts";
 import type { HistoryPlacement } from "../../models/documents/namespace-histories.ts";
-import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
+import { namespaceOfScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isBlockedByMove, isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
 import { isSameBucketDefinition } from "../../models/documents/query-views.ts";
@@ -35,6 +35,7 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
 import { BucketLayoutIndex } from "./bucket-layout-index.ts";
+import type { BucketLayout } from "./bucket-layout-index.ts";
 import { DefinitionInbox } from "./definition-inbox.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
 import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
@@ -128,7 +129,7 @@ export class CatalogReplicator {
   /** Returns whether the bucket may be used although the link to the meta shard is down. */
   isLeased(bucket: Bucket | undefined): boolean {
     if (bucket === undefined || this.#isBehind) return false;
-    return this.#copy.isUsable && leaseHolderOf(bucket) !== undefined;
+    return this.#copy.isUsable && leaseHolderOf(placementOf(bucket)) !== undefined;
   }
 
   /** Waits until `isCurrent` is true. Rejects with UNAVAILABLE on timeout. */
@@ -171,14 +172,39 @@ export class CatalogReplicator {
     };
     operation.peek({ put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
-    // The shards that a change of the watched scopes waits for depend on all definitions.
+    // `#rows` must be complete before the update is applied to it.
     this.layouts.finishLoading();
     if (rows.size > 0) this.wasSent = true;
     const histories = readHistoryPlacements(operation);
     const update = { rows, scopes: readWatchedScopes(operation), histories, isAll: false };
+    const watchedOn = this.#holdersOfNewScopes(update.scopes);
     return async () => {
-      await Promise.all([this.#send(update), workflows && this.workflowBuckets.send(workflows)]);
+      await Promise.all([
+        this.#send(update, watchedOn),
+        workflows && this.workflowBuckets.send(workflows),
+      ]);
     };
+  }
+
+  /** Returns the layouts of the buckets in a scope. */
+  layoutsIn(scope: WatchedScope): BucketLayout[] {
+    if (scope === "") return this.layouts.allLayouts();
+    const path = namespaceOfScope(scope);
+    const id = this.#host.namespaces.findNewest(path)?.id;
+    const name = path === scope ? undefined : scope.slice(path.length + 1);
+    return id === undefined ? [] : this.layouts.layoutsIn(id, name);
+  }
+
+  /**
+   * Returns the shards that have a bucket which the running operation starts to watch. The scopes
+   * at the tip can differ from those that were sent, because of pending or lost writes.
+   */
+  #holdersOfNewScopes(scopes: readonly WatchedScope[]): number[] {
+    const stored = new Set(readWatchedScopes(this.#host.shard.tip));
+    const sent = new Set(this.#scopes);
+    const added = scopes.filter((scope) => !stored.has(scope) || !sent.has(scope));
+    const layouts = added.flatMap((scope) => this.layoutsIn(scope));
+    return layouts.flatMap((layout) => leaseHolderOf(layout) ?? []);
   }
 
   #noteStored(key: Key, row: Uint8Array): void {
@@ -209,9 +235,9 @@ export class CatalogReplicator {
     ];
   }
 
-  async #send(update: Update): Promise<void> {
+  async #send(update: Update, watchedOn: readonly number[]): Promise<void> {
     this.#updateGate(update);
-    const holders = this.#leaseHoldersOf(update);
+    const holders = new Set([...watchedOn, ...this.#leaseHoldersOf(update.rows)]);
     const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
     const concerned = hasSameScopes ? this.#shardsOf(update.rows) : undefined;
     this.#scopes = update.scopes;
@@ -239,20 +265,17 @@ export class CatalogReplicator {
     return new Set(layouts.flatMap((layout) => layout?.shards ?? []));
   }
 
-  /** Returns the shards that have a bucket which the update changes or starts to watch. */
-  #leaseHoldersOf({ rows, scopes }: Update): Set<number> {
+  /** Returns the shards that have a bucket which `rows` changes. */
+  #leaseHoldersOf(rows: Rows): Set<number> {
     const holders = new Set<number>();
-    const added = scopes.filter((scope) => !this.#scopes.includes(scope));
-    for (const key of (added.length > 0 ? this.#rows : rows).keys()) {
+    for (const [key, row] of rows) {
       const old = decodeRow(key, this.#rows.get(key));
-      const holder = old && leaseHolderOf(old);
+      const holder = old && leaseHolderOf(placementOf(old));
       if (old === undefined || holder === undefined) continue;
-      const next = decodeRow(key, rows.get(key));
+      const next = decodeRow(key, row);
       // A move need not wait, because its source confirms each phase.
       const isMove = next && next.placement?.move?.phase !== old.placement?.move?.phase;
-      const own = encodeWatchedScope(this.#host.namespaces.pathOf(old.namespaceId) ?? "", old.name);
-      const isWatched = added.some((scope) => containsScope(scope, own));
-      if (isWatched || (rows.has(key) && isMove !== true)) holders.add(holder);
+      if (isMove !== true) holders.add(holder);
     }
     return holders;
   }
@@ -350,8 +373,8 @@ export function isRemoteBucket(bucket: Bucket): boolean {
 }
 
 /** Leases do not cover divided buckets, whose shards must agree on the definition. */
-function leaseHolderOf(bucket: Bucket): number | undefined {
-  const [shard, other] = placementOf(bucket).shards;
+function leaseHolderOf({ shards }: Pick<BucketLayout, "shards">): number | undefined {
+  const [shard, other] = shards;
   return other === undefined && shard !== META_SHARD ? shard : undefined;
 }
 

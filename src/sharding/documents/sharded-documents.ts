@@ -25,7 +25,6 @@ import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { containsScope, encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { canBucketChangeShards } from "../../models/documents/placement-rules.ts";
 import { isOnlyOnShard } from "../../models/documents/placement.ts";
@@ -339,9 +338,10 @@ export class ShardedDocumentService implements DocumentRouter {
   }
 
   #hasPlacedBucket(scope: WatchedScope): boolean {
-    return must(this.placer).buckets.some(({ placement, namespaceId, name }) => {
-      const namespace = placement && this.#host.namespaces.pathOf(namespaceId);
-      return namespace !== undefined && containsScope(scope, encodeWatchedScope(namespace, name));
-    });
+    const { catalog, namespaces } = this.#host;
+    if (scope !== "") return catalog.layoutsIn(scope).some(({ isPlaced }) => isPlaced);
+    const isLive = (namespaceId: number): boolean => namespaces.pathOf(namespaceId) !== undefined;
+    const [first] = this.layouts.select(({ isPlaced }) => isPlaced, isLive);
+    return first !== undefined;
   }
 }
