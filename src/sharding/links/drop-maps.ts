@@ -1,17 +1,9 @@
 /** Removes whole ordered maps, and the other rows of home-rows.ts, from this shard, in steps. */
 import type { Key } from "../../base/key.ts";
-import { baseNamespaceId } from "../../models/namespaces/databases.ts";
-import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
-import {
-  namespaceRowPrefix,
-  decodeNamespace,
-  globalNamespaceId,
-} from "../../models/namespaces/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { firstHomeRows } from "./home-rows.ts";
 import { executeWithoutQuotas } from "./local-shard.ts";
 import type { LocalShardDependencies } from "./local-shard.ts";
-import { rowsWithPrefix } from "../../engine/layout/rows.ts";
 import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 
 const STEP_MAPS = 256;
@@ -41,19 +33,4 @@ export async function dropOrderedMaps(
     from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
     if (from !== undefined) await nextUpkeepSlice(clock, "removing moved maps");
   }
-}
-
-/** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
-export async function dropPurgedOrderedMaps(deps: Dependencies): Promise<void> {
-  const { tip } = deps.shard;
-  if (firstHomeRows(tip) === undefined) return;
-  const known = new Set(
-    rowsWithPrefix(tip, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
-  );
-  const nextId = nextNamespaceId(tip);
-  // Wait until the namespaces' purge is durable, because it could still be rolled back.
-  await deps.shard.tipDurable();
-  const isPurged = (id: number): boolean =>
-    id !== globalNamespaceId && id < nextId && !known.has(id);
-  await dropOrderedMaps(deps, (id) => isPurged(baseNamespaceId(id)));
 }

@@ -3,6 +3,9 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
+import { namespaceRowPrefix } from "../../models/namespaces/rows.ts";
+import { namespacePrefixes, rowsIn } from "./meta-rows.ts";
+import { SentMetaRows } from "./sent-meta-rows.ts";
 
 test("all processes have a change to users or namespaces when it is acknowledged", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -55,4 +58,51 @@ test("a process catches up on few rows that exceed one operation", async (t) => 
   await all.restart(1);
   const { tip } = all.engine(1).shardParts.shard;
   for (const key of keys) assert.equal(tip.get(key)?.length, row.length);
+});
+
+/** More than one slice reads, and enough for a staged commit. */
+const MANY = 9_000;
+
+async function createMany(all: SimulatedShards, count = MANY): Promise<void> {
+  const { shard, namespaces } = all.engine(0).shardParts;
+  const created = shard.execute((tx) => {
+    for (let at = 0; at < count; at++) namespaces.create(tx, `n${at}`);
+  });
+  await all.until(created);
+}
+
+function treeOn(all: SimulatedShards, shard: number): string {
+  const rows = rowsIn(all.engine(shard).shardParts.shard.tip, namespacePrefixes);
+  return Array.from(rows, ([key, row]) => key + Buffer.from(row).toString("hex")).join();
+}
+
+test("the meta shard reads the namespaces in slices when it starts", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  all.kill(1);
+  await createMany(all);
+  const { prototype } = SentMetaRows;
+  const { load } = prototype;
+  const loadedAtPause: number[] = [];
+  t.mock.method(prototype, "load", function (this: SentMetaRows, ...args: Parameters<typeof load>) {
+    queueMicrotask(() => loadedAtPause.push(this.namespaces.size));
+    return load.apply(this, args);
+  });
+  await all.restart(0);
+  assert.ok(must(loadedAtPause[0]) < MANY);
+  await all.restart(1);
+  assert.ok(treeOn(all, 1) === treeOn(all, 0));
+});
+
+test("the data of purged namespaces is found without a scan of the namespaces", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  await createMany(all, 300);
+  const admin = all.connect(0);
+  const [, key] = all.keys();
+  const writes = Array.from({ length: 300 }, (_, at) => [`NAMESPACE USE n${at}`, `SET ${key} 1`]);
+  await all.until(admin.pipeline(...writes.flat(), "NAMESPACE USE global"));
+  const scans = t.mock.method(all.engine(1).shardParts.shard.tip, "range");
+  await all.until(admin.pipeline("NAMESPACE REMOVE n299", "NAMESPACE PURGE n299"));
+  await all.time.advance(100);
+  assert.ok(scans.mock.calls.every((call) => call.arguments[0] !== namespaceRowPrefix));
+  assert.deepEqual(all.keyCounts(), [0, 299]);
 });

@@ -4,22 +4,13 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
-import { removeKeysInNamespace } from "../../models/keys/generic.ts";
-import { keyCountPrefix, Keyspace } from "../../models/keys/rows.ts";
-import { baseNamespaceId } from "../../models/namespaces/databases.ts";
-import {
-  namespaceRowPrefix,
-  decodeNamespace,
-  globalNamespaceId,
-  nextNamespaceIdKey,
-} from "../../models/namespaces/rows.ts";
+import { namespaceRowPrefix, nextNamespaceIdKey } from "../../models/namespaces/rows.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
-import type { ReadView } from "../../store/base-tree.ts";
 import type { AccessDenialEntry } from "../../engine/auth/access-log.ts";
 import type { StoredUserState } from "../../engine/auth/access.ts";
 import { usersPrefix } from "../../engine/auth/user-store.ts";
@@ -34,31 +25,18 @@ import {
   shardIdentityKey,
   slotMapKey,
   decodePlacement,
-  completedSlotMapVersionKey,
   readShardIdentity,
-  rowsWithPrefix,
 } from "../../engine/layout/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
-import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
-import { dropPurgedOrderedMaps } from "./drop-maps.ts";
+import { dropPurgedKeys, dropPurgedOrderedMaps } from "./drop-purged-data.ts";
+import type { PurgedDataDependencies } from "./drop-purged-data.ts";
+import { isMetaRow, metaPrefixes, rowsIn } from "./meta-rows.ts";
+import type { MetaRowChange as Change } from "./meta-rows.ts";
+import { SentMetaRows } from "./sent-meta-rows.ts";
 import type { CatalogCopy } from "./catalog-copy.ts";
 
 /** An upper bound for the bytes that a mutation adds to its key and value. */
 const ROW_OVERHEAD_BYTES = 32;
-
-const prefixes: readonly Key[] = [
-  usersPrefix,
-  limitsPrefix,
-  loadedScriptsPrefix,
-  nextNamespaceIdKey,
-  namespaceRowPrefix,
-  slotMapKey,
-  completedSlotMapVersionKey,
-];
-const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
-
-/** A written row, or a deleted row if `value` is undefined. */
-type Change = readonly [key: Key, value: Uint8Array | undefined];
 
 interface Messages {
   all(database: string, rows: readonly Change[], given: StoredUserState | undefined): void;
@@ -85,8 +63,8 @@ export class MetaRowReplicator {
   readonly #own: LocalShardServices;
   readonly #deps: MetaRowReplicatorDependencies;
   readonly #copy: CatalogCopy<Messages>;
-  /** The rows that the meta shard has sent to the other shards. */
-  readonly #rows = new Map<Key, Uint8Array>();
+  readonly #sent = new SentMetaRows();
+  readonly #purging: PurgedDataDependencies;
   #settle: (error?: unknown) => void = () => {};
 
   constructor(own: LocalShardServices, deps: MetaRowReplicatorDependencies) {
@@ -94,12 +72,18 @@ export class MetaRowReplicator {
     this.#deps = deps;
     const { links, shard, feed } = own;
     const { users } = deps;
+    this.#purging = { ...own, isOutdated: () => this.outdatedError !== undefined };
     this.ready = new Promise((resolve, reject) => {
       this.#settle = (error) => (error === undefined ? resolve() : reject(error));
     });
+    // The start of the process reports a failure, but may await this only later.
+    this.ready.catch(() => {});
     this.#copy = feed.add<Messages>({
       name: "meta",
-      snapshot: () => [["all", must(databaseId(shard.tip)), [...this.#rows], users.givenDefault]],
+      snapshot: () => {
+        const rows = [...this.#sent.others, ...this.#sent.namespaces];
+        return [["all", must(databaseId(shard.tip)), rows, users.givenDefault]];
+      },
       apply: {
         all: (database, rows, given) => this.#receiveAll(database, rows, given),
         changed: (changes) => this.#receive(changes),
@@ -128,9 +112,9 @@ export class MetaRowReplicator {
   copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
     if (!this.#own.feed.isSource) return undefined;
     let keys: Set<Key> | undefined;
-    const note = (key: Key): void => void (isCopied(key) && (keys ??= new Set()).add(key));
+    const note = (key: Key): void => void (isMetaRow(key) && (keys ??= new Set()).add(key));
     const deleteRange = (start: Key, end: Key | undefined): void => {
-      if (!isCopied(start)) return;
+      if (!isMetaRow(start)) return;
       for (const [key] of this.#own.shard.tip.range(start, end)) note(key);
     };
     operation.peek({ put: note, delete: note, deleteRange });
@@ -140,22 +124,27 @@ export class MetaRowReplicator {
   }
 
   #lead(): void {
-    const { shard } = this.#own;
+    const { shard, clock, links } = this.#own;
     const { users } = this.#deps;
-    for (const [key, value] of rowsIn(shard.tip)) this.#rows.set(key, Buffer.from(value));
     users.onChange(({ account }) => {
       if (account === users.default) this.#copy.announce(["given", users.givenDefault]);
     });
     this.#purgeMapsSoon();
-    this.#settle();
+    // No link opens before `ready` has resolved.
+    const snapshot = shard.tipSnapshot();
+    void runInSlices(
+      this.#sent.load(snapshot, () => links.isClosed),
+      clock,
+    )
+      .then(() => this.#settle(), this.#settle)
+      .finally(() => snapshot.release());
   }
 
   async #send(changes: readonly Change[]): Promise<void> {
     const { routes } = this.#own;
     const concerned = changes.every(this.#onlyAddsName) ? new Set<number>() : undefined;
     for (const [key, value] of changes) {
-      if (value === undefined) this.#rows.delete(key);
-      else this.#rows.set(key, value);
+      this.#sent.apply([key, value]);
       if (key === slotMapKey) routes.adopt(decodePlacement(value));
     }
     await this.#copy.publish(["changed", changes], { concerned });
@@ -164,7 +153,7 @@ export class MetaRowReplicator {
   /** A new row of a user or a limit does not qualify, because it can revoke a default. */
   readonly #onlyAddsName = ([key]: Change): boolean => {
     const isName = key.startsWith(namespaceRowPrefix) || key.startsWith(loadedScriptsPrefix);
-    return key === nextNamespaceIdKey || (isName && !this.#rows.has(key));
+    return key === nextNamespaceIdKey || (isName && !this.#sent.has(key));
   };
 
   #receiveAll(database: string, rows: readonly Change[], given: StoredUserState | undefined): void {
@@ -179,7 +168,7 @@ export class MetaRowReplicator {
     }
     if (known === undefined && isInMap) return this.#refuse("is empty, but should have keys");
     const changes = new Map<Key, Uint8Array | undefined>(rows);
-    for (const [key, value] of rowsIn(shard.tip)) {
+    for (const [key, value] of rowsIn(shard.tip, metaPrefixes)) {
       const wanted = changes.get(key);
       if (wanted === undefined) changes.set(key, undefined);
       else if (key !== slotMapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
@@ -245,33 +234,13 @@ export class MetaRowReplicator {
   }
 
   #purgeMapsSoon(): void {
-    void this.#own.tasks.retryUntilDone(
-      "Purging ordered maps",
-      async () => this.outdatedError ?? dropPurgedOrderedMaps(this.#own),
-    );
+    const { tasks } = this.#own;
+    void tasks.retryUntilDone("Purging ordered maps", () => dropPurgedOrderedMaps(this.#purging));
   }
 
-  /** Removes the keys of namespaces that were purged. Their ids are never used again. */
   #purgeSoon(): void {
-    const { shard } = this.#own;
     this.#purgeMapsSoon();
-    void this.#own.tasks.retryUntilDone("Purging keys", () => {
-      return shard.execute((tx) => {
-        const known = new Set(
-          rowsWithPrefix(tx, namespaceRowPrefix).map(([, row]) => decodeNamespace(row).id),
-        );
-        const nextId = nextNamespaceId(tx);
-        for (const [tail] of rowsWithPrefix(tx, keyCountPrefix)) {
-          const space = new Keyspace(readKeyU32(tail, 0));
-          const id = baseNamespaceId(space.namespaceId);
-          // Keep the keys of namespace ids from `nextId` on, which are new, not purged. A
-          // transaction can write such keys before the namespace's row arrives from the meta shard.
-          if (id === globalNamespaceId || id >= nextId || known.has(id)) continue;
-          if (this.outdatedError !== undefined) return;
-          removeKeysInNamespace(tx, space);
-        }
-      });
-    });
+    void this.#own.tasks.retryUntilDone("Purging keys", () => dropPurgedKeys(this.#purging));
   }
 }
 
@@ -288,14 +257,6 @@ function* inSteps(changes: readonly Change[], bytesMax: number): Generator<reado
     total = bytes;
   }
   if (start < changes.length) yield changes.slice(start);
-}
-
-function isCopied(key: Key): boolean {
-  return firstBytes.has(key.charCodeAt(0)) && prefixes.some((prefix) => key.startsWith(prefix));
-}
-
-function rowsIn(view: ReadView) {
-  return prefixes.flatMap((prefix) => [...view.range(prefix, keyAfterPrefix(prefix))]);
 }
 
 function copied(value: Uint8Array | undefined): Uint8Array | undefined {
