@@ -4,17 +4,20 @@ import { toCronosError } from "../base/errors.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedNetwork } from "../ports/simulated-network.ts";
+import { PREPARATION_SILENCE_MS_MAX } from "./link-preparation.ts";
+import type { PreparingLink } from "./link-preparation.ts";
 import { ShardLink } from "./shard-link.ts";
 import { ShardLinkManager, SHARD_RESTART_WAIT_MS_MAX } from "./shard-link-manager.ts";
 
 function processes() {
   const clock = new SimulatedClock();
   const network = new SimulatedNetwork({ clock, random: new SeededRandom(1), delayMsMax: 0 });
-  const start = async (own: number) => {
+  const start = async (own: number, preparation?: ShardLinkManager["preparation"]) => {
     const host = network.host();
     const time = { now: 0, notBefore: () => {} };
     const parts = { network: host, addressOf: String, clock, time, onFault: assert.ifError };
     const links = new ShardLinkManager({ own, ...parts });
+    links.preparation = preparation;
     const service = links.offer<{ who(): string }>("test", {
       who: (from) => `${from} asks ${own}`,
     });
@@ -88,4 +91,28 @@ test("a linked process that announces nothing lacks what is newer than 0.2.0", a
   old.close();
   await clock.advance(100);
   assert.equal(links.supports("homeShards"), true);
+});
+
+test("a link is down until it is prepared, and is dialled again if the preparation stalls", async () => {
+  const { clock, start } = processes();
+  const preparing: PreparingLink[] = [];
+  const received: unknown[] = [];
+  const preparation = {
+    isNeeded: () => true,
+    send: async (_: number, link: PreparingLink) => void preparing.push(link),
+    receive: (message: unknown) => void received.push(message),
+  };
+  const first = await start(0, preparation);
+  const second = await start(1, preparation);
+  const linked = () => [first.links.others, second.links.others];
+  await clock.advance(100);
+  void preparing[0]?.call("part");
+  await clock.advance(PREPARATION_SILENCE_MS_MAX - 100);
+  assert.deepEqual([received, preparing.length, linked()], [["part"], 1, [[], []]]);
+  await clock.advance(1_000);
+  preparing[0]?.up();
+  assert.deepEqual([preparing.length, linked()], [2, [[], []]]);
+  preparing[1]?.up();
+  await clock.advance(2 * PREPARATION_SILENCE_MS_MAX);
+  assert.deepEqual([preparing.length, linked()], [2, [[1], [0]]]);
 });

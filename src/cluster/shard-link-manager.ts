@@ -14,6 +14,8 @@ import { notRunError } from "../base/outcome.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Channel, NetworkListener, Network } from "../ports/network.ts";
 import { awaitWithTimeout } from "../ports/sleep.ts";
+import { receivePreparation, sendPreparation } from "./link-preparation.ts";
+import type { LinkPreparation } from "./link-preparation.ts";
 import { ShardLink } from "./shard-link.ts";
 import type { CausalClock } from "./shard-link.ts";
 import { META_SHARD, SHARDS_MAX } from "./slot-map.ts";
@@ -111,10 +113,13 @@ export class ShardLinkManager {
   /** Converts an error before it is sent to a remote caller. See ShardLinkDependencies. */
   describe: (error: unknown) => CronosError = toCronosError;
   handshake: LinkHandshake | undefined;
+  preparation: LinkPreparation | undefined;
   readonly #deps: ShardLinkManagerDependencies;
   readonly #links: (ShardLink | undefined)[] = [];
   /** The links whose handshake is not complete. */
   readonly #waiting = new Set<ShardLink>();
+  /** The latest accepted link of each shard that has needed a preparation. */
+  readonly #prepared: (ShardLink | undefined)[] = [];
   readonly #outages: (Outage | undefined)[] = [];
   readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
   /** The capabilities of the other end of each open link. */
@@ -292,8 +297,28 @@ export class ShardLinkManager {
   #open(channel: Channel, dialled?: number): void {
     if (this.#isClosed) return channel.close();
     let shard = dialled ?? -1;
-    const hello = (): void => {
-      link.notify("hello", [this.own, this.handshake?.greeting(shard), announcedCapabilities]);
+    let preparing: ReturnType<typeof receivePreparation> | undefined;
+    const hello = (prepares: boolean): void => {
+      const greeting = this.handshake?.greeting(shard);
+      link.notify("hello", [this.own, greeting, announcedCapabilities, prepares]);
+    };
+    const receiveHello = ([from, greeting, announced, prepares]: readonly unknown[]): void => {
+      shard = from as number;
+      const isWanted = dialled !== undefined || this.preparation?.isNeeded() === true;
+      const preparation = prepares === true && isWanted ? this.preparation : undefined;
+      if (dialled === undefined) hello(preparation !== undefined);
+      // Only the dialling side closes a rejected link, so that the handshake reply reaches it first.
+      if (this.handshake?.admits(shard, greeting) === false)
+        return dialled === undefined ? undefined : link.close();
+      // A preparation for an earlier process of the shard must not replace this link later.
+      this.#prepared[shard]?.close();
+      const up = (): void => this.#up(shard, link, announced);
+      if (preparation === undefined) return up();
+      this.drop(shard);
+      if (dialled === undefined) {
+        this.#prepared[shard] = link;
+        void sendPreparation(preparation, { shard, link }, up);
+      } else preparing = receivePreparation(preparation, { clock: this.#deps.clock, link }, up);
     };
     const link: ShardLink = new ShardLink(channel, {
       ...this.#deps,
@@ -301,21 +326,17 @@ export class ShardLinkManager {
       failed: this.#deps.onFault,
       serve: (name, args) => {
         if (this.#links[shard] === link) return this.#serve(shard, name, args);
-        shard = args[0] as number;
-        if (dialled === undefined) hello();
-        if (this.handshake?.admits(shard, args[1]) !== false) return this.#up(shard, link, args[2]);
-        // Only the dialling side closes a rejected link, so that the handshake reply reaches it
-        // first.
-        return dialled === undefined ? undefined : link.close();
+        return preparing === undefined ? receiveHello(args) : preparing.serve(name, args);
       },
       closed: () => {
+        preparing?.cancel();
         const wasWaiting = this.#waiting.delete(link);
         if (this.#links[shard] === link) this.#down(shard);
         else if (wasWaiting && dialled !== undefined) this.#dialLater(dialled);
       },
     });
     this.#waiting.add(link);
-    if (dialled !== undefined) hello();
+    if (dialled !== undefined) hello(this.preparation !== undefined);
   }
 
   #up(shard: number, link: ShardLink, announced: unknown): void {

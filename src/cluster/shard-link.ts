@@ -89,6 +89,10 @@ export class ShardLink {
     channel.read({ data: (bytes) => this.#receive(bytes), closed: () => this.close() });
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /**
    * Calls the other process, and rejects with a CronosError on failure. The arguments are
    * serialized at the end of the tick, and must not change before that.

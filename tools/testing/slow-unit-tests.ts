@@ -190,6 +190,7 @@ export const slowUnitTests: readonly string[] = [
   "src/sharding/documents/",
   "src/sharding/keys/cross-shard-key-runner.test.ts",
   "src/sharding/links/catalog-feed.test.ts",
+  "src/sharding/links/namespace-preload.test.ts",
   "src/sharding/links/shard-rollback-detector.test.ts",
   "src/sharding/links/notification-delays.test.ts",
   "src/sharding/moves/key-mover.test.ts",

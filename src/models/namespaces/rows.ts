@@ -18,6 +18,8 @@ import {
   encodeKeyU8,
 } from "../../base/key.ts";
 
+/** All rows of this file begin with this prefix. */
+export const namespaceModelPrefix: Key = "N";
 export const namespaceRowPrefix: Key = `N${encodeKeyU8(1)}`;
 const NAME_AT = 6;
 
@@ -62,5 +64,5 @@ export function decodeNamespace(bytes: Uint8Array): NamespaceRow {
 }
 
 export function isNamespaceRow(row: Key): boolean {
-  return row.startsWith("N");
+  return row.startsWith(namespaceModelPrefix);
 }

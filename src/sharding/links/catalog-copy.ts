@@ -23,8 +23,11 @@ export interface Catalog<Messages> {
   /** Processes without this capability receive nothing. */
   readonly capability?: Capability;
   readonly apply: Messages;
-  /** Returns the messages that replace a copy. Runs on the meta shard. */
-  snapshot(): readonly CatalogMessage<Messages>[];
+  /**
+   * Returns the messages that replace a copy. Runs on the meta shard. `shard` is given if they are
+   * only for that shard.
+   */
+  snapshot(shard?: number): readonly CatalogMessage<Messages>[];
   /**
    * Replaces snapshot() when a link comes up, if the catalog can be large. Each message is computed
    * when the previous one has been answered, so changes are sent between them.
@@ -126,7 +129,8 @@ export class CatalogCopy<Messages> {
 
   /** Replaces the copies of the given shards, by default of all linked shards. */
   resend(shards?: readonly number[]): void {
-    for (const message of this.#catalog.snapshot()) this.announce(message, shards);
+    const only = shards?.length === 1 ? shards[0] : undefined;
+    for (const message of this.#catalog.snapshot(only)) this.announce(message, shards);
   }
 
   #sendSnapshot(shard: number): void {

@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  createNamespaces,
+  MANY_NAMESPACES,
+  treeOn,
+} from "../../../test/support/many-namespaces.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { must } from "../../base/assert.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
 import { namespaceRowPrefix } from "../../models/namespaces/rows.ts";
-import { namespacePrefixes, rowsIn } from "./meta-rows.ts";
 import { SentMetaRows } from "./sent-meta-rows.ts";
 
 test("all processes have a change to users or namespaces when it is acknowledged", async (t) => {
@@ -60,26 +64,10 @@ test("a process catches up on few rows that exceed one operation", async (t) => 
   for (const key of keys) assert.equal(tip.get(key)?.length, row.length);
 });
 
-/** More than one slice reads, and enough for a staged commit. */
-const MANY = 9_000;
-
-async function createMany(all: SimulatedShards, count = MANY): Promise<void> {
-  const { shard, namespaces } = all.engine(0).shardParts;
-  const created = shard.execute((tx) => {
-    for (let at = 0; at < count; at++) namespaces.create(tx, `n${at}`);
-  });
-  await all.until(created);
-}
-
-function treeOn(all: SimulatedShards, shard: number): string {
-  const rows = rowsIn(all.engine(shard).shardParts.shard.tip, namespacePrefixes);
-  return Array.from(rows, ([key, row]) => key + Buffer.from(row).toString("hex")).join();
-}
-
 test("the meta shard reads the namespaces in slices when it starts", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   all.kill(1);
-  await createMany(all);
+  await createNamespaces(all);
   const { prototype } = SentMetaRows;
   const { load } = prototype;
   const loadedAtPause: number[] = [];
@@ -88,14 +76,14 @@ test("the meta shard reads the namespaces in slices when it starts", async (t) =
     return load.apply(this, args);
   });
   await all.restart(0);
-  assert.ok(must(loadedAtPause[0]) < MANY);
+  assert.ok(must(loadedAtPause[0]) < MANY_NAMESPACES);
   await all.restart(1);
   assert.ok(treeOn(all, 1) === treeOn(all, 0));
 });
 
 test("the data of purged namespaces is found without a scan of the namespaces", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  await createMany(all, 300);
+  await createNamespaces(all, 300);
   const admin = all.connect(0);
   const [, key] = all.keys();
   const writes = Array.from({ length: 300 }, (_, at) => [`NAMESPACE USE n${at}`, `SET ${key} 1`]);

@@ -1,14 +1,20 @@
 /**
  * Copies the meta shard's users, limits, scripts, namespaces and slot map to all other shards. Each
- * shard stores these rows locally, and reads them as if it were the only shard.
+ * shard stores these rows locally, and reads them as if it were the only shard. A large
+ * namespace tree is transferred before the link comes up (namespace-preload.ts).
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
+import type { PreparingLink } from "../../cluster/link-preparation.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeJsonRowValue } from "../../models/events/topics/rows.ts";
-import { namespaceRowPrefix, nextNamespaceIdKey } from "../../models/namespaces/rows.ts";
+import {
+  namespaceModelPrefix,
+  namespaceRowPrefix,
+  nextNamespaceIdKey,
+} from "../../models/namespaces/rows.ts";
 import { runInSlices } from "../../ports/run-slice.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { AccessDenialEntry } from "../../engine/auth/access-log.ts";
@@ -30,18 +36,28 @@ import {
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { dropPurgedKeys, dropPurgedOrderedMaps } from "./drop-purged-data.ts";
 import type { PurgedDataDependencies } from "./drop-purged-data.ts";
-import { isMetaRow, metaPrefixes, rowsIn } from "./meta-rows.ts";
+import { isMetaRow, metaPrefixes, otherPrefixes, rowsIn } from "./meta-rows.ts";
 import type { MetaRowChange as Change } from "./meta-rows.ts";
+import { NamespacePreload, PART_NAMESPACES_MAX, sendNamespaces } from "./namespace-preload.ts";
+import type { PreloadPart, PreloadSource } from "./namespace-preload.ts";
 import { SentMetaRows } from "./sent-meta-rows.ts";
-import type { CatalogCopy } from "./catalog-copy.ts";
+import type { CatalogCopy, CatalogMessage } from "./catalog-copy.ts";
 
 /** An upper bound for the bytes that a mutation adds to its key and value. */
 const ROW_OVERHEAD_BYTES = 32;
 
 interface Messages {
   all(database: string, rows: readonly Change[], given: StoredUserState | undefined): void;
+  /** Replaces all() after a preload. Of the namespaces, it has only the changes since then. */
+  rest(database: string, rows: readonly Change[], given: StoredUserState | undefined): void;
   changed(changes: readonly Change[]): void;
   given(state: StoredUserState | undefined): void;
+}
+
+interface MetaSnapshot {
+  readonly database: string;
+  readonly rows: readonly Change[];
+  readonly given: StoredUserState | undefined;
 }
 
 export interface MetaRowReplicatorDependencies {
@@ -65,6 +81,10 @@ export class MetaRowReplicator {
   readonly #copy: CatalogCopy<Messages>;
   readonly #sent = new SentMetaRows();
   readonly #purging: PurgedDataDependencies;
+  /** On the meta shard, the link that is coming up after a preload. */
+  #preloaded: { readonly shard: number; readonly changes: readonly Change[] } | undefined;
+  /** On other shards, the latest preload, until the link is up. */
+  #preload: NamespacePreload | undefined;
   #settle: (error?: unknown) => void = () => {};
 
   constructor(own: LocalShardServices, deps: MetaRowReplicatorDependencies) {
@@ -80,16 +100,20 @@ export class MetaRowReplicator {
     this.ready.catch(() => {});
     this.#copy = feed.add<Messages>({
       name: "meta",
-      snapshot: () => {
-        const rows = [...this.#sent.others, ...this.#sent.namespaces];
-        return [["all", must(databaseId(shard.tip)), rows, users.givenDefault]];
-      },
+      snapshot: (other) => [this.#snapshotFor(other)],
+      isSnapshot: ([name]) => name === "all" || name === "rest",
       apply: {
-        all: (database, rows, given) => this.#receiveAll(database, rows, given),
+        all: (database, rows, given) => this.#receiveAll({ database, rows, given }),
+        rest: (database, rows, given) => this.#receiveRest({ database, rows, given }),
         changed: (changes) => this.#receive(changes),
         given: (state) => users.follow(state),
       },
     });
+    links.preparation = {
+      isNeeded: () => this.#sent.namespaces.size > PART_NAMESPACES_MAX,
+      send: (other, link) => this.#sendPreload(other, link),
+      receive: (part) => this.#receivePreload(part as PreloadPart),
+    };
     const service = links.offer<{ denied(entry: AccessDenialEntry): void }>("meta", {
       denied: (_from, entry) => users.denials.add(entry),
     });
@@ -102,6 +126,7 @@ export class MetaRowReplicator {
       // After a rollback, treat the rows copied from the meta shard as outdated, because some may
       // have been undone.
       shard.attach({ rebuild: () => this.#fallBehind(shard.cause) });
+      shard.attach({ rowPrefix: namespaceModelPrefix, rebuild: () => this.#endPreload() });
     }
   }
 
@@ -140,6 +165,34 @@ export class MetaRowReplicator {
       .finally(() => snapshot.release());
   }
 
+  #snapshotFor(other: number | undefined): CatalogMessage<Messages> {
+    const database = must(databaseId(this.#own.shard.tip));
+    const { givenDefault } = this.#deps.users;
+    const { others, namespaces } = this.#sent;
+    const preloaded = this.#preloaded;
+    return preloaded !== undefined && preloaded.shard === other
+      ? ["rest", database, [...others, ...preloaded.changes], givenDefault]
+      : ["all", database, [...others, ...namespaces], givenDefault];
+  }
+
+  #sendPreload(shard: number, link: PreparingLink): Promise<void> {
+    return sendNamespaces(link, {
+      sent: this.#sent,
+      source: () => ({
+        database: must(databaseId(this.#own.shard.tip)),
+        slotMap: this.#sent.others.get(slotMapKey),
+      }),
+      finish: (changes) => {
+        this.#preloaded = { shard, changes };
+        try {
+          link.up();
+        } finally {
+          this.#preloaded = undefined;
+        }
+      },
+    });
+  }
+
   async #send(changes: readonly Change[]): Promise<void> {
     const { routes } = this.#own;
     const concerned = changes.every(this.#onlyAddsName) ? new Set<number>() : undefined;
@@ -156,24 +209,71 @@ export class MetaRowReplicator {
     return key === nextNamespaceIdKey || (isName && !this.#sent.has(key));
   };
 
-  #receiveAll(database: string, rows: readonly Change[], given: StoredUserState | undefined): void {
+  async #receivePreload({ rows, isFirst, source }: PreloadPart): Promise<void> {
+    if (isFirst) {
+      this.#endPreload();
+      this.#preload = new NamespacePreload({ ...this.#own, onStored: () => this.#awaitUsers() });
+    }
+    this.#preload?.add(rows);
+    // A foreign directory must stay as it is. The link's first message refuses it.
+    if (source !== undefined && this.#mismatchWith(source) === undefined)
+      await this.#preload?.finish();
+  }
+
+  #awaitUsers(): void {
+    const text = `Shard ${this.#own.links.own} has not received the newest users yet`;
+    this.outdatedError ??= notRunError(text);
+  }
+
+  #endPreload(): void {
+    this.#preload?.cancel();
+    this.#preload = undefined;
+  }
+
+  /** Returns what is wrong with this shard's directory, if it is not a part of the database. */
+  #mismatchWith({ database, slotMap }: PreloadSource): string | undefined {
     const { shard, links } = this.#own;
     const identity = { database, shard: links.own };
     const known = readShardIdentity(shard.tip);
-    const { shards } = decodePlacement(rows.find(([key]) => key === slotMapKey)?.[1]);
-    const isInMap = shards.includes(links.own);
+    const isInMap = decodePlacement(slotMap).shards.includes(links.own);
     const isOther = known !== undefined && JSON.stringify(known) !== JSON.stringify(identity);
-    if (isOther || (!isInMap && countAllKeys(shard.tip) > 0)) {
-      return this.#refuse("does not belong to the shard 0 in the directory above");
-    }
-    if (known === undefined && isInMap) return this.#refuse("is empty, but should have keys");
+    if (isOther || (!isInMap && countAllKeys(shard.tip) > 0))
+      return "does not belong to the shard 0 in the directory above";
+    return known === undefined && isInMap ? "is empty, but should have keys" : undefined;
+  }
+
+  #receiveAll(snapshot: MetaSnapshot): void {
+    this.#endPreload();
+    if (this.#admits(snapshot)) this.#replace(snapshot, metaPrefixes);
+  }
+
+  #receiveRest(snapshot: MetaSnapshot): void {
+    const differences = this.#preload?.differences;
+    this.#endPreload();
+    if (!this.#admits(snapshot)) return;
+    // Lost writes have changed the compared rows, so the next link must begin again.
+    if (differences === undefined) return this.#own.links.drop(META_SHARD);
+    this.#replace({ ...snapshot, rows: [...differences, ...snapshot.rows] }, otherPrefixes);
+  }
+
+  #admits({ database, rows }: MetaSnapshot): boolean {
+    const slotMap = rows.find(([key]) => key === slotMapKey)?.[1];
+    const mismatch = this.#mismatchWith({ database, slotMap });
+    if (mismatch !== undefined) this.#refuse(mismatch);
+    return mismatch === undefined;
+  }
+
+  /** Stores the rows of a snapshot, and deletes all other rows that have one of the prefixes. */
+  #replace({ database, rows, given }: MetaSnapshot, prefixes: readonly Key[]): void {
+    const { shard, links } = this.#own;
     const changes = new Map<Key, Uint8Array | undefined>(rows);
-    for (const [key, value] of rowsIn(shard.tip, metaPrefixes)) {
+    for (const [key, value] of rowsIn(shard.tip, prefixes)) {
       const wanted = changes.get(key);
       if (wanted === undefined) changes.set(key, undefined);
       else if (key !== slotMapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
     }
-    if (known === undefined) changes.set(shardIdentityKey, encodeJsonRowValue(identity));
+    if (readShardIdentity(shard.tip) === undefined)
+      changes.set(shardIdentityKey, encodeJsonRowValue({ database, shard: links.own }));
     this.#deps.users.follow(given);
     this.outdatedError = undefined;
     this.#receive([...changes]);

@@ -13,6 +13,7 @@ import type { MetaRowChange } from "./meta-rows.ts";
 export class SentMetaRows {
   readonly namespaces = new Map<Key, Uint8Array>();
   readonly others = new Map<Key, Uint8Array>();
+  readonly #collectors = new Set<Map<Key, Uint8Array | undefined>>();
   #changedWhileLoading: Set<Key> | undefined;
 
   has(key: Key): boolean {
@@ -23,6 +24,13 @@ export class SentMetaRows {
     if (value === undefined) this.#tableOf(key).delete(key);
     else this.#tableOf(key).set(key, value);
     this.#changedWhileLoading?.add(key);
+    if (isNamespaceRow(key)) for (const changes of this.#collectors) changes.set(key, value);
+  }
+
+  /** Adds later changes of the namespaces to `changes`, until the returned function is called. */
+  collect(changes: Map<Key, Uint8Array | undefined>): () => void {
+    this.#collectors.add(changes);
+    return () => void this.#collectors.delete(changes);
   }
 
   /**
