@@ -198,3 +198,21 @@ test("large records that are applied quickly share a time slice", async () => {
   }
   assert.equal(follower.index, 3);
 });
+
+test("a follower flushes the memtables that the leader before it could not write", async () => {
+  const { shard, log } = await openTestShard({}, { clock });
+  const replica = newReplica();
+  for (const key of ["a", "b"]) {
+    await shard.execute((tx) => tx.put(key, bytes("1")));
+    replica.store.put(key, bytes("1"));
+    replica.index = shard.durableIndex;
+    replica.store.freeze(shard.durableIndex);
+  }
+  const follower = new FollowerLogApplier({ replica, clock });
+  await follower.idle();
+  assert.deepEqual([replica.store.frozenCount, replica.base.appliedIndex], [0, replica.index]);
+  await shard.execute((tx) => tx.put("c", bytes("1")));
+  await catchUp(follower, log);
+  assert.equal(formatRows(follower.view), formatRows(shard.durable));
+  await follower.close();
+});

@@ -94,6 +94,9 @@ export class FollowerLogApplier {
       flush: () => this.flush(),
     });
     this.#compactionRequests = countCompactionRequests(replica.store.tip);
+    // A leader whose disk was full leaves frozen memtables. Nothing else would flush them, because
+    // backpressure() then admits no record.
+    this.#flusher.start();
   }
 
   /** The newest record that was applied. */
