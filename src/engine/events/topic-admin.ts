@@ -109,8 +109,11 @@ export class TopicAdmin {
   #typoCandidates(ref: TopicRef, isVisible: TopicVisibilityFilter): readonly string[] {
     const topic = this.#model.catalog.find(ref);
     if (topic !== undefined && topic.awaited === undefined) return [];
-    const names = this.#knownIn(topicRefNamespaceId(ref)).map((each) => each.name);
-    return names.filter(isVisible).slice(0, COMPARED_MAX);
+    const names: string[] = [];
+    for (const { name, awaited } of this.#model.catalog.topicsIn(topicRefNamespaceId(ref))) {
+      if (awaited === undefined && isVisible(name) && names.push(name) >= COMPARED_MAX) break;
+    }
+    return names;
   }
 
   /** Returns the namespace's topics, excluding placeholders created only by subscribing. */
