@@ -2,6 +2,8 @@
  * Checks a monitor user's permissions in a namespace. The monitor has no ACL rules of its own: each
  * view or task requires the permissions of the equivalent EventsApi operation.
  */
+import { forEachInSteps, sortInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -32,6 +34,9 @@ const byName: ReadonlySet<string> = new Set([
   "listPartitions",
   "listSchedules",
 ]);
+
+/** What checking the permissions for one topic counts toward a step. */
+const TOPIC_BYTES = 1024;
 
 function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[] {
   if (name === "createGroup") return ["", topic];
@@ -107,11 +112,15 @@ export class MonitorAccessFilter {
   }
 
   /** Returns the named topic or, without a name, all visible topics sorted by name. */
-  topics(operation: keyof EventsApi, name: string | undefined): Topic[] {
+  *topics(operation: keyof EventsApi, name: string | undefined): Steps<Topic[]> {
     if (name !== undefined) return [this.topic(name)];
-    return Array.from(this.#deps.model.catalog.topicsIn(this.namespaceId))
-      .filter((topic) => topic.awaited === undefined && this.sees(operation, topic.name))
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
+    const all = Array.from(this.#deps.model.catalog.topicsIn(this.namespaceId));
+    const visible: Topic[] = [];
+    yield* forEachInSteps(all, (topic) => {
+      if (topic.awaited === undefined && this.sees(operation, topic.name)) visible.push(topic);
+      return TOPIC_BYTES;
+    });
+    return yield* sortInSteps(visible, (a, b) => (a.name < b.name ? -1 : 1));
   }
 }
 
@@ -119,4 +128,16 @@ export class MonitorAccessFilter {
 export function nonPrivateGroupsOfTopic({ groups }: EventsModel, topic: Topic): Group[] {
   const all = Array.from(groups.of(topic).values());
   return all.filter(({ ephemeral }) => !ephemeral).sort((a, b) => a.id - b.id);
+}
+
+/**
+ * Yields the same groups to a loop that pauses. Each is looked up when its turn comes, because it
+ * may have been deleted meanwhile, or loaded again after lost writes.
+ */
+export function* currentGroupsOfTopic(model: EventsModel, topic: Topic): Iterable<Group> {
+  for (const { name } of nonPrivateGroupsOfTopic(model, topic)) {
+    const current = model.catalog.byId(topic.id);
+    const group = current && model.groups.of(current).get(name);
+    if (group !== undefined) yield group;
+  }
 }

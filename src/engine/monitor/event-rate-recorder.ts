@@ -29,7 +29,7 @@ import { serverStatsDatabaseName } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
 import type { MonitorDependencies } from "./budget.ts";
 import { groupStatus } from "./topic-status.ts";
-import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
+import { currentGroupsOfTopic, nonPrivateGroupsOfTopic } from "./access-filter.ts";
 
 const RETENTION = "7d";
 /** The maximum number of individual points per interval. The oldest topics get them first. */
@@ -135,15 +135,17 @@ export class EventRateRecorder {
         const { namespaceId, pending } = topic;
         restingByNamespace.set(namespaceId, (restingByNamespace.get(namespaceId) ?? 0) + pending);
       } else {
-        const own = topic === undefined ? [] : this.#pointsOf(topic, time);
-        this.#noteIfResting(id, own);
-        if (own.length === 0) active.delete(id);
-        if (hasRoom) points.push(...own);
-        else for (const each of own) rests.add(each, { namespace: each.tags.namespace });
+        // A change during a pause makes the topic active again.
+        active.delete(id);
+        const own = topic === undefined ? [] : await this.#pointsOf(topic, time, pacer);
+        if (!active.has(id)) this.#noteIfResting(id, own);
+        if (own.length > 0) active.add(id);
+        for (const each of own) {
+          if (hasRoom) points.push(each);
+          else rests.add(each, { namespace: each.tags.namespace });
+        }
       }
-      if (!pacer.isSliceOver()) continue;
-      await pacer.nextSlice();
-      model.reads.checkOpen();
+      if (pacer.isSliceOver()) await this.#pause(pacer);
     }
     for (const [namespaceId, pending] of restingByNamespace) {
       const tags = { namespace: namespaceName(namespaceId) ?? "" };
@@ -191,7 +193,12 @@ export class EventRateRecorder {
     });
   }
 
-  #pointsOf(topic: Topic, time: number): StatisticsPoint[] {
+  async #pause(pacer: UpkeepPacer): Promise<void> {
+    await pacer.nextSlice();
+    this.#deps.model.reads.checkOpen();
+  }
+
+  async #pointsOf(topic: Topic, time: number, pacer: UpkeepPacer): Promise<StatisticsPoint[]> {
     const { model, clock, namespaceName } = this.#deps;
     const tags = {
       namespace: namespaceName(topic.namespaceId) ?? "",
@@ -203,13 +210,15 @@ export class EventRateRecorder {
     if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
     const own = this.#growth(topic, totalsOf(topic));
     own["pending"] = topic.pending;
-    const groups = nonPrivateGroupsOfTopic(model, topic).map((group) => {
+    const points: StatisticsPoint[] = [{ measurement: "topics", tags, fields: own, time }];
+    for (const group of currentGroupsOfTopic(model, topic)) {
       const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStatus(this.#deps, group);
       const age = Math.max(0, clock.now() - (oldestDueAt ?? Infinity)) / 1000;
       const fields = { ...this.#growth(group, totals), waiting, retrying, out, dead, age };
-      return { measurement: "lag", tags: { ...tags, group: toTagValue(group.name) }, fields, time };
-    });
-    const points = [{ measurement: "topics", tags, fields: own, time }, ...groups];
+      const groupTags = { ...tags, group: toTagValue(group.name) };
+      points.push({ measurement: "lag", tags: groupTags, fields, time });
+      if (pacer.isSliceOver()) await this.#pause(pacer);
+    }
     return points.filter(({ fields }) => Object.values(fields).some((value) => value !== 0));
   }
 

@@ -99,15 +99,16 @@ export class MonitoringSession {
     query: TimelineQuery,
   ): Promise<TopicTimelinesResult & { readonly next?: string | undefined }> {
     const { after = "", limit } = query;
-    const topics = this.#topicsOf("listPartitions", query).filter(({ name }) => name > after);
+    const all = await this.#topicsOf("listPartitions", query);
+    const topics = all.filter(({ name }) => name > after);
     const read = await this.#parts.reads().timeline(topicIdsOf(topics.slice(0, limit)), query);
     const next = read.topics.length < topics.length ? read.topics.at(-1)?.topic : undefined;
     return this.#durable({ ...read, next });
   }
 
   async search(query: SearchQuery): Promise<SearchPage<FoundEvent>> {
-    const topics = this.#topicsOf("replay", query);
-    const filter = this.#allowedFilter("replay", topics, query);
+    const topics = await this.#topicsOf("replay", query);
+    const filter = await this.#allowedFilter("replay", topics, query);
     return this.#shownPage("replay", await this.#parts.reads().search(topicIdsOf(topics), filter));
   }
 
@@ -137,8 +138,8 @@ export class MonitoringSession {
   async deadLetters(
     query: DeadLetterSearchQuery,
   ): Promise<SearchPage<WithPayloadSize<DeadLetter>>> {
-    const topics = this.#topicsOf("listDeadLetters", query);
-    const filter = this.#allowedFilter("listDeadLetters", topics, query);
+    const topics = await this.#topicsOf("listDeadLetters", query);
+    const filter = await this.#allowedFilter("listDeadLetters", topics, query);
     const { places: _, ...page } = await this.#parts
       .reads()
       .deadLetters(topicIdsOf(topics), filter);
@@ -146,23 +147,21 @@ export class MonitoringSession {
   }
 
   async deadErrors(query: Pick<EventFilter, "topic" | "group">): Promise<DeadLetterErrors> {
-    const topics = this.#topicsOf("listDeadLetters", query);
+    const topics = await this.#topicsOf("listDeadLetters", query);
     return this.#durable(await this.#parts.reads().deadErrors(topicIdsOf(topics), query));
   }
 
   async rates(query: EventRatesQuery): Promise<EventRates> {
-    await this.#parts
-      .reads()
-      .checkGroup(topicIdsOf(this.#topicsOf("listPartitions", query)), query);
+    const topics = await this.#topicsOf("listPartitions", query);
+    await this.#parts.reads().checkGroup(topicIdsOf(topics), query);
     const { series, clock, rates } = this.#parts;
     const intervalMs = rates.intervalMs || INTERVAL_MS_USUAL;
     return readEventRates({ series, intervalMs, clock }, this.#viewer, query);
   }
 
   async schedules(query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>> {
-    const page = await this.#parts
-      .reads()
-      .schedules(topicIdsOf(this.#scheduleTopics(query)), query);
+    const topics = await this.#scheduleTopics(query);
+    const page = await this.#parts.reads().schedules(topicIdsOf(topics), query);
     const { access } = this.#viewer;
     const schedules = page.schedules.map((each) => redactPayload(access, "listSchedules", each));
     return this.#durable({ ...page, schedules });
@@ -175,7 +174,7 @@ export class MonitoringSession {
   }
 
   async runs(query: ScheduleRunsQuery): Promise<SchedulesPage<ScheduleRuns>> {
-    const topics = this.#scheduleTopics(query);
+    const topics = await this.#scheduleTopics(query);
     checkTimeRange(query, this.#parts.clock.now());
     return this.#durable(await this.#parts.reads().runs(topicIdsOf(topics), query));
   }
@@ -194,14 +193,14 @@ export class MonitoringSession {
     checkBulkTaskRequest(request);
     this.#requireAction(request);
     // Read permission is required too, because a filter's matches reveal the events' content.
-    const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
+    const topics = action === "delete-keys" ? [] : await this.#topicsOf("replay", filter);
     await this.#parts.reads().checkGroup(topicIdsOf(topics), filter);
     compileContentFilter(filter);
     if (at !== undefined) createRescheduleChange(at, clock.now());
+    const allowed = { ...request, filter: await this.#allowedFilter("replay", topics, filter) };
     await this.#parts.shard.backpressure();
     const { namespaceId, userName } = this.#viewer;
     const topicId = filter.topic === undefined ? undefined : this.#viewer.topic(filter.topic).id;
-    const allowed = { ...request, filter: this.#allowedFilter("replay", topics, filter) };
     const id = await tasks.add({ namespaceId, topicId }, allowed, userName);
     await tasks.waitUntilIdle(id, TASK_WAIT_MS);
     return this.task(id);
@@ -262,15 +261,16 @@ export class MonitoringSession {
   }
 
   /** Excludes payloads from a text search if the viewer may not see them. */
-  #allowedFilter<Filter extends EventFilter>(
+  async #allowedFilter<Filter extends EventFilter>(
     operation: string,
     topics: readonly Topic[],
     filter: Filter,
-  ): Filter {
+  ): Promise<Filter> {
     const { access } = this.#viewer;
     if (access === undefined || filter.text === undefined) return filter;
-    const seesAll = topics.every(({ name }) => maySeePayloads(access, operation, name));
-    return seesAll ? filter : { ...filter, skipsPayloads: true };
+    const { reads } = this.#parts.model;
+    const seen = await reads.map(topics, ({ name }) => maySeePayloads(access, operation, name));
+    return seen.includes(false) ? { ...filter, skipsPayloads: true } : filter;
   }
 
   #shownPage<Item extends TopicAndPayload>(
@@ -284,19 +284,21 @@ export class MonitoringSession {
   /**
    * Returns the topics whose schedules to list. A missing topic gives an empty list, not an error.
    */
-  #scheduleTopics({ topic }: SchedulesQuery): readonly Topic[] {
+  async #scheduleTopics({ topic }: SchedulesQuery): Promise<readonly Topic[]> {
     this.#viewer.require("listSchedules", topic);
     const isMissing = topic !== undefined && this.#viewer.find(topic) === undefined;
-    return isMissing ? [] : this.#viewer.topics("listSchedules", topic);
+    return isMissing
+      ? []
+      : this.#parts.model.reads.steps(this.#viewer.topics("listSchedules", topic));
   }
 
   #topicsOf(
     operation: Parameters<MonitorAccessFilter["require"]>[0],
     filter: Pick<EventFilter, "topic" | "from" | "to">,
-  ) {
+  ): Promise<Topic[]> {
     this.#viewer.require(operation, filter.topic);
     checkTimeRange(filter, this.#parts.clock.now());
-    return this.#viewer.topics(operation, filter.topic);
+    return this.#parts.model.reads.steps(this.#viewer.topics(operation, filter.topic));
   }
 
   /** Returns the topic's id, or the unused id 0 if it does not exist. */

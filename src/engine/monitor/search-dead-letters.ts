@@ -1,9 +1,11 @@
 /**
  * Searches dead letters across groups in order of their final failure, and summarizes their errors.
  */
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
+import { DeadLetterScan } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetterCursor, DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetter } from "../events/events-api.ts";
 import { TimeBudget } from "./budget.ts";
@@ -20,6 +22,8 @@ import { SearchPageBuilder } from "./search-events.ts";
 import type { WithPayloadSize, PageQuery, SearchPage } from "./search-events.ts";
 
 const ERRORS_MAX = 1000;
+/** What one summary counts toward a step. */
+const ERROR_BYTES = 256;
 
 export interface DeadLetterSearchQuery extends Omit<EventFilter, "states">, PageQuery {
   readonly order?: "oldest" | "newest" | undefined;
@@ -41,13 +45,22 @@ export interface DeadLetterPage extends SearchPage<WithPayloadSize<DeadLetter>> 
   readonly places: readonly DeadLetterCursor[];
 }
 
+/** `findGroups` returns the groups to search that have dead letters. */
 export async function searchDeadLetters(
   deps: MonitorDependencies,
-  groups: readonly Group[],
+  findGroups: () => Promise<readonly Group[]>,
   query: DeadLetterSearchQuery,
 ): Promise<DeadLetterPage> {
-  requireDeadLettersIndexed(groups);
-  const scan = buildDeadLetterScan(groups, query, query.order !== "oldest");
+  const { shard, model } = deps;
+  const startScan = async (cursor: DeadLetterCursor | undefined): Promise<DeadLetterScan> => {
+    const startedAt = shard.now;
+    const groups = await findGroups();
+    requireDeadLettersIndexed(groups);
+    const scanQuery = buildDeadLetterScan(groups, query, query.order !== "oldest");
+    const started = new DeadLetterScan(scanQuery, { cursor, startedAt });
+    await model.reads.steps(started.prepare(() => shard.tip));
+    return started;
+  };
   const page = new SearchPageBuilder<DeadLetter>(query);
   const cursors: DeadLetterCursor[] = [];
   const take = (found: DeadLetterMatch): boolean => {
@@ -56,12 +69,13 @@ export async function searchDeadLetters(
     if (!page.add(deadLetterOf(found), textBytes)) return false;
     return cursors.push([failed.deadAt, group.id, partition, offset]) > 0;
   };
-  const budget = new TimeBudget(deps);
   let cursor =
     query.after === undefined ? undefined : decodePageToken(query.after, isDeadLetterCursor);
+  let scan = await startScan(cursor);
+  const budget = new TimeBudget(deps);
   let scanned = 0;
   for (;;) {
-    const slice = scanDeadLetterSlice(deps.shard.tip, scan, { cursor, take });
+    const slice = scan.readSlice(shard.tip, take);
     scanned += slice.scanned;
     cursor = slice.next;
     if (slice.isOver) return { items: page.items, places: cursors, scanned, complete: true };
@@ -75,16 +89,24 @@ export async function searchDeadLetters(
         complete,
       };
     }
+    if (scan.isOutdated) scan = await startScan(cursor);
   }
 }
 
 /** Returns the error summaries from the groups' tallies, most frequent first. */
-export function summarizeDeadLetterErrors(groups: readonly Group[]): DeadLetterErrorSummary[] {
-  const errors = groups.flatMap(({ topic, name, deadTally }) => {
-    return Array.from(deadTally?.sums.byPattern ?? [], ([pattern, counted]) => {
-      return { topic: topic.name, group: name, pattern, ...counted };
-    });
-  });
+export function* summarizeDeadLetterErrors(
+  groups: readonly Group[],
+): Steps<DeadLetterErrorSummary[]> {
+  let errors: DeadLetterErrorSummary[] = [];
+  const meter = new StepMeter();
+  for (const { topic, name, deadTally } of groups) {
+    const before = errors.length;
+    for (const [pattern, counted] of deadTally?.sums.byPattern ?? [])
+      errors.push({ topic: topic.name, group: name, pattern, ...counted });
+    const isStepOver = meter.add(ERROR_BYTES * (errors.length - before));
+    if (errors.length >= 2 * ERRORS_MAX) errors = mostFrequentErrors(errors);
+    if (isStepOver) yield;
+  }
   return mostFrequentErrors(errors);
 }
 

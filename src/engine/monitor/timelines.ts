@@ -6,13 +6,13 @@ import {
 } from "../../models/events/monitor/incremental-counters.ts";
 import { binEdges } from "../../models/events/monitor/time-bins.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
-import { readTopicTimeline } from "../../models/events/monitor/timeline.ts";
+import { TopicTimelineBuilder } from "../../models/events/monitor/timeline.ts";
 import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorDependencies, IncrementalCountRunner } from "./budget.ts";
-import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
+import { currentGroupsOfTopic, nonPrivateGroupsOfTopic } from "./access-filter.ts";
 
 /** The time budget per request. Topics not reached within it go on the next page. */
 const REQUEST_MS_MAX = 1000;
@@ -49,14 +49,17 @@ export class TimelineReader {
     const { shard, clock, model } = this.#deps;
     const budget = new TimeBudget(this.#deps, REQUEST_MS_MAX);
     const groups = topics.flatMap((topic) => nonPrivateGroupsOfTopic(model, topic));
-    const tallies = [...topics.flatMap(pendingEventCounters), ...groups.map(deadLetterCounter)];
+    const tallies = [
+      ...topics.flatMap(pendingEventCounters),
+      ...(await model.reads.map(groups, deadLetterCounter)),
+    ];
     const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#deps));
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);
     const read: TopicTimelinesResult["topics"][number][] = [];
     const slices = new TimeBudget(this.#deps, Infinity);
     for (const topic of topics) {
-      // Fill the caches first, because the counts of a topic must all be read in one step.
+      // Fill the caches first, because the sequences of a topic must all be read in one step.
       for (const each of topic.partitions) {
         if (each.nextSequence < LONG_LOG_EVENTS) continue;
         this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now);
@@ -66,8 +69,11 @@ export class TimelineReader {
       for (const each of topic.partitions) {
         sequences.set(each.number, this.#timesOf(each).sequencesAt(shard.tip, edges, shard.now));
       }
-      const source = { topic, groups: nonPrivateGroupsOfTopic(model, topic), edges, sequences };
-      read.push({ topic: topic.name, ...readTopicTimeline(shard.tip, source) });
+      const timeline = new TopicTimelineBuilder(shard.tip, { topic, edges, sequences });
+      await model.reads.map(currentGroupsOfTopic(model, topic), (group) =>
+        timeline.addGroup(shard.tip, group),
+      );
+      read.push({ topic: topic.name, ...timeline.finish() });
       if (!(await budget.mayContinue())) break;
     }
     const complete = isCounted && groups.every(({ isIndexed }) => isIndexed);

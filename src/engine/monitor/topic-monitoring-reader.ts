@@ -3,6 +3,7 @@
  * they can cross processes. The caller checks permissions. Deleted topics are skipped.
  */
 import { findEventsById } from "../../models/events/dedup/find-event.ts";
+import type { Group } from "../../models/events/groups/group.ts";
 import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import { inspectStoredEvent } from "../../models/events/monitor/event-inspection.ts";
 import type { EventInspection } from "../../models/events/monitor/event-inspection.ts";
@@ -11,6 +12,7 @@ import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { TimedEventHistoryEntry } from "../../models/events/topics/history-entry.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
+import { mapAsyncInSlices } from "../../ports/map-in-slices.ts";
 import type { Schedule } from "../events/events-api.ts";
 import { TimeBudget, IncrementalCountRunner } from "./budget.ts";
 import { matchingGroups } from "./filter.ts";
@@ -113,10 +115,7 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   }
 
   topics(ids: TopicIds) {
-    return this.#deps.model.reads.map(ids, (id) => {
-      const [topic] = this.#find([id]);
-      return topic && topicStatus(this.#deps, topic);
-    });
+    return mapAsyncInSlices(this.#deps.clock, ids, (id) => topicStatus(this.#deps, id));
   }
 
   groups(groupRefs: readonly GroupRef[]) {
@@ -164,19 +163,18 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
   }
 
   async deadLetters(ids: TopicIds, query: DeadLetterSearchQuery) {
-    const groups = matchingGroups(this.#deps.model, this.#find(ids), query);
-    return searchDeadLetters(this.#deps, groups, query);
+    return searchDeadLetters(this.#deps, () => this.#groupsWithDeadLetters(ids, query), query);
   }
 
   async deadErrors(ids: TopicIds, filter: GroupFilter) {
-    const groups = matchingGroups(this.#deps.model, this.#find(ids), filter);
-    const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
+    const { reads } = this.#deps.model;
+    const dying = await this.#groupsWithDeadLetters(ids, filter);
     const isCounted = await this.#tallies.read(
-      dying.map(deadLetterCounter),
+      await reads.map(dying, deadLetterCounter),
       new TimeBudget(this.#deps),
     );
     const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
-    return { errors: summarizeDeadLetterErrors(dying), complete };
+    return { errors: await reads.steps(summarizeDeadLetterErrors(dying)), complete };
   }
 
   schedules(ids: TopicIds, query: SchedulesQuery) {
@@ -220,7 +218,18 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
     return this.#rates.pointsAt(time);
   }
 
+  async #groupsWithDeadLetters(ids: TopicIds, filter: GroupFilter): Promise<Group[]> {
+    const { model } = this.#deps;
+    const found: Group[] = [];
+    await model.reads.map(ids, (id) => {
+      for (const group of matchingGroups(model, this.#find([id]), filter))
+        if (group.deadLetters > 0) found.push(group);
+    });
+    return found;
+  }
+
   #find(ids: TopicIds): Topic[] {
-    return ids.flatMap((id) => this.#deps.model.catalog.byId(id) ?? []);
+    const { catalog } = this.#deps.model;
+    return ids.map((id) => catalog.byId(id)).filter((topic) => topic !== undefined);
   }
 }

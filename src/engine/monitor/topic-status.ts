@@ -8,9 +8,8 @@ import {
   backlogWithoutGroups,
 } from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
-import type { Topic } from "../../models/events/topics/topic.ts";
 import type { MonitorDependencies } from "./budget.ts";
-import { nonPrivateGroupsOfTopic } from "./access-filter.ts";
+import { currentGroupsOfTopic } from "./access-filter.ts";
 
 /** The maximum number of members listed per group. `memberCount` includes all members. */
 export const LISTED_MEMBERS_MAX = 100;
@@ -81,11 +80,21 @@ export function groupStatus({ shard: { tip } }: MonitorDependencies, group: Grou
   };
 }
 
-export function topicStatus(deps: MonitorDependencies, topic: Topic): TopicStatus {
-  const { partitions } = topic;
-  const groups = nonPrivateGroupsOfTopic(deps.model, topic).map((group) =>
+/** Returns undefined if the topic does not exist. It pauses if the topic has many groups. */
+export async function topicStatus(
+  deps: MonitorDependencies,
+  topicId: number,
+): Promise<TopicStatus | undefined> {
+  const { model } = deps;
+  model.reads.checkOpen();
+  const before = model.catalog.byId(topicId);
+  if (before === undefined) return undefined;
+  const groups = await model.reads.map(currentGroupsOfTopic(model, before), (group) =>
     groupStatus(deps, group),
   );
+  const topic = model.catalog.byId(topicId);
+  if (topic === undefined) return undefined;
+  const { partitions } = topic;
   const all: readonly Backlog[] =
     groups.length > 0 ? groups : [backlogWithoutGroups(deps.shard.tip, partitions)];
   const most = (name: "waiting" | "retrying" | "out"): number => {

@@ -281,7 +281,8 @@ export class ShardedTopicMonitorReader implements TopicMonitoringReader, RemoteM
   }
 
   #find(ids: TopicIds): Topic[] {
-    return ids.flatMap((id) => this.#deps.model.catalog.byId(id) ?? []);
+    const { catalog } = this.#deps.model;
+    return ids.map((id) => catalog.byId(id)).filter((topic) => topic !== undefined);
   }
 
   #read<Read extends Name>(

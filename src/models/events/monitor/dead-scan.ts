@@ -5,6 +5,8 @@ import { globMatches } from "../../../base/glob.ts";
 import { Heap } from "../../../base/heap.ts";
 import { encodeKeyU48, KEY_U48_MAX } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import { finishSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { SCAN_TOMBSTONES_MAX } from "../../../store/tombstone-limited-scan.ts";
 import type { EventMatcher } from "../changes/select.ts";
@@ -27,6 +29,9 @@ import { deadLetterKey, deadLetterIndexPrefix, prefixUpperBound } from "../topic
 const SLICE_WORK = 2048;
 const LETTER_WORK = 4;
 const LETTER_BYTES_PER_WORK = 1024;
+/** The cost of starting to read the index of a group. */
+const OPEN_WORK = 8;
+const PREPARED_GROUPS_PER_STEP = 64;
 
 export interface DeadLetterScanQuery {
   readonly groups: readonly Group[];
@@ -66,42 +71,135 @@ interface IndexRow {
   readonly isStop: boolean;
 }
 
+/** A group's place in the merge. */
 interface Head {
-  readonly rows: Iterator<IndexRow>;
-  readonly row: IndexRow;
+  readonly group: Group;
+  /** The group has no further dead letter before this time, in the order of the scan. */
+  deadAt: number;
+  /** Its rows and the next one, once the current slice has read them. */
+  open: { readonly rows: Iterator<IndexRow>; readonly row: IndexRow } | undefined;
+}
+
+type Take = (letter: DeadLetterMatch) => boolean;
+
+/** Reads one slice of a scan of a few groups. See DeadLetterScan.readSlice(). */
+export function scanDeadLetterSlice(
+  tip: ReadView,
+  query: DeadLetterScanQuery,
+  { cursor, take }: { cursor: DeadLetterCursor | undefined; take: Take },
+): DeadLetterScanProgress {
+  const scan = new DeadLetterScan(query, { cursor, startedAt: Infinity });
+  finishSteps(scan.prepare(() => tip));
+  return scan.readSlice(tip, take);
 }
 
 /**
- * Scans a bounded number of dead letters and passes each match to `take`. If `take` returns false,
- * the call ends, and the next call begins with that dead letter.
+ * Merges the dead letters of any number of groups. It remembers the time of each group's next dead
+ * letter, so a slice reads only the groups whose turn has come.
  */
-export function scanDeadLetterSlice(
-  tip: ReadView,
-  scan: DeadLetterScanQuery,
-  {
-    cursor,
-    take,
-  }: { cursor: DeadLetterCursor | undefined; take: (letter: DeadLetterMatch) => boolean },
-): DeadLetterScanProgress {
-  let next = cursor;
-  let scanned = 0;
-  let work = 0;
-  for (const { group, entry, isStop } of entries(tip, scan, cursor)) {
-    if (work++ >= SLICE_WORK) return { scanned, isOver: false, next };
-    const { deadAt, partition, offset } = entry;
-    if (isStop) return { scanned, isOver: false, next: [deadAt, group.id, partition, offset] };
-    const value = hasPattern(group, entry, scan)
-      ? tip.get(deadLetterKey(group.topic.id, group.id, entry))
-      : undefined;
-    if (value !== undefined) {
-      work += LETTER_WORK + value.length / LETTER_BYTES_PER_WORK;
-      const letter = { group, partition, offset, failed: decodeFailedEvent(value) };
-      if (isWanted(letter, scan) && !take(letter)) return { scanned, isOver: false, next };
-    }
-    next = [deadAt, group.id, partition, offset];
-    scanned++;
+export class DeadLetterScan {
+  /**
+   * Whether the scan has reached dead letters that are newer than its start. It does not know which
+   * other groups have such letters, so a new scan must continue.
+   */
+  isOutdated = false;
+  readonly #query: DeadLetterScanQuery;
+  readonly #heads: Heap<Head>;
+  readonly #startedAt: number;
+  #cursor: DeadLetterCursor | undefined;
+  #hasAdvanced = false;
+
+  /** `startedAt` is the shard's time before the query's groups were selected. */
+  constructor(
+    query: DeadLetterScanQuery,
+    { cursor, startedAt }: { cursor: DeadLetterCursor | undefined; startedAt: number },
+  ) {
+    this.#query = query;
+    this.#cursor = cursor;
+    this.#startedAt = startedAt;
+    this.#heads = new Heap((a, b) => {
+      const difference = a.deadAt - b.deadAt || a.group.id - b.group.id;
+      return query.reverse ? difference > 0 : difference < 0;
+    });
   }
-  return { scanned, isOver: true, next };
+
+  /** Finds the first dead letter of each group. It must end before the first slice. */
+  *prepare(tip: () => ReadView): Steps<void> {
+    const scan = this.#query;
+    let budget = { tombstones: SCAN_TOMBSTONES_MAX };
+    let work = 0;
+    for (const group of scan.groups) {
+      const [first] = rowsOf(tip(), group, { scan, cursor: this.#cursor, budget });
+      if (first !== undefined)
+        this.#heads.push({ group, deadAt: first.entry.deadAt, open: undefined });
+      if (++work % PREPARED_GROUPS_PER_STEP !== 0) continue;
+      yield;
+      budget = { tombstones: SCAN_TOMBSTONES_MAX };
+    }
+  }
+
+  /**
+   * Scans a bounded number of dead letters and passes each match to `take`. If `take` returns
+   * false, the call ends, and the next call begins with that dead letter.
+   */
+  readSlice(tip: ReadView, take: Take): DeadLetterScanProgress {
+    const scan = this.#query;
+    let scanned = 0;
+    const budget = { tombstones: SCAN_TOMBSTONES_MAX, work: SLICE_WORK };
+    for (const { group, entry, isStop } of this.#entries(tip, budget)) {
+      const { deadAt, partition, offset } = entry;
+      this.isOutdated = !scan.reverse && this.#hasAdvanced && deadAt > this.#startedAt;
+      if (this.isOutdated) break;
+      const value =
+        !isStop && hasPattern(group, entry, scan)
+          ? tip.get(deadLetterKey(group.topic.id, group.id, entry))
+          : undefined;
+      if (value !== undefined) {
+        budget.work -= LETTER_WORK + value.length / LETTER_BYTES_PER_WORK;
+        const letter = { group, partition, offset, failed: decodeFailedEvent(value) };
+        if (isWanted(letter, scan) && !take(letter)) break;
+      }
+      this.#cursor = [deadAt, group.id, partition, offset];
+      this.#hasAdvanced = true;
+      if (isStop) break;
+      scanned++;
+    }
+    return { scanned, isOver: this.#heads.size === 0, next: this.#cursor };
+  }
+
+  /** Yields index rows until the budget is used up. A row leaves the merge when the next is read. */
+  *#entries(tip: ReadView, budget: { tombstones: number; work: number }): Generator<IndexRow> {
+    const heads = this.#heads;
+    const opened: [Head, Iterator<IndexRow>][] = [];
+    let hasYielded = false;
+    try {
+      for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
+        // Every slice must advance the cursor, from which the next page continues.
+        if (budget.work <= 0 && hasYielded) return;
+        hasYielded ||= head.open !== undefined;
+        let rows = head.open?.rows;
+        if (head.open !== undefined) yield head.open.row;
+        if (rows === undefined) {
+          rows = rowsOf(tip, head.group, { scan: this.#query, cursor: this.#cursor, budget });
+          opened.push([head, rows]);
+          budget.work -= OPEN_WORK;
+        }
+        budget.work--;
+        const next = rows.next();
+        if (next.done === true) heads.pop();
+        else {
+          head.deadAt = next.value.entry.deadAt;
+          head.open = { rows, row: next.value };
+          heads.replace(head);
+        }
+      }
+    } finally {
+      for (const [head, rows] of opened) {
+        head.open = undefined;
+        rows.return?.();
+      }
+    }
+  }
 }
 
 function hasPattern(
@@ -119,36 +217,6 @@ function isWanted({ failed }: DeadLetterMatch, { error, matches }: DeadLetterSca
   return matches?.(Buffer.from(buffer, byteOffset, length), 0, length) ?? true;
 }
 
-function* entries(
-  tip: ReadView,
-  scan: DeadLetterScanQuery,
-  cursor: DeadLetterCursor | undefined,
-): Generator<IndexRow> {
-  const heads = new Heap<Head>(({ row: a }, { row: b }) => {
-    const difference = a.entry.deadAt - b.entry.deadAt || a.group.id - b.group.id;
-    return scan.reverse ? difference > 0 : difference < 0;
-  });
-  const opened: Iterator<IndexRow>[] = [];
-  const budget = { tombstones: SCAN_TOMBSTONES_MAX };
-  try {
-    for (const group of scan.groups) {
-      if (group.deadLetters === 0) continue;
-      const rows = rowsOf(tip, group, { scan, cursor, budget });
-      opened.push(rows);
-      const first = rows.next();
-      if (first.done !== true) heads.push({ rows, row: first.value });
-    }
-    for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
-      yield head.row;
-      const row = head.rows.next();
-      if (row.done === true) heads.pop();
-      else heads.replace({ rows: head.rows, row: row.value });
-    }
-  } finally {
-    for (const rows of opened) rows.return?.();
-  }
-}
-
 function* rowsOf(
   tip: ReadView,
   group: Group,
@@ -162,6 +230,7 @@ function* rowsOf(
     budget: { tombstones: number };
   },
 ): Generator<IndexRow> {
+  if (group.deadLetters === 0) return;
   const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   const keyAt = (time: number) =>
     time > KEY_U48_MAX ? prefixUpperBound(prefix) : prefix + encodeKeyU48(time);

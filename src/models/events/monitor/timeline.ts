@@ -36,7 +36,6 @@ export interface TopicTimeline {
 
 export interface TimelineInput {
   readonly topic: Topic;
-  readonly groups: readonly Group[];
   readonly edges: readonly number[];
   /**
    * For each partition, the sequence number that its log of due events (the fired log) had reached
@@ -45,43 +44,50 @@ export interface TimelineInput {
   readonly sequences: ReadonlyMap<number, readonly number[]>;
 }
 
-export function readTopicTimeline(tip: ReadView, source: TimelineInput): TopicTimeline {
-  return new TimelineReader(tip, source).read();
-}
-
-class TimelineReader {
-  readonly #tip: ReadView;
+/**
+ * Reads the topic's own counts at once, and then one group at a time, so that the caller can pause.
+ * Events that fire meanwhile are after the bin edges, and count as due.
+ */
+export class TopicTimelineBuilder {
   readonly #source: TimelineInput;
+  readonly #due: readonly number[];
+  /** The highest counts of any group so far. `open` is the sum of waiting and dead events. */
+  #most: Record<"waiting" | "dead" | "open", number[]> | undefined;
   #isExact = true;
   #rowsLeft = CUT_ROWS_MAX;
 
   constructor(tip: ReadView, source: TimelineInput) {
-    this.#tip = tip;
     this.#source = source;
+    this.#due = this.#readDue(tip);
   }
 
-  read(): TopicTimeline {
-    const { groups, sequences } = this.#source;
+  addGroup(tip: ReadView, group: Group): void {
+    const waiting = this.#waiting(tip, group);
+    const dead = this.#dead(group);
+    const most = (this.#most ??= { waiting: this.#bins(), dead: this.#bins(), open: this.#bins() });
+    waiting.forEach((count, bin) => {
+      raise(most.waiting, bin, count);
+      raise(most.dead, bin, dead[bin] as number);
+      raise(most.open, bin, count + (dead[bin] as number));
+    });
+  }
+
+  finish(): TopicTimeline {
     const fired = this.#bins();
-    for (const atEdges of sequences.values()) {
+    for (const atEdges of this.#source.sequences.values()) {
       fired.forEach((count, bin) => (fired[bin] = count + difference(atEdges, bin)));
     }
-    const each = groups.map((group) => {
-      return { waiting: this.#waiting(group), dead: this.#dead(group) };
-    });
-    const most = (count: (of: (typeof each)[number], bin: number) => number): number[] => {
-      return fired.map((_, bin) => each.reduce((max, of) => Math.max(max, count(of, bin)), 0));
+    // Without groups, all fired events wait for a first one.
+    const { waiting, dead, open } = this.#most ?? {
+      waiting: fired,
+      dead: this.#bins(),
+      open: fired,
     };
-    const waiting = groups.length === 0 ? fired : most((of, bin) => of.waiting[bin] as number);
-    const dead = most((of, bin) => of.dead[bin] as number);
-    const open = most((of, bin) => (of.waiting[bin] as number) + (of.dead[bin] as number));
-    const done = fired.map((count, bin) => {
-      return groups.length === 0 ? 0 : Math.max(0, count - (open[bin] as number));
-    });
-    return { due: this.#due(), waiting, done, dead, exact: this.#isExact };
+    const done = fired.map((count, bin) => Math.max(0, count - (open[bin] as number)));
+    return { due: this.#due, waiting, done, dead, exact: this.#isExact };
   }
 
-  #due(): number[] {
+  #readDue(tip: ReadView): number[] {
     const { topic, edges } = this.#source;
     const bins = this.#bins();
     const cut = dueTimeHistogramOf(topic)?.addTo(edges, bins) ?? [];
@@ -90,7 +96,8 @@ class TimelineReader {
     for (const slot of cut.sort((a, b) => a.from - b.from)) {
       let { count } = slot;
       const read = this.#bins();
-      for (const partition of topic.partitions) count -= this.#readSlot(partition, slot, read);
+      for (const partition of topic.partitions)
+        count -= this.#readSlot(tip, { partition, slot }, read);
       if (count === 0) read.forEach((found, bin) => add(bins, bin, found));
       else this.#estimate(slot, bins);
     }
@@ -101,11 +108,16 @@ class TimelineReader {
    * Adds the events that are due in the interval to the bins. Returns how many it found, including
    * any outside the bins.
    */
-  #readSlot(partition: Partition, { from, to }: HistogramInterval, bins: number[]): number {
+  #readSlot(
+    tip: ReadView,
+    { partition, slot }: { partition: Partition; slot: HistogramInterval },
+    bins: number[],
+  ): number {
+    const { from, to } = slot;
     let found = 0;
     if (this.#rowsLeft <= 0 || partition.nextDue >= to) return found;
     const start = dueSpanKey(partition, from, 0);
-    for (const row of this.#tip.range(start, partition.duesEnd, { limit: this.#rowsLeft })) {
+    for (const row of tip.range(start, partition.duesEnd, { limit: this.#rowsLeft })) {
       const { due, count } = decodeDueSpan(row);
       if (due >= to) break;
       add(bins, binIndexOf(this.#source.edges, due), count);
@@ -115,12 +127,12 @@ class TimelineReader {
     return found;
   }
 
-  #waiting(group: Group): number[] {
+  #waiting(tip: ReadView, group: Group): number[] {
     const bins = this.#bins();
     for (const at of group.partitions.values()) {
       if (at.lag === 0) continue;
       this.#addUnfinished(at, bins);
-      this.#addRows(at, bins);
+      this.#addRows(tip, at, bins);
     }
     return bins;
   }
@@ -143,9 +155,9 @@ class TimelineReader {
     }
   }
 
-  #addRows(at: GroupPartition, bins: number[]): void {
+  #addRows(tip: ReadView, at: GroupPartition, bins: number[]): void {
     const count = retryAndParkedCount(at);
-    const dues = sampleRetryAndParkedDueTimes(this.#tip, at);
+    const dues = sampleRetryAndParkedDueTimes(tip, at);
     if (dues.length < count) this.#isExact = false;
     const before = (sampleIndex: number): number => Math.round((count * sampleIndex) / dues.length);
     dues.forEach((due, sampleIndex) => {
@@ -172,6 +184,10 @@ class TimelineReader {
 
 function add(bins: number[], bin: number, count: number): void {
   if (bin >= 0 && bin < bins.length) bins[bin] = (bins[bin] as number) + count;
+}
+
+function raise(bins: number[], bin: number, count: number): void {
+  bins[bin] = Math.max(bins[bin] as number, count);
 }
 
 function difference(values: readonly number[], at: number): number {

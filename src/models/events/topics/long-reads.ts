@@ -4,9 +4,11 @@
  * for anything but its own computation.
  */
 import { CronosError } from "../../../base/errors.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { nextSlice } from "../../../ports/scheduler.ts";
 import { mapInSlices } from "../../../ports/map-in-slices.ts";
 
@@ -73,6 +75,12 @@ export class LongReadRunner {
   /** Maps the items in time slices. Throws CLOSED if the database closes meanwhile. */
   map<Item, Result>(items: Iterable<Item>, map: (item: Item) => Result): Promise<Result[]> {
     return mapInSlices({ clock: this.#clock, onResume: () => this.checkOpen() }, items, map);
+  }
+
+  /** Runs the steps in time slices. Throws CLOSED if the database closes meanwhile. */
+  steps<T>(steps: Steps<T>): Promise<T> {
+    const pause = (next: () => Promise<void>) => next().then(() => this.checkOpen());
+    return runInSlices(steps, this.#clock, { pause });
   }
 
   /** Throws CLOSED when the database is closing: no more reads are allowed. */
