@@ -106,3 +106,13 @@ test("a listing pauses among deleted dead letters, and returns a full page of it
   await db.events.deleteTopic("t");
   assert.deepEqual(await page, { ids: "e2098 e2099", next: undefined });
 });
+
+test("a listing pauses among groups without dead letters", async (t) => {
+  const db = await withDead(t, ["a"]);
+  await Promise.all(Array.from({ length: 1100 }, (_, n) => db.events.createGroup(`f${n}`, "t")));
+  await db.waitForIdle();
+  const pauses = t.mock.method(Scheduler.prototype, "nextSlice").mock;
+  const page = list(db);
+  assert.equal(pauses.callCount(), 1);
+  assert.deepEqual(await page, { ids: "a", next: undefined });
+});

@@ -36,6 +36,7 @@ const OPERATION_ROWS = 10_000;
 const PART_LETTERS = 200;
 /** An operation that has found nothing to change ends after this many rows, deleted or not. */
 const SEARCH_ROWS = 1024;
+const GROUPS_PER_STEP = 32;
 /** A batch accepts no more dead letters once it has this many bytes. */
 const PART_BYTES = 4 * 1024 * 1024;
 
@@ -67,13 +68,15 @@ export interface DeadLetterRange {
   readonly groupIds?: readonly number[];
 }
 
-/** Yields undefined after many deleted rows, so that the caller can pause. */
+/** Yields undefined after many deleted rows or groups, so that the caller can pause. */
 function* rowsInRange(
   view: ReadView,
   { topic, groupId }: DeadLetterFilter,
   { after = "", groupIds }: DeadLetterRange,
 ) {
+  let groups = 0;
   for (const id of groupIds ?? [groupId]) {
+    if (++groups % GROUPS_PER_STEP === 0) yield undefined;
     const prefix = deadLettersPrefix(topic.id, id);
     const isResumed = groupIds === undefined ? after >= prefix : after.startsWith(prefix);
     const scan = new TombstoneLimitedScan(
