@@ -3,37 +3,26 @@
  * rows are scanned once, in steps; after that, each operation reports its size change. They are
  * rescanned only after an operation whose change is unknown, such as deleting a large range.
  *
- *   due ── step() ──> reading ── step() … ──> exact ── measureAgain() ──> due
+ *   due ── step() ──> planning ── step() … ──> reading ── step() … ──> exact ── measureAgain() ──> due
  *
  * The scan runs in key order while writes continue. A change to a row already scanned is added to
  * the sum, and any other change is seen when the scan gets there. So no snapshot has to pin disk
  * space.
  */
-import { isDeepStrictEqual } from "node:util";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { asOneStep } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
-import {
-  bindingRowPrefix,
-  bucketDefinitionRange,
-  documentRowPrefix,
-  indexEntryPrefix,
-  rowRangeOfPrefix,
-  vectorRowPrefix,
-} from "../../models/documents/rows.ts";
-import { Keyspace } from "../../models/keys/rows.ts";
-import { namespaceAndDatabaseIdRanges } from "../../models/namespaces/databases.ts";
-import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
-import { ZMapKeyspace } from "../../models/zmap/rows.ts";
+import type { Keyspace } from "../../models/keys/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { WriteOutcomeListener } from "../../shard/write-usage.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { ResumableView } from "../../store/resumable-view.ts";
+import { meteredRangesOf } from "./metered-ranges.ts";
+import type { MeteredRange } from "./metered-ranges.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
-import { bucketAndIndexIds, countsBucketDefinitions } from "./row-owners.ts";
-import { encodeKeyU32 } from "../../base/key.ts";
-import { consumerRowPrefixes, meteredTopicRowPrefixes } from "../../models/events/topics/rows.ts";
-import { sharedRowRanges, sharesOfRow } from "./shared-rows.ts";
-import type { RowShare } from "./shared-rows.ts";
+import { sharesOfRow } from "./shared-rows.ts";
 import type { TopicPlacement } from "./topic-usage-meter.ts";
 
 /** The maximum rows and bytes that one scan step reads. Either takes about a millisecond. */
@@ -41,14 +30,13 @@ const STEP_ROWS = 1_000;
 const STEP_BYTES = 1024 * 1024;
 /** Opening a range costs as much as reading this many rows. */
 const RANGE_ROWS = 5;
+/** So many steps of the plan run at once, which suffices for all that one step can scan. */
+const PLANNING_STEPS = 4;
 
-interface MeteredRange {
-  readonly start: Key;
-  readonly end: Key;
-  /** Set for a bucket's documents, whose size is read from the bucket's statistics instead. */
-  readonly bucketId?: number;
-  /** Set for rows that namespaces share. */
-  readonly isOwn?: (share: RowShare) => boolean;
+/** Lists the ranges to scan. */
+interface Planning {
+  readonly view: ResumableView;
+  readonly steps: Steps<MeteredRange[]>;
 }
 
 interface Reading {
@@ -67,6 +55,7 @@ export class RowStorageMeter {
   readonly #scope: string | Keyspace;
   #isStale = true;
   #topics: TopicPlacement = new Map();
+  #planning: Planning | undefined;
   #reading: Reading | undefined;
   #steps = 0;
 
@@ -76,7 +65,7 @@ export class RowStorageMeter {
   }
 
   get isDue(): boolean {
-    return this.#isStale || this.#reading !== undefined;
+    return this.#isStale || this.#isMeasuring();
   }
 
   measureAgain(): void {
@@ -87,7 +76,7 @@ export class RowStorageMeter {
   restart(): void {
     this.bytes = 0;
     this.#isStale = true;
-    this.#reading = undefined;
+    this.#planning = this.#reading = undefined;
   }
 
   /** Adds an estimate of a change that add() could not count, at the row `key`. */
@@ -96,18 +85,18 @@ export class RowStorageMeter {
   }
 
   /**
-   * Sets the namespace's topics. A change causes a rescan, because a
+   * Sets the namespace's topics. Another map causes a rescan, because a
    * topic is not in the catalog while its rows are deleted, or copied from another shard.
    */
   setTopics(topics: TopicPlacement): void {
     if (topics === this.#topics) return;
-    this.#isStale ||= !isDeepStrictEqual(topics, this.#topics);
+    this.#isStale = true;
     this.#topics = topics;
   }
 
   /** Runs the first step of a due scan immediately. A small namespace needs only that step. */
   begin(): void {
-    if (!this.#isStale || this.#reading !== undefined) return;
+    if (!this.#isStale || this.#isMeasuring()) return;
     try {
       this.step();
     } catch (error) {
@@ -143,16 +132,8 @@ export class RowStorageMeter {
   step(): void {
     this.#steps++;
     const { tip } = this.#shard;
-    if (this.#reading === undefined) {
-      const scope = this.#scope;
-      const isPath = typeof scope === "string";
-      const parts = isPath
-        ? meteredRangesOf(tip, scope, this.#topics.keys())
-        : scope.ranges.toReversed();
-      this.#reading = { parts, next: "", bytes: 0 };
-      this.#isStale = false;
-    }
-    const reading = this.#reading;
+    const reading = (this.#reading ??= this.#plan(tip));
+    if (reading === undefined) return;
     if (readSome(tip, reading)) {
       this.#reading = undefined;
       this.bytes = reading.bytes;
@@ -160,52 +141,42 @@ export class RowStorageMeter {
       this.bytes = Math.max(this.bytes, reading.bytes);
     }
   }
-}
 
-function meteredRangesOf(view: ReadView, path: string, topics: Iterable<number>): MeteredRange[] {
-  const idRanges = subtreeNamespaceIds(view, path).flatMap(namespaceAndDatabaseIdRanges);
-  const isOwn = ([namespace]: RowShare): boolean =>
-    typeof namespace === "string"
-      ? namespace === path || namespace.startsWith(`${path}.`)
-      : idRanges.some(([first, last]) => first <= namespace && namespace <= last);
-  const parts = topicRanges(topics).concat(sharedRowRanges.map((range) => ({ ...range, isOwn })));
-  for (const [first, last] of idRanges) {
-    const ends = dataRanges(last).map(({ end }) => end);
-    parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
-    const buckets = {
-      start: bucketDefinitionRange(first).start,
-      end: bucketDefinitionRange(last).end,
-    };
-    if (countsBucketDefinitions(view)) parts.push(buckets);
-    for (const [key, value] of view.range(buckets.start, buckets.end)) {
-      const [bucketId = 0, ...indexIds] = bucketAndIndexIds(key, value);
-      parts.push({ ...rowRangeOfPrefix(documentRowPrefix(bucketId)), bucketId });
-      const heads = indexIds.flatMap((each) => [indexEntryPrefix(each), vectorRowPrefix(each)]);
-      parts.push(...heads.map(rowRangeOfPrefix));
+  #isMeasuring(): boolean {
+    return this.#planning !== undefined || this.#reading !== undefined;
+  }
+
+  /** Continues the plan. A change of the namespaces, buckets or topics meanwhile causes another scan. */
+  #plan(tip: ReadView): Reading | undefined {
+    const { view, steps } = (this.#planning ??= this.#startPlanning(tip));
+    view.resume(tip);
+    try {
+      for (let count = 0; count < PLANNING_STEPS; count++) {
+        const step = steps.next();
+        if (step.done !== true) continue;
+        this.#planning = undefined;
+        return { parts: step.value, next: "", bytes: 0 };
+      }
+      return undefined;
+    } catch (error) {
+      this.#planning = undefined;
+      this.#isStale = true;
+      throw error;
+    } finally {
+      view.pause();
     }
   }
-  return parts.sort((a, b) => (a.start < b.start ? 1 : -1));
-}
 
-/** Topics with consecutive ids share their ranges. */
-function topicRanges(ids: Iterable<number>): MeteredRange[] {
-  const spans: { first: number; end: number }[] = [];
-  for (const id of [...ids].sort((a, b) => a - b)) {
-    const last = spans.at(-1);
-    if (last?.end === id) last.end++;
-    else spans.push({ first: id, end: id + 1 });
+  #startPlanning(tip: ReadView): Planning {
+    const scope = this.#scope;
+    const view = new ResumableView(tip);
+    const steps =
+      typeof scope === "string"
+        ? meteredRangesOf(view, scope, this.#topics.keys())
+        : asOneStep(() => scope.ranges.toReversed());
+    this.#isStale = false;
+    return { view, steps };
   }
-  return [...consumerRowPrefixes, ...meteredTopicRowPrefixes].flatMap((prefix) =>
-    spans.map(({ first, end }) => ({
-      start: prefix + encodeKeyU32(first),
-      end: prefix + encodeKeyU32(end),
-    })),
-  );
-}
-
-function dataRanges(namespaceId: number): MeteredRange[] {
-  const bindings = rowRangeOfPrefix(bindingRowPrefix + encodeKeyU32(namespaceId));
-  return [...new Keyspace(namespaceId).ranges, new ZMapKeyspace(namespaceId), bindings];
 }
 
 /** Scans rows for one step. Returns true once the scan is complete. */

@@ -3,9 +3,14 @@
  * recounts, publishes are added and nothing is subtracted. The totals are therefore upper bounds,
  * and a recount is only needed before rejecting a write.
  */
+import { must } from "../../base/assert.ts";
+import { finishSteps } from "../../base/steps.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { namespaceAndDatabaseIds } from "../../models/namespaces/databases.ts";
+import type { Topic } from "../../models/events/topics/topic.ts";
+import { baseNamespaceId, namespaceAndDatabaseIds } from "../../models/namespaces/databases.ts";
 import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
+import { isInSubtree, namespaceIdTable } from "../../models/namespaces/paths-by-id.ts";
+import { globalNamespaceId } from "../../models/namespaces/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -20,9 +25,12 @@ const FEW_PARTITIONS = 1_000;
 const PARTITIONS_PER_MS = 100;
 /** Looking up a namespace costs as much as counting this many partitions. */
 const NAMESPACE_PARTITIONS = 20;
+const FEW_NAMESPACES = FEW_PARTITIONS / NAMESPACE_PARTITIONS;
+/** Reading a namespace costs as much as this many lookups in the index of ids. */
+const LOOKUPS_PER_READ = 50;
 
 export interface TopicUsageMeterDependencies {
-  readonly shard: Pick<Shard, "tip">;
+  readonly shard: Pick<Shard, "tip" | "idIndexes">;
   readonly clock: Pick<Clock, "monotonic">;
   readonly model: Pick<EventsModel, "catalog">;
 }
@@ -33,6 +41,7 @@ export type TopicPlacement = ReadonlyMap<number, boolean>;
 export class TopicUsageMeter {
   pending = 0;
   bytes = 0;
+  /** It is replaced only when it changes. */
   placement: TopicPlacement = new Map();
   readonly #deps: TopicUsageMeterDependencies;
   readonly #path: string;
@@ -64,29 +73,55 @@ export class TopicUsageMeter {
     const { clock, model } = this.#deps;
     const now = clock.monotonic();
     if (now - this.#countedAt < this.#cooldownMs) return;
+    const namespaces = this.#findNamespaces(tree);
+    let { work } = namespaces;
     let pending = 0;
     let bytes = 0;
-    let work = 0;
-    const placement = new Map<number, boolean>();
-    for (const id of subtreeNamespaceIds(tree, this.#path)) {
-      work += NAMESPACE_PARTITIONS;
-      const topics = namespaceAndDatabaseIds(id).flatMap((each) => [
-        ...model.catalog.topicsIn(each),
-      ]);
-      for (const { id: topicId, away, partitions, backlog } of topics) {
-        placement.set(topicId, away === undefined);
-        work += partitions.length;
-        for (const events of [...partitions, ...backlog]) {
-          pending += events.pending;
-          bytes += events.bytes;
+    let isPlacementSame = true;
+    const topics: Topic[] = [];
+    for (const id of namespaces.ids) {
+      for (const topic of model.catalog.topicsIn(id)) {
+        topics.push(topic);
+        isPlacementSame &&= this.placement.get(topic.id) === (topic.away === undefined);
+        work += topic.partitions.length;
+        for (const sets of [topic.partitions, topic.backlog]) {
+          for (const events of sets) {
+            pending += events.pending;
+            bytes += events.bytes;
+          }
         }
       }
     }
     this.pending = pending;
     this.bytes = bytes;
-    this.placement = placement;
+    if (!isPlacementSame || topics.length !== this.placement.size)
+      this.placement = new Map(topics.map(({ id, away }) => [id, away === undefined]));
     this.#countedAt = now;
     this.#isInvalid = false;
     this.#cooldownMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
+  }
+
+  /**
+   * Returns the namespaces that may have topics. A large tree is not read: the namespaces that have
+   * topics, whose number is limited, are looked up in the index of ids instead.
+   */
+  #findNamespaces(tree: ReadView): { readonly ids: readonly number[]; readonly work: number } {
+    const { shard, model } = this.#deps;
+    const { namespaceIds } = model.catalog;
+    // The index does not have the changes of the running operation.
+    const countMax =
+      tree === shard.tip ? FEW_NAMESPACES + namespaceIds.size / LOOKUPS_PER_READ : Infinity;
+    const read = finishSteps(subtreeNamespaceIds(tree, this.#path, countMax));
+    if (read.length <= countMax)
+      return {
+        ids: read.flatMap(namespaceAndDatabaseIds),
+        work: read.length * NAMESPACE_PARTITIONS,
+      };
+    const index = shard.idIndexes.of(namespaceIdTable);
+    const keyOf = (id: number) => index.keyOf(id);
+    const ids = [globalNamespaceId, ...namespaceIds.keys()].filter((id) =>
+      isInSubtree(baseNamespaceId(id), must(read[0]), keyOf),
+    );
+    return { ids, work: FEW_PARTITIONS + namespaceIds.size };
   }
 }

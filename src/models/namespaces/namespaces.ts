@@ -129,13 +129,25 @@ function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string>
   }
 }
 
-/** Returns the ids of a namespace and all its descendants, including those being removed. */
-export function subtreeNamespaceIds(view: ReadView, path: string): number[] {
+/**
+ * Returns the ids of a namespace and all its descendants, including those being removed. It stops
+ * once it has more than `countMax`.
+ */
+export function* subtreeNamespaceIds(
+  view: ReadView,
+  path: string,
+  countMax = Infinity,
+): Steps<number[]> {
   const { row } = walk(view, parseNamespacePath(baseNamespacePath(path)));
   const ids = row === undefined ? [] : [numberedDatabaseId(row.id, databaseNumberFromPath(path))];
+  const meter = new StepMeter();
   for (const id of ids) {
     const { start, end } = childNamespacesRange(id);
-    for (const [, bytes] of view.range(start, end)) ids.push(decodeNamespace(bytes).id);
+    for (const [, bytes] of view.range(start, end)) {
+      if (ids.push(decodeNamespace(bytes).id) > countMax) return ids;
+      if (meter.add(0)) yield;
+    }
+    if (meter.add(0)) yield;
   }
   return ids;
 }

@@ -42,6 +42,22 @@ export function namespacePathOf(
   return (id === globalNamespaceId ? [globalNamespaceName, ...names] : names).join(".");
 }
 
+/** Whether a namespace is `ancestorId` or below it. It reads no rows, and includes removed ones. */
+export function isInSubtree(
+  namespaceId: number,
+  ancestorId: number,
+  keyOf: (id: number) => Key | undefined,
+): boolean {
+  let id = namespaceId;
+  for (let depth = 0; depth <= NAMESPACE_DEPTH_MAX; depth++) {
+    if (id === ancestorId) return true;
+    const key = id === ROOT_PARENT_ID || id === globalNamespaceId ? undefined : keyOf(id);
+    if (key === undefined) break;
+    id = parentIdOf(key);
+  }
+  return false;
+}
+
 /** Calls `visit` for all live namespaces, parents before their children. `view` must not change. */
 export function* forEachNamespace(
   view: ReadView,

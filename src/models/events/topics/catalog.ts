@@ -104,6 +104,11 @@ export class TopicCatalog {
     for (const topics of this.#scoped.values()) yield* topics.values();
   }
 
+  /** The ids of the namespaces other than "global" that have topics. */
+  get namespaceIds(): Pick<ReadonlyMap<number, unknown>, "size" | "keys"> {
+    return this.#scoped;
+  }
+
   /** Returns the topics of one namespace. */
   topicsIn(namespaceId: number): Iterable<Topic> {
     return this.#named(namespaceId)?.values() ?? [];
