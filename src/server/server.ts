@@ -305,7 +305,10 @@ export class Server {
     }
     reportRefusedLogins(engine.users, { metrics, clock: deps.clock, warn });
     if (deps.node?.leader === undefined) engine.limits?.start();
-    metrics.observeLimits(() => engine.limits?.statistics() ?? []);
+    metrics.observeLimits(async () => {
+      const { limits } = engine;
+      return limits?.statistics(await limits.listInSlices()) ?? [];
+    });
     if (config.requiresAuth) engine.seriesAccess?.requireCredentials();
     const server = new Server(config, deps, { engine, metrics, protection });
     try {

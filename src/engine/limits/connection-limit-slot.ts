@@ -36,7 +36,8 @@ export class ConnectionLimitSlot {
     this.#subjects = [];
   }
 
-  #add({ connections }: LimitSubject, slots: number): void {
+  #add({ connections, noteUse }: LimitSubject, slots: number): void {
+    noteUse();
     const sum = (connections.get(this.#connection) ?? 0) + slots;
     if (sum === 0) connections.delete(this.#connection);
     else connections.set(this.#connection, sum);

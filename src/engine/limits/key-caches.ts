@@ -23,6 +23,7 @@ import type { CacheSettings, CacheStatus } from "../keys/namespaces-api.ts";
 import type { NamespaceCaches, NamespacesService } from "../keys/namespaces-service.ts";
 import type { SharedKeyspaceServices } from "../keys/shared-keyspace-services.ts";
 import { CacheWriterQueue } from "./cache-writer-queue.ts";
+import { ChangedEntries } from "./changed-entries.ts";
 import { DEFAULT_KEYS_PER_EVICTION } from "./eviction-sweep.ts";
 import { KeyCache } from "./key-cache.ts";
 import { KeyRecency } from "./key-recency.ts";
@@ -45,6 +46,7 @@ export interface KeyCachesDependencies {
 export class KeyCaches implements NamespaceCaches {
   /** The caches that have a size, by namespace id. */
   readonly active = new Map<number, KeyCache>();
+  readonly changed = new ChangedEntries(this.active);
   /** Redis' `maxmemory-samples`. It applies to all caches, and is not stored. */
   keysPerEviction = DEFAULT_KEYS_PER_EVICTION;
   readonly writers: CacheWriterQueue;
@@ -178,6 +180,8 @@ export class KeyCaches implements NamespaceCaches {
       if (settings.maxBytes === 0) this.active.delete(id);
       else if (cache === undefined) this.active.set(id, new KeyCache(deps, id, settings));
       else cache.settings = settings;
+      if (this.active.has(id)) this.changed.add(id);
+      else this.changed.delete(id);
     }
     return changed.length > 0;
   }

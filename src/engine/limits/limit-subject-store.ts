@@ -15,6 +15,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { toBinaryString } from "../auth/binary.ts";
+import { ChangedEntries } from "./changed-entries.ts";
 import { limitSubjectKindNames } from "./limit-names.ts";
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
 import { LimitSubject } from "./subject.ts";
@@ -22,12 +23,15 @@ import { LimitSubject } from "./subject.ts";
 const prefix: Key = "L";
 export { prefix as limitsPrefix };
 export const LIMIT_SUBJECTS_MAX = 10_000;
+/** Reporting more changes one by one would cost more than a look at all subjects. */
+const SINGLE_CHANGES_MAX = 16;
 const NAME_BYTES_MAX = 1_800;
 
 export interface LimitSubjectStoreDependencies {
   readonly shard: Shard;
   readonly clock: Pick<Clock, "monotonic">;
-  readonly onChange: () => void;
+  /** Gets the subject that was changed or removed, if it is the only one. */
+  readonly onChange: (subject?: LimitSubject) => void;
   readonly onRefused: (kind: LimitSubjectKind, limit: LimitName, count: number) => void;
 }
 
@@ -35,6 +39,7 @@ export class LimitSubjectStore {
   readonly #deps: LimitSubjectStoreDependencies;
   /** All subjects, keyed by row key. */
   readonly #all = new Map<Key, LimitSubject>();
+  readonly changed = new ChangedEntries(this.#all);
   /** The subjects by kind and name. User names are binary strings here, as in engine/auth. */
   readonly #byKind = new Map(
     limitSubjectKindNames.map((kind) => [kind, new Map<string, LimitSubject>()]),
@@ -50,6 +55,13 @@ export class LimitSubjectStore {
     if (this.#load(view)) this.#deps.onChange();
   }
 
+  /** Works like reload(), if only the rows at `keys` can have changed. */
+  reloadRows(view: ReadView, keys: readonly Key[]): void {
+    const changed = keys.flatMap((key) => this.#loadRow(key, view.get(key)) ?? []);
+    if (changed.length > SINGLE_CHANGES_MAX) this.#deps.onChange();
+    else for (const subject of changed) this.#deps.onChange(subject);
+  }
+
   get size(): number {
     return this.#all.size;
   }
@@ -63,6 +75,10 @@ export class LimitSubjectStore {
 
   of(kind: LimitSubjectKind): ReadonlyMap<string, LimitSubject> {
     return this.#byKind.get(kind) ?? new Map();
+  }
+
+  find(name: LimitSubjectName): LimitSubject | undefined {
+    return this.of(name.kind).get(lookupName(name));
   }
 
   /** Returns the subjects for the namespace and each of its ancestors that has limits. */
@@ -97,7 +113,7 @@ export class LimitSubjectStore {
       tx.put(key, value);
     });
     const subject = this.#set(name, max);
-    this.#deps.onChange();
+    this.#deps.onChange(subject);
     return subject;
   }
 
@@ -109,8 +125,7 @@ export class LimitSubjectStore {
       tx.delete(key);
       return true;
     });
-    this.#forget(key);
-    this.#deps.onChange();
+    this.#deps.onChange(this.#forget(key));
     return wasThere;
   }
 
@@ -120,16 +135,20 @@ export class LimitSubjectStore {
     let hasChanged = false;
     for (const [key, value] of view.range(prefix, keyAfterPrefix(prefix))) {
       removedKeys.delete(key);
-      const text = Buffer.from(value).toString();
-      if (text === JSON.stringify(this.#all.get(key)?.max)) continue;
-      const name = nameIn(key);
-      // Skip subject kinds that were added by a later version.
-      if (name === undefined) continue;
-      this.#set(name, JSON.parse(text) as LimitValues);
-      hasChanged = true;
+      if (this.#loadRow(key, value) !== undefined) hasChanged = true;
     }
     for (const key of removedKeys) this.#forget(key);
     return hasChanged || removedKeys.size > 0;
+  }
+
+  /** Returns the row's subject if it has changed. */
+  #loadRow(key: Key, value: Uint8Array | undefined): LimitSubject | undefined {
+    if (value === undefined) return this.#forget(key);
+    const text = Buffer.from(value).toString();
+    if (text === JSON.stringify(this.#all.get(key)?.max)) return undefined;
+    const name = nameIn(key);
+    // Skip subject kinds that were added by a later version.
+    return name && this.#set(name, JSON.parse(text) as LimitValues);
   }
 
   #set(name: LimitSubjectName, max: LimitValues): LimitSubject {
@@ -140,14 +159,18 @@ export class LimitSubjectStore {
     subject.change(max, clock.monotonic());
     this.#all.set(key, subject);
     this.#byKind.get(name.kind)?.set(lookupName(name), subject);
+    subject.noteUse = () => this.changed.add(key);
+    subject.noteUse();
     return subject;
   }
 
-  #forget(key: Key): void {
+  #forget(key: Key): LimitSubject | undefined {
     const subject = this.#all.get(key);
-    if (subject === undefined) return;
+    if (subject === undefined) return undefined;
     this.#all.delete(key);
+    this.changed.delete(key);
     this.#byKind.get(subject.kind)?.delete(lookupName(subject));
+    return subject;
   }
 }
 

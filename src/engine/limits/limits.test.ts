@@ -119,13 +119,13 @@ test("limitsVisibleToPrincipal() shows a user the limits that apply to its reque
   for (const [kind, name = ""] of all.split(" ").map((each) => each.split(":"))) {
     await limits.set({ kind: kind as LimitSubjectName["kind"], name }, { bytesPerSecond: 1 });
   }
-  const seenBy = (account: typeof ann): string => {
-    const reports = limitsVisibleToPrincipal(principalForAccount(account), {
+  const seenBy = async (account: typeof ann) => {
+    const reports = await limitsVisibleToPrincipal(principalForAccount(account), {
       limits,
       access: engine.seriesAccess,
     });
     return reports.map(({ kind, name }) => `${kind}:${name}`).join(" ");
   };
-  assert.equal(seenBy(engine.users.default), all);
-  assert.equal(seenBy(ann), "users:ann namespaces:team databases:d");
+  assert.equal(await seenBy(engine.users.default), all);
+  assert.equal(await seenBy(ann), "users:ann namespaces:team databases:d");
 });

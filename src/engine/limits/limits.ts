@@ -7,10 +7,14 @@
  * and reset on restart.
  */
 import { CronosError } from "../../base/errors.ts";
+import type { Key } from "../../base/key.ts";
+import { finishSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { namespaceExistsInView } from "../../models/namespaces/namespaces.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import type { VerifiedApiKey } from "../series/access/series-keys.ts";
 import type { Account, UserStore } from "../auth/user-store.ts";
+import type { ChangedEntries } from "./changed-entries.ts";
 import {
   checkLimitValues,
   limitSubjectKindNames,
@@ -81,7 +85,11 @@ export interface LimitStatistics {
  * A transaction's rates are rechecked after this many requests, so it cannot bypass them forever.
  */
 const BATCH_REQUESTS_MAX = 100_000;
+/** The first measurement of a subject can take a millisecond. */
+const SUBJECTS_PER_STEP = 4;
 const newline = 10;
+
+type SubjectFilter = (name: LimitSubjectName) => boolean;
 
 export class LimitEnforcer {
   /** True if at least one limit is set. */
@@ -90,7 +98,7 @@ export class LimitEnforcer {
   readonly #deps: LimitEnforcerDependencies;
   readonly #subjects: LimitSubjectStore;
   readonly #quotas: QuotaEnforcer;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<(subject?: LimitSubject) => void>();
   /** The number of requests that each transaction has charged to each rate limit. */
   readonly #batches = new WeakMap<object, Map<TokenBucketRateLimiter, number>>();
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
@@ -100,7 +108,7 @@ export class LimitEnforcer {
     this.#deps = deps;
     this.#subjects = new LimitSubjectStore({
       ...deps,
-      onChange: () => this.#changed(),
+      onChange: (subject) => this.#changed(subject),
       onRefused: (kind, limit, count) => {
         this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
       },
@@ -122,15 +130,25 @@ export class LimitEnforcer {
     this.#quotas.close();
   }
 
-  /** Reloads the limits after another process has changed their rows. */
-  reload(): void {
-    this.#subjects.reload(this.#deps.shard.tip);
+  /** Reloads the limits after another process has changed the rows at `keys`, or any. */
+  reload(keys?: readonly Key[]): void {
+    if (keys === undefined) this.#subjects.reload(this.#deps.shard.tip);
+    else this.#subjects.reloadRows(this.#deps.shard.tip, keys);
     this.caches.reload(this.#deps.shard.tip);
   }
 
   /** All subjects that have limits, in no particular order. */
   get subjects(): readonly LimitSubject[] {
     return limitSubjectKindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
+  }
+
+  find(name: LimitSubjectName): LimitSubject | undefined {
+    return this.#subjects.find(name);
+  }
+
+  /** The subjects whose usage the other processes may not know yet. */
+  get changedSubjects(): Pick<ChangedEntries<unknown, LimitSubject>, "take" | "addAll"> {
+    return this.#subjects.changed;
   }
 
   get hasStorageQuotas(): boolean {
@@ -158,8 +176,8 @@ export class LimitEnforcer {
     this.#quotas.measureAgain();
   }
 
-  /** Calls `listener` whenever limits are set or removed. */
-  onChange(listener: () => void): void {
+  /** Calls `listener` whenever limits are set or removed, with their subject if there is only one. */
+  onChange(listener: (subject?: LimitSubject) => void): void {
     this.#listeners.add(listener);
   }
 
@@ -197,8 +215,7 @@ export class LimitEnforcer {
   }
 
   get limitsConnections(): boolean {
-    const subjects = limitSubjectKindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
-    return subjects.some(({ max }) => max.connections !== undefined);
+    return this.subjects.some(({ max }) => max.connections !== undefined);
   }
 
   /** Counts a connection that was opened before its limit was set, if the limit allows it. */
@@ -246,13 +263,17 @@ export class LimitEnforcer {
   }
 
   /** Lists the limits, sorted by subject kind, name and limit. */
-  list(isShown: (name: LimitSubjectName) => boolean = () => true): readonly LimitReport[] {
-    return this.#subjects.all.filter(isShown).flatMap((subject) => this.#reportsOf(subject));
+  list(isShown?: SubjectFilter): readonly LimitReport[] {
+    return finishSteps(this.#listInSteps(isShown));
+  }
+
+  /** Works like list(), with pauses, because it may have to measure each subject. */
+  listInSlices(isShown?: SubjectFilter): Promise<readonly LimitReport[]> {
+    return this.#deps.model.reads.steps(this.#listInSteps(isShown));
   }
 
   /** Returns statistics for every valid combination of subject kind and limit. */
-  statistics(): readonly LimitStatistics[] {
-    const reports = this.list();
+  statistics(reports: readonly LimitReport[] = this.list()): readonly LimitStatistics[] {
     return limitSubjectKindNames.flatMap((kind) => {
       return limitsOfKind(kind).map((limit) => {
         const own = reports.filter((each) => each.kind === kind && each.limit === limit);
@@ -268,10 +289,20 @@ export class LimitEnforcer {
     return `${this.#deps.series.catalog.databaseById(databaseId)?.name ?? ""}/${name}`;
   }
 
-  #changed(): void {
+  *#listInSteps(isShown: SubjectFilter = () => true): Steps<LimitReport[]> {
+    const reports: LimitReport[] = [];
+    let count = 0;
+    for (const subject of this.#subjects.all) {
+      if (isShown(subject)) reports.push(...this.#reportsOf(subject));
+      if (++count % SUBJECTS_PER_STEP === 0) yield;
+    }
+    return reports;
+  }
+
+  #changed(subject?: LimitSubject): void {
     this.isOn = this.#subjects.size > 0;
-    this.#quotas.changed();
-    for (const listener of this.#listeners) listener();
+    this.#quotas.changed(subject);
+    for (const listener of this.#listeners) listener(subject);
   }
 
   #subjectsOf({
@@ -340,7 +371,8 @@ function consumeRateLimits(
     uses,
   }: { readonly now: number; readonly uses?: Map<TokenBucketRateLimiter, number> | undefined },
 ): void {
-  for (const { rates } of subjects) {
+  for (const { rates, noteUse } of subjects) {
+    if (rates.length > 0) noteUse();
     for (const { amount, rate } of rates) {
       const taken = amounts[amount] ?? 0;
       if (taken === 0) continue;

@@ -98,17 +98,18 @@ const FAILURE_PAUSE_MS = 60_000;
 const START_STEPS_MAX = 250;
 
 export class QuotaEnforcer {
+  hasStorageQuotas = false;
   readonly #deps: QuotaEnforcerDependencies;
   readonly #subjects: LimitSubjectStore;
   readonly #caches: KeyCaches;
   readonly #points: readonly [PointStorageMeter, RemotePointStorageMeter];
-  #uses = new Map<LimitSubject, NamespaceUse>();
+  readonly #uses = new Map<LimitSubject, NamespaceUse>();
   #owners: QuotaOwnerCache<Owner> | undefined;
   /** A measurement is valid until `#owners` is replaced. */
   readonly #staged = new WeakMap<StagedWrites, StagedMeasurement>();
-  #measures: readonly Measure[] = [];
+  #measuresPoints = false;
   /** The measurements that have not had a step yet in the current round. */
-  #round: Measure[] = [];
+  #round: (Owner | Measure)[] = [];
   #namespacesVersion: number;
   #timer: Timer | undefined;
   #isRunning = false;
@@ -145,26 +146,25 @@ export class QuotaEnforcer {
     this.#timer?.cancel();
   }
 
-  /** Updates the hooks and measurements after limits were set or removed. */
-  changed(): void {
+  /** Updates the hooks and measurements after the limits of one subject, or of any, have changed. */
+  changed(subject?: LimitSubject): void {
     if (!this.#isRunning) return;
     const { shard, model } = this.#deps;
-    const namespaces = [...this.#limited("namespaces").values()].filter(({ max }) => {
-      return max.storageBytes !== undefined || max.pendingEvents !== undefined;
-    });
-    this.#uses = new Map(namespaces.map((subject) => [subject, this.#useOf(subject)]));
-    const owners = [...this.#uses.values(), ...this.#caches.active.values()];
-    const rows = owners.flatMap((owner) => owner.rows ?? []);
-    this.#owners = owners.length === 0 ? undefined : this.#newOwners();
+    const subjects = subject
+      ? [subject]
+      : [...this.#uses.keys(), ...this.#limited("namespaces").values()];
+    for (const each of subjects) this.#updateUse(each);
+    this.hasStorageQuotas = [...this.#uses.values()].some(({ rows }) => rows !== undefined);
+    const hasOwners = this.#uses.size + this.#caches.active.size > 0;
+    this.#owners = hasOwners ? this.#newOwners() : undefined;
     // Install the write check even without storage quotas, because it also detects new namespaces.
-    shard.guard = owners.length === 0 ? undefined : (...write) => this.#checkRows(...write);
+    shard.guard = hasOwners ? (...write) => this.#checkRows(...write) : undefined;
     shard.admittedGuard = this.hasStorageQuotas ? (it) => this.#countAdmitted(it) : undefined;
-    shard.stager.inspect = owners.length === 0 ? undefined : (it) => this.#measureStaged(it);
-    model.onStored = namespaces.length === 0 ? undefined : (events) => this.#checkEvents(events);
+    shard.stager.inspect = hasOwners ? (it) => this.#measureStaged(it) : undefined;
+    model.onStored = this.#uses.size === 0 ? undefined : (events) => this.#checkEvents(events);
     model.quotaRooms = (tx, namespaceIds) => this.#roomsOf(tx, namespaceIds);
     const databases = [...this.#limited("databases").values()];
-    const hasPoints = databases.some(({ max }) => max.storageBytes !== undefined);
-    this.#measures = hasPoints ? [...rows, ...this.#points] : rows;
+    this.#measuresPoints = databases.some(({ max }) => max.storageBytes !== undefined);
     this.#round = [];
     this.#wait(0);
     this.#caches.checkAll();
@@ -219,15 +219,17 @@ export class QuotaEnforcer {
     if (this.#usedOfDatabase(name, "storageBytes") >= max) throw subject.refuse("storageBytes");
   }
 
-  #useOf(subject: LimitSubject): NamespaceUse {
-    const { shard } = this.#deps;
+  #updateUse(subject: LimitSubject): void {
+    const { max, name } = subject;
+    const hasRows = max.storageBytes !== undefined;
+    const isCurrent = this.#limited("namespaces").get(name) === subject;
+    if (!isCurrent || (!hasRows && max.pendingEvents === undefined))
+      return void this.#uses.delete(subject);
     const known = this.#uses.get(subject);
-    const topics = known?.topics ?? new TopicUsageMeter(this.#deps, subject.name);
-    if (subject.max.storageBytes === undefined) return { subject, topics, rows: undefined };
-    const rows = known?.rows ?? new RowStorageMeter(shard, subject.name);
-    topics.count();
-    rows.setTopics(topics.placement);
-    return { subject, topics, rows };
+    if (known !== undefined && hasRows === (known.rows !== undefined)) return;
+    const topics = known?.topics ?? new TopicUsageMeter(this.#deps, name);
+    const rows = hasRows ? new RowStorageMeter(this.#deps.shard, name) : undefined;
+    this.#uses.set(subject, { subject, topics, rows });
   }
 
   #newOwners(): QuotaOwnerCache<Owner> {
@@ -235,10 +237,6 @@ export class QuotaEnforcer {
     const owners = new QuotaOwnerCache<Owner>(this.#deps, (path) => this.#usesAt(path), active);
     owners.hasStorageQuotas = this.hasStorageQuotas;
     return owners;
-  }
-
-  get hasStorageQuotas(): boolean {
-    return [...this.#uses.values()].some(({ rows }) => rows !== undefined);
   }
 
   #usesOf(view: ReadView, namespaceId: number): readonly NamespaceUse[] {
@@ -305,7 +303,10 @@ export class QuotaEnforcer {
     this.#followNamespaces();
     if (this.#owners === undefined) return;
     const changes = computeAdmittedUsageDeltas(operation, this.#deps.shard.tip, this.#owners);
-    for (const [owner, change] of changes) owner.rows?.add(change);
+    for (const [owner, change] of changes) {
+      owner.rows?.add(change);
+      this.#noteUse(owner);
+    }
   }
 
   #partsByOwner(byShard: UsageByShard): Map<Owner, PreparedPart[]> {
@@ -348,12 +349,14 @@ export class QuotaEnforcer {
     overdraft.note(ownBytes, { isFull });
     if (isCache && change.adds) this.#caches.writers.noteWrite(owner);
     const listener = owner.rows?.add(change);
+    this.#noteUse(owner);
     if (isCache && change.adds) {
       owner.noteWrite(change);
       this.#caches.grown(owner, change.bytes);
     }
     return (isApplied) => {
       listener?.(isApplied);
+      this.#noteUse(owner);
       if (!isApplied) overdraft.note(-ownBytes, { isFull });
     };
   }
@@ -389,10 +392,14 @@ export class QuotaEnforcer {
   }
 
   #fits(use: NamespaceUse, rowBytes: number, tree?: ReadView): boolean {
-    const { topics, rows } = use;
-    rows?.begin();
-    if (topics.isStale || isOverQuota(use, rowBytes)) topics.count(tree);
+    const { topics } = use;
+    const wasStale = topics.isStale;
+    if (wasStale) topics.count(tree);
     measureRows(use);
+    if (!wasStale && isOverQuota(use, rowBytes)) {
+      topics.count(tree);
+      measureRows(use);
+    }
     return !isOverQuota(use, rowBytes);
   }
 
@@ -407,9 +414,32 @@ export class QuotaEnforcer {
     }, 0);
   }
 
+  #measures(): (Owner | Measure)[] {
+    const points = this.#measuresPoints ? this.#points : [];
+    return [...this.#uses.values(), ...this.#caches.active.values(), ...points];
+  }
+
+  #continueMeasuring(measure: Owner | Measure): void {
+    if ("step" in measure) return measure.step();
+    if ("topics" in measure) {
+      if (measure.topics.isStale) measure.topics.count();
+      measure.rows?.setTopics(measure.topics.placement);
+    }
+    // A request may have completed the measurement since the round began.
+    if (isDue(measure)) measure.rows?.step();
+    this.#noteUse(measure);
+  }
+
+  #noteUse(owner: Owner): void {
+    if (owner instanceof KeyCache) this.#caches.changed.add(owner.space.namespaceId);
+    else owner.subject.noteUse();
+  }
+
   #wait(ms: number): void {
     this.#timer?.cancel();
-    if (this.#measures.length > 0) this.#timer = this.#deps.clock.after(ms, () => this.#step());
+    const hasMeasures =
+      this.#measuresPoints || this.hasStorageQuotas || this.#caches.active.size > 0;
+    if (hasMeasures) this.#timer = this.#deps.clock.after(ms, () => this.#step());
   }
 
   /** Runs one measurement step and schedules the next. Returns false if nothing was measured. */
@@ -418,9 +448,9 @@ export class QuotaEnforcer {
     const began = clock.monotonic();
     try {
       this.#followNamespaces();
-      if (this.#round.length === 0) this.#round = this.#measures.filter(({ isDue }) => isDue);
+      if (this.#round.length === 0) this.#round = this.#measures().filter(isDue);
       const measure = this.#round.pop();
-      measure?.step();
+      if (measure !== undefined) this.#continueMeasuring(measure);
       if (this.#round.length === 0) this.#caches.checkAll();
       const pauseMs = Math.max(1, (clock.monotonic() - began) * PAUSE_FACTOR);
       this.#wait(measure === undefined ? POLL_MS : pauseMs);
@@ -431,6 +461,10 @@ export class QuotaEnforcer {
       return false;
     }
   }
+}
+
+function isDue(measure: Owner | Measure): boolean {
+  return "step" in measure ? measure.isDue : measure.rows?.isDue === true;
 }
 
 function measureRows({ rows, topics }: NamespaceUse): void {
@@ -485,7 +519,10 @@ function countEvents(
   uses: readonly NamespaceUse[],
   { view, pending, bytes }: PublishQuotaUsage,
 ): void {
-  for (const { topics } of uses) topics.add(pending, bytes);
+  for (const { topics, subject } of uses) {
+    topics.add(pending, bytes);
+    subject.noteUse();
+  }
   // A meter with many topics is not counted again at once, so invalidating it is not enough.
   const correct = (sign: number) => (): void => {
     for (const { topics } of uses) {

@@ -46,6 +46,8 @@ export class LimitSubject implements LimitSubjectName {
   /** The terms of `elsewhere.storageBytes`. */
   readonly storedByShard = new Map<number, number>();
   readonly overdraft = new Overdraft();
+  /** Must be called when a request has changed the usage, so that other processes hear of it. */
+  noteUse: () => void = () => {};
   readonly #onRefused: (limit: LimitName, count: number) => void;
 
   constructor(
@@ -78,6 +80,7 @@ export class LimitSubject implements LimitSubjectName {
   countRefusal(limit: LimitName, count = 1): void {
     this.refused.set(limit, (this.refused.get(limit) ?? 0) + count);
     this.#onRefused(limit, count);
+    this.noteUse();
   }
 
   /** Counts a refusal, and returns its error. */

@@ -17,15 +17,15 @@ export function limitsVisibleToPrincipal(
     limits,
     access,
   }: { readonly limits: LimitEnforcer; readonly access: Pick<SeriesAccessControl, "sees"> },
-): readonly LimitReport[] {
+): Promise<readonly LimitReport[]> {
   const { account, key } = sender;
   if (
     account !== undefined &&
     account.access.denial(adminAccessRequest("config|get")) === undefined
   ) {
-    return limits.list();
+    return limits.listInSlices();
   }
-  return limits.list(({ kind, name }: LimitSubjectName) => {
+  return limits.listInSlices(({ kind, name }: LimitSubjectName) => {
     if (kind === "databases") return access.sees(sender, name);
     if (kind === "keys") return key !== undefined && limits.nameOfKey(key) === name;
     if (account === undefined) return false;

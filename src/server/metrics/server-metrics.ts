@@ -155,7 +155,7 @@ export class ServerMetrics implements EngineMetrics {
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
   #memory: (() => MemoryBudgetStatus) | undefined;
   #shards = async (): Promise<readonly ShardReport[]> => [];
-  #limits: () => readonly LimitStatistics[] = () => [];
+  #limits: () => Promise<readonly LimitStatistics[]> = async () => [];
   #mongoClients: () => number = () => 0;
   readonly #grpcCalls: Counter<"method" | "code">;
   readonly #grpcDurations: Histogram<"method">;
@@ -288,7 +288,7 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Sets the source of the metrics of limits. */
-  observeLimits(observe: () => readonly LimitStatistics[]): void {
+  observeLimits(observe: () => Promise<readonly LimitStatistics[]>): void {
     this.#limits = observe;
   }
 
@@ -321,13 +321,14 @@ export class ServerMetrics implements EngineMetrics {
   async text(source: StatsSource): Promise<{ contentType: string; text: string }> {
     const own = await source.stats();
     const [shards, others] = await Promise.all([this.#shards(), this.#collectOthers()]);
+    const limits = await this.#limits();
     this.#others = others;
     this.#backups = await this.#collectBackups();
     // Alerts use this gauge for the whole database, so it is 1 if any shard is read-only.
     const isReadOnly = shards.some(({ figures }) => figures?.notWritable !== undefined);
     const stats = mergeGauges(isReadOnly ? { ...own, readOnly: 1 } : own, others);
     for (const [name, gauge] of this.#gauges) gauge.set(stats[name]);
-    this.#limitMetrics.set(this.#limits());
+    this.#limitMetrics.set(limits);
     this.#shardMetrics.set(shards);
     if (this.#memory !== undefined) this.#memoryMetrics.set(this.#memory());
     return { contentType: this.#registry.contentType, text: await this.describe() };

@@ -1,20 +1,20 @@
 /**
  * Enforces limits across processes. Each process admits requests independently, and reports its
  * usage to the others ten times a second. A limit can therefore be exceeded for that interval; a
- * rate limit compensates afterwards.
+ * rate limit compensates afterwards. With many limits, a report has only some (changed-entries.ts).
  */
 import { isDeepStrictEqual } from "node:util";
 import type { ShardRpcClient } from "../../cluster/shard-link-manager.ts";
 import { createPerShardArray } from "../../cluster/shard-link-manager.ts";
-import type { CacheUsage } from "../../engine/limits/key-cache.ts";
-import type { LimitName } from "../../engine/limits/limit-names.ts";
+import type { CacheUsage, KeyCache } from "../../engine/limits/key-cache.ts";
+import type { LimitName, LimitSubjectKind } from "../../engine/limits/limit-names.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import type { TokenBucketRateLimiter } from "../../engine/limits/token-bucket-rate-limiter.ts";
 import type { LimitSubject } from "../../engine/limits/subject.ts";
 import type { LocalShardServices } from "./local-shard.ts";
 
 const REPORT_MS = 100;
-/** The usage of caches is repeated in every tenth report, even if it has not changed. */
+/** The usage of caches is repeated after this many reports, even if it has not changed. */
 const REPEAT_REPORTS = 10;
 
 type Held = LimitSubject["elsewhere"];
@@ -45,9 +45,12 @@ export class CrossProcessLimitSync {
    */
   readonly #taken = new WeakMap<TokenBucketRateLimiter, number>();
   readonly #refused = new WeakMap<LimitSubject, Map<LimitName, number>>();
-  #reported = new WeakMap<object, Held | CacheUsage>();
-  /** The last reported usage of the other processes, by process and subject. */
-  readonly #held: Map<string, Held>[];
+  #reported = new WeakMap<LimitSubject, Held>();
+  #reportedCaches = new WeakMap<KeyCache, { usage: CacheUsage; report: number }>();
+  /** The subjects whose `elsewhere` includes the reports that arrived before their limits did. */
+  readonly #known = new WeakSet<LimitSubject>();
+  /** The last reported usage of the other processes, by process and subject. Earlier releases omit fields. */
+  readonly #held: Map<string, Partial<Held>>[];
   #isScheduled = false;
   #reports = 0;
 
@@ -59,15 +62,23 @@ export class CrossProcessLimitSync {
     this.#service = links.offer<Calls>("limits", {
       used: (from, uses) => this.#receive(from, uses),
       cached: (from, uses) => {
-        for (const [id, usage] of uses) limits.caches.active.get(id)?.elsewhere.set(from, usage);
-        limits.caches.checkAll();
+        for (const [id, usage] of uses) {
+          const cache = limits.caches.active.get(id);
+          cache?.elsewhere.set(from, usage);
+          if (cache !== undefined) limits.caches.grown(cache, 0);
+        }
       },
     });
-    links.onUp(() => void (this.#reported = new WeakMap()));
+    links.onUp(() => {
+      this.#reported = new WeakMap();
+      this.#reportedCaches = new WeakMap();
+      limits.changedSubjects.addAll();
+      limits.caches.changed.addAll();
+    });
     links.onDown((other) => {
       const held = this.#held[other];
       for (const [name, each] of held ?? []) held?.set(name, { ...each, connections: 0 });
-      this.#receive(other, []);
+      for (const subject of limits.subjects) this.#sumElsewhere(subject);
     });
     // Measure storage usage again when hash slots have finished moving, because data that moves
     // between shards bypasses storage accounting.
@@ -76,8 +87,12 @@ export class CrossProcessLimitSync {
       limits.measureAgain();
       limits.caches.recount();
     });
-    limits.onChange(() => {
+    limits.onChange((changed) => {
+      for (const subject of changed === undefined ? limits.subjects : [changed])
+        if (!this.#known.has(subject)) this.#sumElsewhere(subject);
+      // A process of an earlier release adds up the reports only when it receives one.
       this.#reported = new WeakMap();
+      this.#reportedCaches = new WeakMap();
       this.#scheduleReport();
     });
     this.#scheduleReport();
@@ -96,16 +111,18 @@ export class CrossProcessLimitSync {
 
   #reportCaches(): void {
     // A process drops the reports on a cache whose setting it has not received yet.
-    const repeats = ++this.#reports % REPEAT_REPORTS === 0;
-    const uses = Array.from(this.#limits.caches.active).flatMap(([id, cache]) => {
+    const report = ++this.#reports;
+    const uses = this.#limits.caches.changed.take().flatMap((cache) => {
       const usage = {
         bytes: cache.ownBytes,
         evictedKeys: cache.evictedKeys,
         overdraftBytes: cache.ownOverdraftBytes,
       };
-      if (!repeats && isDeepStrictEqual(this.#reported.get(cache), usage)) return [];
-      this.#reported.set(cache, usage);
-      return [[id, usage] as const];
+      const last = this.#reportedCaches.get(cache);
+      const isRecent = last !== undefined && report - last.report < REPEAT_REPORTS;
+      if (isRecent && isDeepStrictEqual(last.usage, usage)) return [];
+      this.#reportedCaches.set(cache, { usage, report });
+      return [[cache.space.namespaceId, usage] as const];
     });
     if (uses.length === 0) return;
     for (const other of this.#own.links.others) this.#service.notify(other, "cached", uses);
@@ -114,7 +131,7 @@ export class CrossProcessLimitSync {
   #report(): void {
     this.#reportCaches();
     const uses: UsageReport[] = [];
-    for (const subject of this.#limits.subjects) {
+    for (const subject of this.#limits.changedSubjects.take()) {
       const storageBytes = this.#limits.storedHere(subject);
       const pendingEvents = this.#limits.pendingHere(subject);
       const held = {
@@ -144,21 +161,12 @@ export class CrossProcessLimitSync {
 
   #receive(from: number, uses: readonly UsageReport[]): void {
     const now = this.#own.clock.monotonic();
-    const byName = new Map(uses.map((use) => [use.subject, use]));
-    for (const use of uses) this.#held[from]?.set(use.subject, use);
-    for (const subject of this.#limits.subjects) {
-      const name = nameOf(subject);
-      const sum = (what: keyof Held): number => {
-        return this.#held.reduce((total, held) => total + (held.get(name)?.[what] ?? 0), 0);
-      };
-      subject.elsewhere = {
-        connections: sum("connections"),
-        storageBytes: sum("storageBytes"),
-        pendingEvents: sum("pendingEvents"),
-        overdraftBytes: sum("overdraftBytes"),
-      };
-      subject.storedByShard.set(from, this.#held[from]?.get(name)?.storageBytes ?? 0);
-      const { taken = [], refused = [] } = byName.get(name) ?? {};
+    for (const use of uses) {
+      this.#held[from]?.set(use.subject, use);
+      const subject = this.#find(use.subject);
+      if (subject === undefined) continue;
+      this.#sumElsewhere(subject);
+      const { taken, refused } = use;
       for (const [limit, amount] of taken) {
         const rate = subject.rates.find((each) => each.limit === limit)?.rate;
         rate?.take(amount, now);
@@ -170,6 +178,28 @@ export class CrossProcessLimitSync {
         this.#refused.set(subject, known.set(limit, (known.get(limit) ?? 0) + count));
       }
     }
+  }
+
+  #sumElsewhere(subject: LimitSubject): void {
+    const name = nameOf(subject);
+    const sum = { connections: 0, storageBytes: 0, pendingEvents: 0, overdraftBytes: 0 };
+    for (const [shard, bySubject] of this.#held.entries()) {
+      const held = bySubject.get(name);
+      if (held === undefined) continue;
+      sum.connections += held.connections ?? 0;
+      sum.storageBytes += held.storageBytes ?? 0;
+      sum.pendingEvents += held.pendingEvents ?? 0;
+      sum.overdraftBytes += held.overdraftBytes ?? 0;
+      subject.storedByShard.set(shard, held.storageBytes ?? 0);
+    }
+    subject.elsewhere = sum;
+    this.#known.add(subject);
+  }
+
+  #find(text: string): LimitSubject | undefined {
+    const colon = text.indexOf(":");
+    const kind = text.slice(0, colon) as LimitSubjectKind;
+    return this.#limits.find({ kind, name: text.slice(colon + 1) });
   }
 }
 

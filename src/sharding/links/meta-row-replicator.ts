@@ -277,6 +277,8 @@ export class MetaRowReplicator {
     this.#deps.users.follow(given);
     this.outdatedError = undefined;
     this.#receive([...changes]);
+    // An earlier message may have failed after some of its rows were stored.
+    this.#deps.limits.reload();
     this.#purgeSoon();
     this.#settle(this.outdatedError);
   }
@@ -311,7 +313,8 @@ export class MetaRowReplicator {
     }
     const of = (prefix: Key): Change[] => changes.filter(([key]) => key.startsWith(prefix));
     if (of(usersPrefix).length > 0) this.#deps.users.reload(shard.tip);
-    if (of(limitsPrefix).length > 0) this.#deps.limits.reload();
+    const limitKeys = of(limitsPrefix).map(([key]) => key);
+    if (limitKeys.length > 0) this.#deps.limits.reload(limitKeys);
     for (const [, value] of of(slotMapKey)) routes.adopt(decodePlacement(value));
     if (isReplaced) namespaces.reload();
     if (of(namespaceRowPrefix).some(([, value]) => value === undefined)) this.#purgeSoon();

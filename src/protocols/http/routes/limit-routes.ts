@@ -66,8 +66,9 @@ const listLimits = defineRoute({
   responses: { 200: jsonResponseSpec("By kind, name and limit", LimitList) },
   async handle(_request, { limits, sender, seriesAccess: access }) {
     if (limits === undefined) return okResponse({ limits: [] });
-    if (sender === undefined || access === undefined) return okResponse({ limits: limits.list() });
-    return okResponse({ limits: limitsVisibleToPrincipal(sender, { limits, access }) });
+    if (sender === undefined || access === undefined)
+      return okResponse({ limits: await limits.listInSlices() });
+    return okResponse({ limits: await limitsVisibleToPrincipal(sender, { limits, access }) });
   },
 });
 
