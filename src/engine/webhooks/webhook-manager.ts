@@ -115,6 +115,8 @@ export class WebhookManager {
   /** The HTTP client. While it is undefined, no webhook runs. */
   #outbound: WebhookSender | undefined;
   #isReconcileScheduled = false;
+  /** Whether a webhook was stored since the last #reconcile(). */
+  #hasNewRows = false;
   /** The id of the topic that is about to move to another shard. */
   #movingTopicId: number | undefined;
 
@@ -221,7 +223,11 @@ export class WebhookManager {
         user: request.user,
       };
       tx.put(webhookRowKey(topic.id, group.name), encodeJsonRowValue(row));
-      tx.onDurable(() => this.#reconcile());
+      tx.onApplied(() => void (this.#hasNewRows = true));
+      // One call covers all webhooks of a log record.
+      tx.onDurable(() => {
+        if (this.#hasNewRows) this.#reconcile();
+      });
       const isMade = old === undefined && request.secret === undefined;
       return { ...this.#infoOf({ group, namespace, row }), secret: isMade ? secret : undefined };
     });
@@ -307,7 +313,7 @@ export class WebhookManager {
 
   /** Starts and stops workers to match the stored webhooks that are currently allowed to run. */
   #reconcile(): void {
-    this.#isReconcileScheduled = false;
+    this.#isReconcileScheduled = this.#hasNewRows = false;
     const outbound = this.#outbound;
     if (outbound === undefined) return;
     const wanted = new Map<string, Stored>();
