@@ -55,7 +55,7 @@ export class KeyCaches implements NamespaceCaches {
   /** Only rotates the caches. Writers wait in `writers`, for their own cache. */
   readonly #backlog: UpkeepBacklog;
   /** The stored text of each setting. A policy can be set without a size. */
-  #stored = new Map<number, string>();
+  readonly #stored = new Map<number, string>();
   #recency: KeyRecency | undefined;
   /** The caches that must evict and whose task has not begun, and those whose task has not ended. */
   readonly #waiting = new Set<KeyCache>();
@@ -99,6 +99,16 @@ export class KeyCaches implements NamespaceCaches {
     this.#onChange();
   }
 
+  /** Works like reload(), if only the rows at `keys` can have changed. */
+  reloadRows(view: ReadView, keys: readonly Key[]): void {
+    const changed = keys.filter(
+      (key) => key.startsWith(prefix) && this.#loadRow(key, view.get(key)),
+    );
+    if (changed.length === 0) return;
+    this.#watchUse();
+    this.#onChange();
+  }
+
   statusOf(namespaceId: number): CacheStatus {
     const usage = this.#isRunning ? this.active.get(namespaceId)?.usage : undefined;
     const counts = { usedBytes: usage?.bytes ?? 0, evictedKeys: usage?.evictedKeys ?? 0 };
@@ -118,7 +128,7 @@ export class KeyCaches implements NamespaceCaches {
     else tx.put(key, Buffer.from(JSON.stringify({ maxBytes, policy })));
     // Setting a size is a way to free a full disk.
     tx.useReserve();
-    tx.onApplied(() => this.reload(this.#deps.shard.tip));
+    tx.onApplied(() => this.reloadRows(this.#deps.shard.tip, [key]));
   }
 
   /** Deletes the setting of a namespace that is being purged. */
@@ -163,27 +173,40 @@ export class KeyCaches implements NamespaceCaches {
 
   /** Returns whether anything has changed. A follower calls this frequently. */
   #load(view: ReadView): boolean {
-    const stored = new Map<number, string>();
-    for (const [key, row] of view.range(prefix, keyAfterPrefix(prefix)))
-      stored.set(Number(key.slice(prefix.length)), Buffer.from(row).toString());
-    const ids = new Set([...stored.keys(), ...this.#stored.keys()]);
-    const changed = [...ids].filter((id) => stored.get(id) !== this.#stored.get(id));
-    this.#stored = stored;
+    const removed = new Set(Array.from(this.#stored.keys(), (id) => prefix + id));
+    let hasChanged = false;
+    for (const [key, row] of view.range(prefix, keyAfterPrefix(prefix))) {
+      removed.delete(key);
+      if (this.#loadRow(key, row)) hasChanged = true;
+    }
+    for (const key of removed) this.#loadRow(key, undefined);
+    return hasChanged || removed.size > 0;
+  }
+
+  /** Returns whether the setting has changed. */
+  #loadRow(key: Key, row: Uint8Array | undefined): boolean {
+    const id = Number(key.slice(prefix.length));
+    const text = row && Buffer.from(row).toString();
+    if (text === this.#stored.get(id)) return false;
+    if (text === undefined) this.#stored.delete(id);
+    else this.#stored.set(id, text);
+    const settings = parseSettings(text);
+    const cache = this.active.get(id);
+    if (settings.maxBytes === 0) this.active.delete(id);
+    else if (cache === undefined) this.active.set(id, this.#newCache(id, settings));
+    else cache.settings = settings;
+    if (this.active.has(id)) this.changed.add(id);
+    else this.changed.delete(id);
+    return true;
+  }
+
+  #newCache(namespaceId: number, settings: CacheSettings): KeyCache {
     const deps = {
       ...this.#deps,
       recency: () => (this.#recency ??= new KeyRecency()),
       keysPerEviction: () => this.keysPerEviction,
     };
-    for (const id of changed) {
-      const settings = parseSettings(stored.get(id));
-      const cache = this.active.get(id);
-      if (settings.maxBytes === 0) this.active.delete(id);
-      else if (cache === undefined) this.active.set(id, new KeyCache(deps, id, settings));
-      else cache.settings = settings;
-      if (this.active.has(id)) this.changed.add(id);
-      else this.changed.delete(id);
-    }
-    return changed.length > 0;
+    return new KeyCache(deps, namespaceId, settings);
   }
 
   #watchUse(): void {

@@ -132,9 +132,11 @@ export class LimitEnforcer {
 
   /** Reloads the limits after another process has changed the rows at `keys`, or any. */
   reload(keys?: readonly Key[]): void {
-    if (keys === undefined) this.#subjects.reload(this.#deps.shard.tip);
-    else this.#subjects.reloadRows(this.#deps.shard.tip, keys);
-    this.caches.reload(this.#deps.shard.tip);
+    const { tip } = this.#deps.shard;
+    for (const store of [this.#subjects, this.caches]) {
+      if (keys === undefined) store.reload(tip);
+      else store.reloadRows(tip, keys);
+    }
   }
 
   /** All subjects that have limits, in no particular order. */
