@@ -18,6 +18,7 @@ import {
   RECOMPUTE_PAUSE_MS_MAX,
   FAILED_RUN_RETRY_MS,
 } from "./continuous-result-updater.ts";
+import { ContinuousQueryRegistry } from "./continuous-query-registry.ts";
 import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";
@@ -94,6 +95,10 @@ class Fixture {
       await nextTick();
       await this.#runner.idle();
     }
+  }
+
+  changed(): void {
+    this.#runner.changed();
   }
 
   lagMs(name: string): number {
@@ -254,4 +259,22 @@ test("ContinuousQueryRunner reads retracted points again after a crash", async (
   assert.deepEqual([after.taken(), after.removals], [["2-3"], [removal]]);
   await after.pass(minuteMs);
   assert.deepEqual([after.taken(), after.removals], [["6-7"], []]);
+});
+
+test("ContinuousQueryRunner queues no rounds for changes during a round", async (t) => {
+  const each = await Fixture.open();
+  await each.define("q", 1);
+  let finish = () => {};
+  each.slow = new Promise((resolve) => (finish = resolve));
+  const rounds = t.mock.method(ContinuousQueryRegistry.prototype, "enqueueInBackground").mock;
+  await each.parts.clock.advance(30_000);
+  for (let change = 0; change < 5; change++) {
+    each.changed();
+    await each.parts.clock.advance(1);
+  }
+  assert.equal(rounds.callCount(), 1);
+  finish();
+  await each.pass(0);
+  await each.pass(minuteMs);
+  assert.deepEqual(each.taken(), ["0-1", "1-2"]);
 });

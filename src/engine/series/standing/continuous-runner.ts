@@ -40,6 +40,7 @@ export class ContinuousQueryRunner {
   readonly #queries: ContinuousQueryRegistry;
   readonly #results: ContinuousResultUpdater;
   #timer: Timer | undefined;
+  #isInRound = false;
 
   constructor(options: ContinuousRunnerOptions) {
     this.#options = options;
@@ -104,6 +105,8 @@ export class ContinuousQueryRunner {
   }
 
   #arm(): void {
+    // The round arms the timer when it ends. Otherwise each change would queue another round.
+    if (this.#isInRound) return;
     this.#timer?.cancel();
     this.#timer = undefined;
     let first: number | undefined;
@@ -112,10 +115,15 @@ export class ContinuousQueryRunner {
       if (due !== undefined && (first === undefined || due < first)) first = due;
     }
     if (first !== undefined && !this.#queries.isClosed) {
-      this.#timer = this.#options.clock.at(first, () => {
-        void this.#queries.enqueueInBackground(() => this.#runDue()).then(() => this.#arm());
-      });
+      this.#timer = this.#options.clock.at(first, () => void this.#runRound());
     }
+  }
+
+  async #runRound(): Promise<void> {
+    this.#isInRound = true;
+    await this.#queries.enqueueInBackground(() => this.#runDue());
+    this.#isInRound = false;
+    this.#arm();
   }
 
   /**
