@@ -4,11 +4,12 @@
  * versions stored, run as the server.
  */
 import { getOrCreate } from "../../../base/maps.ts";
-import { parseQuery } from "../../../influxql/parse.ts";
+import type { Statement } from "../../../influxql/ast.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
 import { requiredPrivileges } from "../access/series-privileges.ts";
 import type { RequiredPrivilege } from "../access/series-privileges.ts";
 import type { SeriesModels } from "../state/series-models.ts";
+import { ParsedDefinitions } from "./parsed-definitions.ts";
 
 export type SeriesTaskKind = "continuous query" | "subscription" | "binding";
 
@@ -52,6 +53,7 @@ export class SeriesTaskOwnerChecker {
   readonly #warn: (message: string) => void;
   /** The required permissions, cached by statement text until a definition changes. */
   readonly #needs = new Map<string, SeriesTaskRequiredAccess>();
+  readonly #parsed = new ParsedDefinitions();
   /** The tasks that were already logged as stopped. */
   #loggedAsStopped: ReadonlySet<string> = new Set();
 
@@ -88,6 +90,7 @@ export class SeriesTaskOwnerChecker {
    */
   recheck(): void {
     this.#needs.clear();
+    this.#parsed.forgetUnused();
     const stopped = new Map<string, string>();
     const running = new Set<string>();
     for (const [kind, places] of this.#all()) {
@@ -136,7 +139,7 @@ export class SeriesTaskOwnerChecker {
     }
     const definitions = kind === "binding" ? bindings : continuousQueries;
     const text = definitions.get(taskId.databaseId, taskId.name)?.text ?? "";
-    return getOrCreate(this.#needs, text, () => needsOfText(text));
+    return getOrCreate(this.#needs, text, () => needsOfStatement(this.#parsed.parse(text)));
   }
 
   #databaseName({ databaseId }: SeriesTaskId): string {
@@ -144,8 +147,7 @@ export class SeriesTaskOwnerChecker {
   }
 }
 
-function needsOfText(text: string): SeriesTaskRequiredAccess {
-  const [statement] = parseQuery(text);
+function needsOfStatement(statement: Statement | undefined): SeriesTaskRequiredAccess {
   if (statement?.kind === "create binding") {
     const { database, topic } = statement;
     return { privileges: [{ privilege: "WRITE", database }], topic };

@@ -3,8 +3,7 @@
  * and the function that computes its windows.
  */
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
-import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
-import { parseQuery } from "../../../influxql/parse.ts";
+import type { CreateContinuousQuery, SelectStatement, Statement } from "../../../influxql/ast.ts";
 import {
   cumulativeResetPeriod,
   crossWindowDependenceOf,
@@ -75,10 +74,9 @@ export interface ContinuousRunState {
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
 export function planContinuousQuery(
-  text: string,
+  statement: Statement | undefined,
   deps: ContinuousQueryDependencies,
 ): ContinuousQueryPlan {
-  const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
   }

@@ -3,10 +3,17 @@
  * be recomputed from their own results. It compares statements, so it also works for measurements
  * that do not exist yet.
  */
+import { pushToMapList } from "../../../base/maps.ts";
 import type { Measurement, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { createRegexPredicate } from "../state/match-series.ts";
 import { measurementsInSources } from "../results/statement-sources.ts";
 import { fieldNamesReadBy, fieldNamesWrittenBy, fieldNamesMayOverlap } from "./statement-fields.ts";
+
+/** The queries by the name of a source. Undefined stands for patterns. */
+type ReadersByName = Map<string | undefined, SelectStatement[]>;
+
+/** One write can ask about each query of a list, so none must be compared with all others. */
+const readersByName = new WeakMap<readonly SelectStatement[], ReadersByName>();
 
 /** Returns true if a query may read its own results, directly or through the other queries. */
 export function readsOwnResults(
@@ -16,7 +23,7 @@ export function readsOwnResults(
   const reached = new Set<SelectStatement>();
   const waiting = [query];
   for (let from = waiting.pop(); from !== undefined; from = waiting.pop()) {
-    for (const to of [query, ...others]) {
+    for (const to of [query, ...possibleReaders(from, others)]) {
       if (reached.has(to) || !feeds(from, to)) continue;
       if (to === query) return true;
       reached.add(to);
@@ -24,6 +31,28 @@ export function readsOwnResults(
     }
   }
   return false;
+}
+
+/** Returns the queries whose sources may include the target of `from`. */
+function possibleReaders(
+  from: SelectStatement,
+  queries: readonly SelectStatement[],
+): readonly SelectStatement[] {
+  const { into } = from;
+  if (into === undefined) return [];
+  if (into.isSameName || into.splitBy !== undefined) return queries;
+  const byName = readersByName.get(queries) ?? groupBySource(queries);
+  readersByName.set(queries, byName);
+  return [...(byName.get(into.name) ?? []), ...(byName.get(undefined) ?? [])];
+}
+
+function groupBySource(queries: readonly SelectStatement[]): ReadersByName {
+  const byName: ReadersByName = new Map();
+  for (const query of queries) {
+    for (const { name, regex } of measurementsInSources(query.sources))
+      pushToMapList(byName, regex === undefined ? name : undefined, query);
+  }
+  return byName;
 }
 
 /**

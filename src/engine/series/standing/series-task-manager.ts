@@ -43,6 +43,7 @@ import type {
   SeriesTaskReport,
   SeriesTaskStatus,
 } from "../results/task-report.ts";
+import { ParsedDefinitions } from "../results/parsed-definitions.ts";
 import { measurementsInSources } from "../results/statement-sources.ts";
 import { SeriesTaskOwnerChecker } from "../results/task-owners.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
@@ -77,6 +78,7 @@ export class SeriesTaskManager {
   readonly #copier: PointCopyQueryRunner;
   readonly #subscriptions: SubscriptionSender | undefined;
   readonly #bindings: SeriesBindingManager;
+  readonly #parsed = new ParsedDefinitions();
   /** The cached plans of continuous queries, by database and statement text. */
   readonly #plans = new Map<string, ContinuousQueryPlan>();
   /** The cached SELECT statements of all continuous queries. */
@@ -124,6 +126,7 @@ export class SeriesTaskManager {
 
   /** Must be called when definitions have changed. */
   definitionsChanged(): void {
+    this.#parsed.forgetUnused();
     this.#plans.clear();
     this.#selects = undefined;
     this.streams.definitionsChanged();
@@ -242,7 +245,7 @@ export class SeriesTaskManager {
   #continuousPlan(databaseId: number, text: string): ContinuousQueryPlan {
     const key = `${databaseId} ${text}`;
     return getOrCreate(this.#plans, key, () =>
-      planContinuousQuery(text, this.#queryDependencies()),
+      planContinuousQuery(this.#parsed.parse(text), this.#queryDependencies()),
     );
   }
 
@@ -265,7 +268,7 @@ export class SeriesTaskManager {
 
   #continuousSelects(): readonly SelectStatement[] {
     this.#selects ??= this.#options.models.continuousQueries.list().flatMap(({ content }) => {
-      const [statement] = parseQuery(content.text);
+      const statement = this.#parsed.parse(content.text);
       return statement?.kind === "create continuous query" ? [statement.select] : [];
     });
     return this.#selects;
