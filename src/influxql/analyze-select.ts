@@ -89,7 +89,8 @@ async function withPreparedSelect<T>(
   try {
     const onPrepared = (run: SelectExecution): void => void runs.push(run);
     const settings = { context, pacer, countPoints: () => {}, onPrepared };
-    const outermost = prepareSelect(compileSelectInContext(statement, context), settings, []);
+    const compiled = compileSelectInContext(statement, context);
+    const outermost = await pacer.run(prepareSelect(compiled, settings, []));
     return await inspect({ outermost, runs, pacer });
   } finally {
     memory.end();

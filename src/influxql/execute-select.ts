@@ -9,7 +9,6 @@ import type { SelectContext, SeriesChunk, CellValue } from "./result.ts";
 import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { ResultGroup } from "./select/plan/groups.ts";
 import { EventLoopPacer } from "./select/plan/pacer.ts";
-import { preloadMeasurements } from "./select/plan/preload-measurements.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
 import type { SelectExecutionSettings, SelectExecution } from "./select/run/run-select.ts";
 import { createPointLimitCounter } from "./select/run/run-select.ts";
@@ -40,10 +39,7 @@ export async function* executeSelect(
   const wanted = seamless && { from: seamless.from, to: seamless.to - 1n, isAscending: true };
   let hasRows = false;
   try {
-    for (const _ of preloadMeasurements(compiled, context)) {
-      if (settings.pacer.isDue()) await settings.pacer.pause();
-    }
-    const run = prepareSelect(compiled, settings, []);
+    const run = await settings.pacer.run(prepareSelect(compiled, settings, []));
     const hasStrings = run.plan.types.includes("string");
     for (const group of await settings.pacer.run(run.planGroups())) {
       if (given.wants?.(group) === false) {

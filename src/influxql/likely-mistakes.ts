@@ -7,6 +7,7 @@ import type { SelectStatement } from "./ast.ts";
 import { planWithoutRunning } from "./plan-without-running.ts";
 import type { SelectContext } from "./result.ts";
 import { checkArgumentTypes } from "./select/plan/check-types.ts";
+import type { PausableWork } from "./select/plan/pacer.ts";
 import type { SelectPlan } from "./select/plan/plan.ts";
 import { unknownNameWarningPrefix } from "./select/plan/plan-warnings.ts";
 import { compileHaving } from "./select/run/having-sort-limit-stage.ts";
@@ -14,16 +15,16 @@ import { compileHaving } from "./select/run/having-sort-limit-stage.ts";
 /**
  * Returns the warnings. A measurement without data gets none, because its data may arrive later.
  */
-export function findLikelyMistakes(
+export function* findLikelyMistakes(
   statement: SelectStatement,
   given: Omit<SelectContext, "warn">,
-): readonly string[] {
+): PausableWork<readonly string[]> {
   const found = new Set<string>();
   const warn = (message: string): void => {
     if (message.startsWith(unknownNameWarningPrefix)) found.add(message);
   };
   try {
-    const plan = planWithoutRunning(statement, { ...given, warn });
+    const plan = yield* planWithoutRunning(statement, { ...given, warn });
     for (const tag of unknownTags(plan)) found.add(`${unknownNameWarningPrefix} ${tag}`);
     checkArgumentTypes(plan);
     // Check HAVING only if there are columns, because a wildcard has none until there is data.

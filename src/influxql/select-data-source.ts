@@ -60,8 +60,11 @@ export interface SelectDataSource {
    * the database or the policy does not exist.
    */
   policyId(database: string, policy: string): number;
-  /** Returns the measurement names that match, in byte order. */
-  measurementNames(policyId: number, matches: (name: string) => boolean): Iterable<string>;
+  /**
+   * Returns the measurement names that match, in byte order. They are the names of one moment, and
+   * measurement() finds each of them even if it is renamed or dropped during a pause.
+   */
+  measurementNames(policyId: number, matches: (name: string) => boolean): Steps<readonly string[]>;
   /**
    * Returns a measurement with the field types that it has in `range`, or undefined if it is
    * missing.

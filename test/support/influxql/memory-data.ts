@@ -114,12 +114,10 @@ export class MemorySelectData implements SelectDataSource {
     throw new QueryError(`retention policy not found: ${policy}`);
   }
 
-  measurementNames(policyId: number, matches: (name: string) => boolean): string[] {
+  measurementNames(policyId: number, matches: (name: string) => boolean): Steps<string[]> {
     const all = [...this.#measurements.values()].filter((each) => each.policyId === policyId);
-    return all
-      .map(({ name }) => name)
-      .filter(matches)
-      .toSorted();
+    const names = all.map(({ name }) => name);
+    return asOneStep(() => names.filter(matches).toSorted());
   }
 
   measurement(policyId: number, name: string): MemoryMeasurement | undefined {

@@ -20,6 +20,7 @@ import type { MeasurementInfo } from "../../../influxql/select-data-source.ts";
 import type { CompiledSelect } from "../../../influxql/select/compile/compile.ts";
 import { compileSelect } from "../../../influxql/select/compile/compile.ts";
 import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
+import type { PausableWork } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { planSelect } from "../../../influxql/select/plan/plan.ts";
 import { prepareSelect } from "../../../influxql/select/run/prepare-select.ts";
@@ -51,15 +52,19 @@ export async function explainSelect(
   const compiled = compileSelect(select, context.select.now);
   const pacer = new EventLoopPacer(context.select);
   const settings = { context: context.select, pacer, countPoints: () => {} };
-  const { plan } = prepareSelect(compiled, settings, []);
+  const { plan } = await pacer.run(prepareSelect(compiled, settings, []));
   const isKnown = plan.types.slice(1).some((type) => type !== "unknown");
   if (compiled.isRaw && !isKnown) return [""];
   const sections: string[] = [];
-  for (const part of sectionsOf(compiled, context)) {
+  for (const part of await pacer.run(sectionsOf(compiled, context))) {
     if (sections.length > 0) sections.push("");
-    sections.push(...(await sectionLines(part, context)));
+    sections.push(...(await sectionLines(part, { ...context, pacer })));
   }
   return sections;
+}
+
+interface PacedContext extends ExplainContext {
+  readonly pacer: EventLoopPacer;
 }
 
 /** One section of the output: a function's argument, or the raw columns, of one source. */
@@ -68,12 +73,12 @@ interface Section {
   readonly call: Call | undefined;
 }
 
-function sectionsOf(compiled: CompiledSelect, context: ExplainContext): Section[] {
-  const plans = compiled.statement.sources.map((source) => plansOf(compiled, source, context));
+function* sectionsOf(compiled: CompiledSelect, context: ExplainContext): PausableWork<Section[]> {
+  const plans = yield* plansOfAll(compiled, compiled.statement.sources, context);
   const sections: Section[] = [];
-  const most = Math.max(...plans.flat().map(({ calls }) => calls.length), 0);
+  const most = Math.max(...plans.map(({ calls }) => calls.length), 0);
   for (let at = 0; at < Math.max(most, 1); at++) {
-    for (const plan of plans.flat()) {
+    for (const plan of plans) {
       const isOver = plan.calls.length === 0 ? at > 0 : at >= plan.calls.length;
       if (!isOver) sections.push({ plan, call: plan.calls[at] });
     }
@@ -81,30 +86,44 @@ function sectionsOf(compiled: CompiledSelect, context: ExplainContext): Section[
   return sections;
 }
 
+function* plansOfAll(
+  compiled: CompiledSelect,
+  sources: readonly Source[],
+  context: ExplainContext,
+): PausableWork<SelectPlan[]> {
+  const plans: SelectPlan[] = [];
+  for (const source of sources) plans.push(...(yield* plansOf(compiled, source, context)));
+  return plans;
+}
+
 /**
  * Returns the plans of all measurements that a source reads, including those in subqueries and
  * joins.
  */
-function plansOf(compiled: CompiledSelect, source: Source, context: ExplainContext): SelectPlan[] {
+function* plansOf(
+  compiled: CompiledSelect,
+  source: Source,
+  context: ExplainContext,
+): PausableWork<SelectPlan[]> {
   switch (source.kind) {
     case "subquery": {
       const { statement } = source;
       const inner =
         compiled.subqueries.get(statement) ??
         compileSelect(statement, context.select.now, compiled);
-      return inner.statement.sources.flatMap((each) => plansOf(inner, each, context));
+      return yield* plansOfAll(inner, inner.statement.sources, context);
     }
     case "measurement": {
       const statement = { ...compiled.statement, sources: [source] };
       const settings = { context: context.select, outerDimensions: [], makeRowSource: noRows };
-      return [planSelect({ ...compiled, statement }, settings)];
+      return [yield* planSelect({ ...compiled, statement }, settings)];
     }
     default: {
       // Plan each side of a join as SELECT * without WHERE, because a join reads its sides
       // completely and filters afterwards.
       const fields = [{ expression: { kind: "wildcard", type: undefined }, alias: "" }] as const;
       const side = { ...compiled, fields, condition: undefined };
-      return source.sources.flatMap((each) => plansOf(side, each, context));
+      return yield* plansOfAll(side, source.sources, context);
     }
   }
 }
@@ -113,7 +132,7 @@ function noRows(): never {
   throw new TypeError("A measurement is read without rows of others");
 }
 
-async function sectionLines({ plan, call }: Section, context: ExplainContext): Promise<string[]> {
+async function sectionLines({ plan, call }: Section, context: PacedContext): Promise<string[]> {
   const { compiled, inputs } = plan;
   const read = call === undefined ? undefined : readBy(call);
   const columns = new Map<string, Reference>();
@@ -129,6 +148,7 @@ async function sectionLines({ plan, call }: Section, context: ExplainContext): P
   const cost = newCost();
   for (const input of inputs) {
     const { info } = must(input.kind === "measurement" ? input : undefined);
+    if (context.pacer.isDue()) await context.pacer.pause();
     await addCost(cost, { info, references, compiled }, context);
   }
   const shown = cost.shards > 0 && read !== undefined ? typed(read, plan) : read;
@@ -157,7 +177,7 @@ async function addCost(
     readonly references: readonly Reference[];
     readonly compiled: CompiledSelect;
   },
-  { views, select, windowHours }: ExplainContext,
+  { views, select, windowHours, pacer }: PacedContext,
 ): Promise<void> {
   const { info, references, compiled } = part;
   const { policyId, measurementId } = info;
@@ -176,7 +196,6 @@ async function addCost(
     return field === undefined ? [] : (field.forms ?? [field]).map(({ id }) => id);
   });
   const isField = (name: string): boolean => info.fields.some((field) => field.name === name);
-  const pacer = new EventLoopPacer(select);
   const finding = findCandidateSeriesPausable(compiled.condition, {
     data: select.data,
     info,

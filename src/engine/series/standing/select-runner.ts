@@ -8,6 +8,7 @@ import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planWithoutRunning } from "../../../influxql/plan-without-running.ts";
 import { listResultGroups, findAffectedWindows } from "../../../influxql/analyze-select.ts";
 import type { WindowsAffectedByChange } from "../../../influxql/analyze-select.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { findLikelyMistakes } from "../../../influxql/likely-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { MemoryAccount } from "../../../influxql/memory-account.ts";
@@ -122,12 +123,16 @@ export class StandingSelectRunner {
 
   /** Returns warnings about likely mistakes in a statement, without running it. */
   mistakes(statement: SelectStatement, defaults: DefaultDatabaseAndPolicy): readonly string[] {
-    return this.#withContext(defaults, (context) => findLikelyMistakes(statement, context));
+    return this.#withContext(defaults, (context) =>
+      finishSteps(findLikelyMistakes(statement, context)),
+    );
   }
 
   /** Plans a statement against the current schema. */
   plan(statement: SelectStatement, defaults: DefaultDatabaseAndPolicy): SelectPlan {
-    return this.#withContext(defaults, (context) => planWithoutRunning(statement, context));
+    return this.#withContext(defaults, (context) =>
+      finishSteps(planWithoutRunning(statement, context)),
+    );
   }
 
   #withContext<T>(defaults: DefaultDatabaseAndPolicy, use: (context: SelectContext) => T): T {

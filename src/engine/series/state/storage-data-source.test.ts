@@ -15,7 +15,7 @@ test("StorageDataSource gives names, tags and series, and the points of one mome
   assert.equal(policyId, a.policyId);
   assert.throws(() => data.policyId("none", ""), hasCode("NOT_FOUND"));
   assert.throws(() => data.policyId("db", "none"), hasCode("NOT_FOUND"));
-  assert.deepEqual([...data.measurementNames(policyId, () => true)], ["cpu"]);
+  assert.deepEqual(finishSteps(data.measurementNames(policyId, () => true)), ["cpu"]);
   const cpu = data.measurement(policyId, "cpu");
   assert.ok(cpu);
   assert.deepEqual(cpu.tagKeys, ["host"]);

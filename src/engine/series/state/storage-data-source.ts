@@ -1,9 +1,11 @@
 /**
  * The data source of a query over stored points: a snapshot of the points and the index from when
  * the query began. Names and fields come from the current catalog; any that are newer than the
- * snapshot simply have no points.
+ * snapshot simply have no points. Regular expressions match the names at the time of the first match,
+ * so that a drop or rename during a pause in planning cannot remove a part of the result.
  */
 import { getOrCreate } from "../../../base/maps.ts";
+import { sortInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type {
   FieldInfo,
@@ -91,9 +93,20 @@ export interface StorageDataSourceDependencies {
   readonly lookups?: CachedSeriesLookups;
 }
 
+/** The measurements of a database at one moment. */
+interface MeasurementListing {
+  readonly measurements: readonly Measurement[];
+  /** The name of each measurement. A rename changes the name in the measurement itself. */
+  readonly names: readonly string[];
+  /** The measurements whose names were returned by measurementNames(). */
+  readonly matched: Map<string, Measurement>;
+}
+
 export class StorageDataSource implements SelectDataSource {
   readonly #state: StorageDataSourceDependencies;
   readonly #measurements = new Map<string, MeasurementInfo>();
+  /** The listings by policy id. */
+  readonly #listings = new Map<number, MeasurementListing>();
   readonly #spans = new Map<string, ShardGroupsInTimeRange>();
 
   constructor(state: StorageDataSourceDependencies) {
@@ -107,13 +120,18 @@ export class StorageDataSource implements SelectDataSource {
     return catalog.requirePolicy(database, policyName).id;
   }
 
-  measurementNames(policyId: number, matches: (name: string) => boolean): Iterable<string> {
-    const database = this.#databaseOf(policyId);
-    if (database === undefined) return [];
-    const names: string[] = [];
-    for (const { name } of this.#state.models.catalog.measurements(database))
-      if (matches(name)) names.push(name);
-    return names.sort(compareNamesByUtf8);
+  *measurementNames(policyId: number, matches: (name: string) => boolean): Steps<string[]> {
+    const { measurements, names, matched } = this.#listingOf(policyId);
+    const meter = new StepMeter();
+    const found: string[] = [];
+    for (const [at, name] of names.entries()) {
+      if (matches(name)) {
+        found.push(name);
+        matched.set(name, measurements[at] as Measurement);
+      }
+      if (meter.add(name.length)) yield;
+    }
+    return yield* sortInSteps(found, compareNamesByUtf8);
   }
 
   measurement(
@@ -125,12 +143,10 @@ export class StorageDataSource implements SelectDataSource {
     const key = `${spanKey} ${name}`;
     const known = this.#measurements.get(key);
     if (known !== undefined) return known;
-    const database = this.#databaseOf(policyId);
-    if (database === undefined) return undefined;
-    const measurement = this.#state.models.catalog.measurement(database, name);
+    const measurement = this.#find(policyId, name);
     if (measurement === undefined) return undefined;
     const span = this.#spanOf(spanKey, policyId, range);
-    const info = new StoredMeasurement(this.#state, measurement, { policyId, span });
+    const info = new StoredMeasurement(this.#state, measurement, { policyId, name, span });
     this.#measurements.set(key, info);
     return info;
   }
@@ -173,6 +189,21 @@ export class StorageDataSource implements SelectDataSource {
     this.#state.snapshot.release();
   }
 
+  #listingOf(policyId: number): MeasurementListing {
+    return getOrCreate(this.#listings, policyId, () => {
+      const database = this.#databaseOf(policyId);
+      const measurements = database ? [...this.#state.models.catalog.measurements(database)] : [];
+      return { measurements, names: measurements.map(({ name }) => name), matched: new Map() };
+    });
+  }
+
+  #find(policyId: number, name: string): Measurement | undefined {
+    const matched = this.#listings.get(policyId)?.matched.get(name);
+    if (matched !== undefined) return matched;
+    const database = this.#databaseOf(policyId);
+    return database && this.#state.models.catalog.measurement(database, name);
+  }
+
   #databaseOf(policyId: number): SeriesDatabase | undefined {
     return this.#state.models.catalog.databases.find(({ policies }) =>
       policies.some(({ id }) => id === policyId),
@@ -189,6 +220,7 @@ export class StorageDataSource implements SelectDataSource {
 
 interface MeasurementScope {
   readonly policyId: number;
+  readonly name: string;
   readonly span: ShardGroupsInTimeRange;
 }
 
@@ -210,7 +242,7 @@ class StoredMeasurement implements MeasurementInfo {
   ) {
     this.policyId = location.policyId;
     this.measurementId = measurement.id;
-    this.name = measurement.name;
+    this.name = location.name;
     this.#measurement = measurement;
     this.#span = location.span;
     this.#state = state;

@@ -15,7 +15,7 @@ test("WriteBatchDataSource reads the points of batches alone, with stored tags",
   const written = seriesBatch([{ ...b, time: 7n, fields: { 0: 3 } }], { policyId });
   const batch = new WriteBatchDataSource(stored, [written]);
   assert.equal(batch.policyId("db", ""), policyId);
-  assert.deepEqual([...batch.measurementNames(policyId, () => true)], ["cpu"]);
+  assert.deepEqual(finishSteps(batch.measurementNames(policyId, () => true)), ["cpu"]);
   const cpu = batch.measurement(policyId, "cpu");
   assert.ok(cpu);
   assert.deepEqual([...finishSteps(batch.allSeries(cpu))], [b.seriesId]);

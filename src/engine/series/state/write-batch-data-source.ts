@@ -4,7 +4,7 @@
  * cost depends only on the size of the writes.
  */
 import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
-import { asOneStep, StepMeter } from "../../../base/steps.ts";
+import { asOneStep, forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type {
   MeasurementInfo,
@@ -48,11 +48,15 @@ export class WriteBatchDataSource implements SelectDataSource {
     return this.#stored.policyId(database, policy);
   }
 
-  *measurementNames(policyId: number, matches: (name: string) => boolean): Iterable<string> {
-    for (const name of this.#stored.measurementNames(policyId, matches)) {
+  *measurementNames(policyId: number, matches: (name: string) => boolean): Steps<string[]> {
+    const names: string[] = [];
+    yield* forEachInSteps(yield* this.#stored.measurementNames(policyId, matches), (name) => {
       const measurement = this.#stored.measurement(policyId, name);
-      if (measurement !== undefined && this.#series.has(measurement.measurementId)) yield name;
-    }
+      if (measurement !== undefined && this.#series.has(measurement.measurementId))
+        names.push(name);
+      return name.length;
+    });
+    return names;
   }
 
   /**

@@ -7,6 +7,7 @@ import type { SelectContext } from "../../../influxql/result.ts";
 import { unknownNameWarningPrefix } from "../../../influxql/select/plan/plan-warnings.ts";
 import { findLikelyMistakes } from "../../../influxql/likely-mistakes.ts";
 import type { SeriesModels } from "../state/series-models.ts";
+import type { PausableSteps } from "../state/steps.ts";
 import type { DdlStatement } from "./define.ts";
 
 /** Returns true if the statement creates a continuous query, or renames or drops a field or tag. */
@@ -16,29 +17,28 @@ export function mayBreakContinuousQueries(statement: DdlStatement): boolean {
 }
 
 /** Returns the warnings for a statement. `context` must reflect the state after the statement. */
-export function continuousQueryWarnings(
+export function* continuousQueryWarnings(
   statement: DdlStatement,
   { continuousQueries }: SeriesModels,
   context: SelectContext,
-): string[] {
+): PausableSteps<readonly string[]> {
   if (statement.kind === "create continuous query") {
     const defaults = { database: statement.database, policy: "" };
-    return [...findLikelyMistakes(statement.select, { ...context, ...defaults })];
+    return yield* findLikelyMistakes(statement.select, { ...context, ...defaults });
   }
   const from = renamedFrom(statement);
   if (from === undefined) return [];
-  return continuousQueries.list().flatMap(({ content }) => {
+  const warning = `${unknownNameWarningPrefix} ${from}`;
+  const warnings: string[] = [];
+  for (const { content } of continuousQueries.list()) {
     const [query] = parseQuery(content.text);
-    if (query?.kind !== "create continuous query") return [];
+    if (query?.kind !== "create continuous query") continue;
     const { name, database, select } = query;
-    const missing = findLikelyMistakes(select, { ...context, database, policy: "" });
-    const isIt = missing.some(
-      (text) => text.split(";")[0] === `${unknownNameWarningPrefix} ${from}`,
-    );
-    return isIt
-      ? [`continuous query "${name}" on ${database}: ${unknownNameWarningPrefix} ${from}`]
-      : [];
-  });
+    const missing = yield* findLikelyMistakes(select, { ...context, database, policy: "" });
+    if (missing.some((text) => text.split(";")[0] === warning))
+      warnings.push(`continuous query "${name}" on ${database}: ${warning}`);
+  }
+  return warnings;
 }
 
 function renamedFrom(statement: DdlStatement): string | undefined {

@@ -224,7 +224,8 @@ export class QueryService {
       });
       this.#options.onDefined?.(statement.kind);
       if (mustAwaitMeasurementRewrite(statement)) await this.#finishRewrite(statement, run);
-      if (mayBreakContinuousQueries(statement)) this.#selects.addDefinitionWarnings(statement, run);
+      if (mayBreakContinuousQueries(statement))
+        await this.#selects.addDefinitionWarnings(statement, run);
       return;
     }
     if (statement.kind === "delete" && isPartialSeriesDelete(statement, this.#stateOf(request))) {

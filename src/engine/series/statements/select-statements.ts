@@ -7,6 +7,7 @@ import { must } from "../../../base/assert.ts";
 import type { SelectStatement, Statement } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import type { SelectContext, SelectLimits, SeriesChunk } from "../../../influxql/result.ts";
+import { EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectDataSource } from "../../../influxql/select-data-source.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -118,11 +119,13 @@ export class SelectStatementRunner {
    * Warns about unknown names in continuous queries. They are not errors, because their data may be
    * written later.
    */
-  addDefinitionWarnings(statement: DdlStatement, run: RunningStatement): void {
+  async addDefinitionWarnings(statement: DdlStatement, run: RunningStatement): Promise<void> {
     const { shard, models } = this.#options;
     const data = openLocalDataSource({ shard, models, tags: this.#tags });
     try {
-      for (const text of continuousQueryWarnings(statement, models, this.#contextOf(run, data))) {
+      const context = this.#contextOf(run, data);
+      const warnings = continuousQueryWarnings(statement, models, context);
+      for (const text of await new EventLoopPacer(context).run(warnings)) {
         run.messages.push({ level: "warning", text });
       }
     } finally {

@@ -5,12 +5,14 @@
 import type { Expression } from "../../ast.ts";
 import type { SelectContext } from "../../result.ts";
 import { someSubexpression } from "../../walk.ts";
+import { endsStep } from "./pacer.ts";
+import type { PausableWork } from "./pacer.ts";
 import type { SelectInput, SelectPlan } from "./plan.ts";
 
 /** The prefix of the warning about a name that none of the query's measurements has. */
 export const unknownNameWarningPrefix = "there is no field or tag";
 
-export function emitPlanWarnings(plan: SelectPlan, context: SelectContext): void {
+export function* emitPlanWarnings(plan: SelectPlan, context: SelectContext): PausableWork<void> {
   const { compiled, inputs } = plan;
   for (const source of compiled.statement.sources) {
     if (source.kind !== "measurement" || source.regex !== undefined) continue;
@@ -19,7 +21,7 @@ export function emitPlanWarnings(plan: SelectPlan, context: SelectContext): void
     );
     if (!isThere) context.warn(`there is no measurement ${source.name}`);
   }
-  if (inputs.length > 0) warnOfNames(plan, context);
+  if (inputs.length > 0) yield* warnOfNames(plan, context);
   if (compiled.range.from !== undefined && compiled.range.from > context.now) {
     context.warn("the range of time lies in the future");
   }
@@ -36,21 +38,32 @@ function knows(input: SelectInput, name: string): boolean {
   return input.info.isKnownField?.(name) === true;
 }
 
-function warnOfNames(plan: SelectPlan, context: SelectContext): void {
-  const unknown = new Set<string>();
-  const visit = (expression: Expression | undefined): void => {
-    if (expression === undefined) return;
+function* isKnown({ inputs }: SelectPlan, name: string): PausableWork<boolean> {
+  for (const [at, input] of inputs.entries()) {
+    if (knows(input, name)) return true;
+    if (endsStep(at)) yield;
+  }
+  return false;
+}
+
+function namesIn(expressions: readonly Expression[]): ReadonlySet<string> {
+  const names = new Set<string>();
+  for (const expression of expressions) {
     someSubexpression(expression, (part) => {
-      if (part.kind !== "reference") return false;
-      if (!plan.inputs.some((input) => knows(input, part.name))) unknown.add(part.name);
+      if (part.kind === "reference") names.add(part.name);
       return false;
     });
-  };
-  for (const { expression } of plan.compiled.fields) visit(expression);
-  for (const name of unknown) context.warn(`${unknownNameWarningPrefix} ${name}`);
-  unknown.clear();
-  visit(plan.compiled.condition);
-  for (const name of unknown) {
+  }
+  return names;
+}
+
+function* warnOfNames(plan: SelectPlan, context: SelectContext): PausableWork<void> {
+  const { fields, condition } = plan.compiled;
+  for (const name of namesIn(fields.map(({ expression }) => expression))) {
+    if (!(yield* isKnown(plan, name))) context.warn(`${unknownNameWarningPrefix} ${name}`);
+  }
+  for (const name of namesIn(condition === undefined ? [] : [condition])) {
+    if (yield* isKnown(plan, name)) continue;
     const isTime = name.toLowerCase() === "time";
     const quoted = `${unknownNameWarningPrefix} ${name}; text stands in single quotes: '${name}'`;
     context.warn(isTime ? timeConditions : quoted);

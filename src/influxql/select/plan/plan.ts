@@ -4,6 +4,7 @@
  * column*, with a name and a type. A *slot* is an input column's place in their list.
  */
 import { compareKeys } from "../../../base/key.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { Call, Expression, Field, Measurement, Reference, Source } from "../../ast.ts";
 import { isTopOrBottom } from "../../functions/function-traits.ts";
 import { histogramBinColumn } from "../../functions/histogram.ts";
@@ -17,6 +18,7 @@ import type { CompiledSelect } from "../compile/compile.ts";
 import { compileCachedRegex } from "./evaluate.ts";
 import type { SourceColumns } from "./expand.ts";
 import { expandGroupByTags, expandFieldWildcards } from "./expand.ts";
+import type { PausableWork } from "./pacer.ts";
 import type { RowSource } from "./row-source.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeRange } from "../compile/time-condition.ts";
@@ -61,10 +63,16 @@ export interface PlanSettings {
   /** Tags that an outer query groups by. */
   readonly outerDimensions: readonly string[];
   /** Creates the row source for a subquery, a join or a merge. */
-  readonly makeRowSource: (source: Source, dimensions: readonly string[]) => RowSource;
+  readonly makeRowSource: (
+    source: Source,
+    dimensions: readonly string[],
+  ) => PausableWork<RowSource>;
 }
 
-export function planSelect(compiled: CompiledSelect, settings: PlanSettings): SelectPlan {
+export function* planSelect(
+  compiled: CompiledSelect,
+  settings: PlanSettings,
+): PausableWork<SelectPlan> {
   const { statement } = compiled;
   // The dimensions of a subquery include those of the outer query.
   const inside = [...settings.outerDimensions];
@@ -72,9 +80,9 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
   const scope = { dimensions: inside, range: compiled.typeRange };
   const inputs: SelectInput[] = [];
   for (const source of statement.sources) {
-    for (const input of findInputs(source, settings, scope)) inputs.push(input);
+    for (const input of yield* findInputs(source, settings, scope)) inputs.push(input);
   }
-  const columns = mergedColumns(inputs);
+  const columns = yield* mergedColumns(inputs);
   const own = expandGroupByTags(statement.dimensions, columns);
   const dimensions = [...new Set([...own, ...settings.outerDimensions])].toSorted(compareKeys);
   const expanded = expandFieldWildcards(compiled.fields, {
@@ -104,53 +112,57 @@ export function uncastTypeOf({ name, cast }: Reference, columns: SourceColumns):
   return columns.fields.get(name) ?? other;
 }
 
-function findInputs(
+function* findInputs(
   source: Source,
   settings: PlanSettings,
   { dimensions, range }: { readonly dimensions: readonly string[]; readonly range: TimeRange },
-): SelectInput[] {
+): PausableWork<SelectInput[]> {
   const { context, makeRowSource } = settings;
   if (source.kind !== "measurement") {
-    const rows = makeRowSource(source, dimensions);
+    const rows = yield* makeRowSource(source, dimensions);
     return [{ kind: "rows", source: rows, columns: rows.columns }];
   }
-  const { policyId, names } = findMeasurementNames(source, context);
-  return names.flatMap((name) => {
+  const { policyId, names } = yield* findMeasurementNames(source, context);
+  const inputs: SelectInput[] = [];
+  for (const name of names) {
     const info = context.data.measurement(policyId, name, range);
-    return info === undefined ? [] : [measurementInput(info)];
-  });
+    if (info !== undefined) inputs.push(measurementInput(info));
+    if (source.regex !== undefined) yield;
+  }
+  return inputs;
 }
 
-export function findMeasurementNames(
+export function* findMeasurementNames(
   source: Measurement,
   context: SelectContext,
-): { readonly policyId: number; readonly names: readonly string[] } {
+): PausableWork<{ readonly policyId: number; readonly names: readonly string[] }> {
   const database = source.database === "" ? context.database : source.database;
   if (database === "") throw new QueryError("database name required");
   const policy = source.policy === "" && source.database === "" ? context.policy : source.policy;
   const policyId = context.data.policyId(database, policy);
   if (source.regex === undefined) return { policyId, names: [source.name] };
   const pattern = compileCachedRegex(source.regex.source);
-  const names = context.data.measurementNames(policyId, (name) => pattern.test(name));
-  return { policyId, names: [...names] };
+  const names = yield* context.data.measurementNames(policyId, (name) => pattern.test(name));
+  return { policyId, names };
 }
 
-export function measurementInput(info: MeasurementInfo): MeasurementInput {
+function measurementInput(info: MeasurementInfo): MeasurementInput {
   const fields = new Map<string, ColumnType>();
   for (const { name, type } of info.fields) fields.set(name, fieldTypeName(type));
   return { kind: "measurement", info, columns: { fields, tags: new Set(info.tagKeys) } };
 }
 
-function mergedColumns(inputs: readonly SelectInput[]): SourceColumns {
+function* mergedColumns(inputs: readonly SelectInput[]): PausableWork<SourceColumns> {
   if (inputs.length === 1 && inputs[0]?.kind === "measurement") return inputs[0].columns;
   const fields = new Map<string, ColumnType>();
   const tags = new Set<string>();
-  for (const { columns } of inputs) {
+  yield* forEachInSteps(inputs, ({ columns }) => {
     for (const [name, type] of columns.fields) {
       fields.set(name, higherPrecedenceType(type, fields.get(name) ?? "unknown"));
     }
     for (const tag of columns.tags) tags.add(tag);
-  }
+    return columns.fields.size + columns.tags.size;
+  });
   return { fields, tags };
 }
 

@@ -10,6 +10,7 @@ import type { CompiledSelect } from "../compile/compile.ts";
 import { compileSelect } from "../compile/compile.ts";
 import type { JoinInput } from "./join-source.ts";
 import { JoinRowSource, MergeRowSource } from "./join-source.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import { findMeasurementNames, planSelect } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { RowSource } from "../plan/row-source.ts";
@@ -19,28 +20,18 @@ import { emitPlanWarnings } from "../plan/plan-warnings.ts";
 import { SubqueryRowSource } from "./subquery-source.ts";
 
 /** Prepares a SELECT for execution. `dimensions` are the GROUP BY tags of the enclosing query. */
-export function prepareSelect(
+export function* prepareSelect(
   compiled: CompiledSelect,
   settings: SelectExecutionSettings,
   dimensions: readonly string[],
-): SelectExecution {
+): PausableWork<SelectExecution> {
   const { context } = settings;
-  const makeRowSource = (source: Source, outer: readonly string[]): RowSource => {
-    switch (source.kind) {
-      case "join":
-        return prepareJoin(source, compiled, { settings, outer });
-      case "merge":
-        return prepareMerge(source, compiled, { settings, outer });
-      case "subquery": {
-        const inner = must(compiled.subqueries.get(source.statement));
-        return new SubqueryRowSource(prepareSelect(inner, settings, outer));
-      }
-      case "measurement":
-        throw new QueryError("a measurement is no source of rows");
-    }
-  };
-  const plan = planSelect(compiled, { context, outerDimensions: dimensions, makeRowSource });
-  emitPlanWarnings(plan, context);
+  const plan = yield* planSelect(compiled, {
+    context,
+    outerDimensions: dimensions,
+    makeRowSource: (source, outer) => prepareRowSource(source, compiled, { settings, outer }),
+  });
+  yield* emitPlanWarnings(plan, context);
   const run = new SelectExecution(plan, settings);
   settings.onPrepared?.(run);
   return run;
@@ -52,11 +43,35 @@ interface Scope {
   readonly outer: readonly string[];
 }
 
-function prepareJoin(join: Join, compiled: CompiledSelect, { settings, outer }: Scope): RowSource {
+function* prepareRowSource(
+  source: Source,
+  compiled: CompiledSelect,
+  scope: Scope,
+): PausableWork<RowSource> {
+  const { settings, outer } = scope;
+  switch (source.kind) {
+    case "join":
+      return yield* prepareJoin(source, compiled, scope);
+    case "merge": {
+      const sides = yield* makeSides(source, compiled, scope);
+      return new MergeRowSource(sides, outer, settings.context.memory);
+    }
+    case "subquery": {
+      const inner = must(compiled.subqueries.get(source.statement));
+      return new SubqueryRowSource(yield* prepareSelect(inner, settings, outer));
+    }
+    case "measurement":
+      throw new QueryError("a measurement is no source of rows");
+  }
+}
+
+function* prepareJoin(
+  join: Join,
+  compiled: CompiledSelect,
+  { settings, outer }: Scope,
+): PausableWork<RowSource> {
   const dimensions = [...new Set([...join.on, ...outer])];
-  const sides = join.sources
-    .flatMap((source) => namedSources(source, settings))
-    .map((source) => makeSide(source, compiled, { settings, outer: dimensions }));
+  const sides = yield* makeSides(join, compiled, { settings, outer: dimensions });
   const { type, toleranceNs } = join;
   const made = new JoinRowSource(sides, {
     type,
@@ -68,24 +83,32 @@ function prepareJoin(join: Join, compiled: CompiledSelect, { settings, outer }: 
   return made;
 }
 
-function prepareMerge(merge: Merge, compiled: CompiledSelect, scope: Scope): RowSource {
-  const sides = merge.sources
-    .flatMap((source) => namedSources(source, scope.settings))
-    .map((source) => makeSide(source, compiled, scope));
-  return new MergeRowSource(sides, scope.outer, scope.settings.context.memory);
+/** Each measurement that a regex source matches becomes a side of the join or merge. */
+function* makeSides(
+  { sources }: Join | Merge,
+  compiled: CompiledSelect,
+  scope: Scope,
+): PausableWork<JoinInput[]> {
+  const sides: JoinInput[] = [];
+  for (const source of sources) {
+    if (source.kind !== "measurement" || source.regex === undefined) {
+      sides.push(yield* makeSide(source, compiled, scope));
+      continue;
+    }
+    const { names } = yield* findMeasurementNames(source, scope.settings.context);
+    for (const name of names) {
+      sides.push(yield* makeSide({ ...source, name, regex: undefined }, compiled, scope));
+      yield;
+    }
+  }
+  return sides;
 }
 
-/**
- * Expands a regex source into one source per matching measurement. Each becomes a side of the join
- * or merge.
- */
-function namedSources(source: Source, { context }: SelectExecutionSettings): Source[] {
-  if (source.kind !== "measurement" || source.regex === undefined) return [source];
-  const { names } = findMeasurementNames(source, context);
-  return names.map((name) => ({ ...source, name, regex: undefined }));
-}
-
-function makeSide(source: Source, compiled: CompiledSelect, { settings, outer }: Scope): JoinInput {
+function* makeSide(
+  source: Source,
+  compiled: CompiledSelect,
+  { settings, outer }: Scope,
+): PausableWork<JoinInput> {
   const statement: SelectStatement = {
     ...buildSelectAll([source]),
     dimensions: outer.map((name) => ({ kind: "reference", name, cast: undefined })),
@@ -94,7 +117,7 @@ function makeSide(source: Source, compiled: CompiledSelect, { settings, outer }:
   const title = titleOf(source);
   const alias = source.kind === "join" ? "" : title;
   const inOrder = { ...settings, keepsSeriesOrder: true };
-  return { alias, title, run: prepareSelect(inner, inOrder, []) };
+  return { alias, title, run: yield* prepareSelect(inner, inOrder, []) };
 }
 
 function titleOf(source: Source): string {
