@@ -5,6 +5,7 @@ import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { nextTick } from "../../../../test/support/test-shard.ts";
 import { listResultGroups } from "../../analyze-select.ts";
 import { executeSelect } from "../../execute-select.ts";
+import { SelectExecution } from "../run/run-select.ts";
 
 for (const query of ["SELECT v FROM /m/", "SELECT sum(v) FROM (SELECT v FROM /m/)"]) {
   test(`${query} pauses between the lookups of its measurements`, async (t) => {
@@ -80,6 +81,21 @@ for (const change of [
     assert.doesNotMatch(changed ?? "error", /error/);
   });
 }
+
+test("the groups of a SELECT do not visit all of its inputs", async (t) => {
+  const { ask } = await openQueryFixture(manyLines);
+  let visits = 0;
+  const { planGroups } = SelectExecution.prototype;
+  t.mock.method(SelectExecution.prototype, "planGroups", function (this: SelectExecution) {
+    for (const input of this.plan.inputs) {
+      const { kind } = input;
+      Object.defineProperty(input, "kind", { get: () => ++visits && kind });
+    }
+    return planGroups.call(this);
+  });
+  assert.match(await ask("SELECT count(v) FROM /m/"), /m399/);
+  assert.ok(visits <= 10 * COUNT, `${visits} visits`);
+});
 
 for (const statement of [
   "EXPLAIN SELECT v FROM /m/",

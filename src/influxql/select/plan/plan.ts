@@ -47,6 +47,8 @@ export interface InputColumn {
 export interface SelectPlan {
   readonly compiled: CompiledSelect;
   readonly inputs: readonly SelectInput[];
+  /** Whether all inputs are measurements. Each group needs this, and there can be one per input. */
+  readonly isStored: boolean;
   /** The result columns, except time. */
   readonly fields: readonly Field[];
   /** Names and types of all columns, time first. */
@@ -97,6 +99,7 @@ export function* planSelect(
   return {
     compiled,
     inputs,
+    isStored: statement.sources.every(({ kind }) => kind === "measurement"),
     fields,
     columns: [compiled.timeName, ...columnNames(fields)],
     types: ["time", ...types],

@@ -266,11 +266,10 @@ export class GroupAggregator {
     { isLater, pacer }: { readonly isLater: boolean; readonly pacer: EventLoopPacer },
   ): Promise<FunctionResultSeries> {
     const { plan, bounds: inner, tieSlots } = this.#settings;
-    const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
     const [from, to] = isLater
       ? [inner.to + 1n, POINT_TIME_NS_MAX]
       : [POINT_TIME_NS_MIN, inner.from - 1n];
-    if (functionTraitsOf(call).spansGaps !== true || !isStored || from > to)
+    if (functionTraitsOf(call).spansGaps !== true || !plan.isStored || from > to)
       return emptyFunctionResultSeries;
     const bounds = { ...inner, from, to };
     return findFirstOrLastPoint(group, {

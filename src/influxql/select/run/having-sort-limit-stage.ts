@@ -35,8 +35,7 @@ export class HavingSortLimitStage {
     this.#having = compileHaving(plan);
     this.#sort = sortColumns(plan);
     // As in InfluxDB 1.x, a raw query of stored points with OFFSET but no LIMIT returns one row.
-    const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
-    const unlimited = isStored && plan.compiled.isRaw && statement.offset > 0 ? 1 : Infinity;
+    const unlimited = plan.isStored && plan.compiled.isRaw && statement.offset > 0 ? 1 : Infinity;
     this.#limit = statement.limit === 0 ? unlimited : statement.limit;
     this.#skip = statement.offset;
   }

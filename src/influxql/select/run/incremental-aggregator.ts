@@ -177,7 +177,7 @@ export class IncrementalAggregator {
   async #mayHavePoints(group: ResultGroup, span: TimeWindow): Promise<boolean> {
     if (span.start >= span.end) return false;
     // Assume that a subquery has points, because checking would cost as much as running it.
-    if (this.#settings.plan.inputs.some(({ kind }) => kind === "rows")) return true;
+    if (!this.#settings.plan.isStored) return true;
     const { pacer } = this.#settings;
     return (await firstTimeOfAnyStream(group.streams, this.#boundsOf(span), pacer)) !== undefined;
   }

@@ -132,7 +132,7 @@ export class SelectExecution {
     const { plan } = this;
     const { statement, range } = plan.compiled;
     const { limits, memory, random, shards } = this.#settings.context;
-    const isShared = shards && plan.inputs.every(({ kind }) => kind === "measurement");
+    const isShared = shards && plan.isStored;
     const [only, ...others] = plan.calls;
     const inner = (call: Call): Call => {
       const first = call.args[0];
