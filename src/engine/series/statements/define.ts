@@ -135,15 +135,13 @@ function createDatabase(
 function dropDatabase(tx: Transaction, name: string, models: SeriesModels): void {
   const database = models.catalog.database(name);
   if (database === undefined) return;
-  const ids = Array.from(models.catalog.measurements(database), ({ id }) => id);
-  models.index.removeMeasurements(tx, ids);
   models.points.drop(tx, { policyIds: database.policies.map(({ id }) => id) });
   models.continuousQueries.removeAll(tx, database.id);
   models.subscriptions.removeAll(tx, database.id);
   models.bindings.removeAll(tx, database.id);
   models.ruleFiles.removeAll(tx, database.id);
   models.apiKeys.removeAll(tx, database.id);
-  models.catalog.dropDatabase(tx, name);
+  models.index.removeMeasurements(tx, models.catalog.dropDatabase(tx, name) ?? []);
 }
 
 function createSubscription(

@@ -29,6 +29,8 @@ import {
 import type { FieldType } from "../columns/field-type.ts";
 import type { UnitAndDescription, Field, PendingMeasurementChange } from "./measurement.ts";
 import { Measurement } from "./measurement.ts";
+import { idRangesOf } from "./measurement-id-map.ts";
+import type { MeasurementIdRange } from "./measurement-id-map.ts";
 import { MeasurementTable } from "./measurement-table.ts";
 import { readMeasurements } from "./read-measurements.ts";
 import type { PolicySpec, RetentionPolicy } from "./retention-policy.ts";
@@ -163,19 +165,24 @@ export class Catalog implements DerivedState {
     return database;
   }
 
-  /** Implements DROP DATABASE. Returns the dropped database, or undefined if it did not exist. */
-  dropDatabase(tx: Transaction, name: string): SeriesDatabase | undefined {
+  /**
+   * Implements DROP DATABASE. Returns the ids of the dropped measurements, or undefined if the
+   * database did not exist.
+   */
+  dropDatabase(tx: Transaction, name: string): readonly MeasurementIdRange[] | undefined {
     const database = this.#databases.get(name);
     if (database === undefined) return undefined;
     const prefix = measurementKey(database.id, "");
     tx.deleteRange(prefix, keyAfterPrefix(prefix));
-    this.#removeFields(tx, [...this.measurements(database)]);
+    const ids = idRangesOf(this.measurements(database));
+    deleteFields(tx, ids);
+    tx.onUndone(this.#measurements.removeAll(database.id, ids));
     for (const { id } of database.policies) removePolicyShardGroups(tx, id);
     tx.delete(databaseKey(name));
     this.#databases.delete(name);
     tx.onUndone(() => this.#databases.set(name, database));
     this.#invalidateCachedIds(tx);
-    return database;
+    return ids;
   }
 
   /** Renames a database. Throws if the new name is taken. */
@@ -289,15 +296,9 @@ export class Catalog implements DerivedState {
       for (const policy of database.policies) removeGroupFieldIds(tx, policy.id, id);
     }
     tx.delete(measurementKey(measurement.databaseId, measurement.name));
-    this.#removeFields(tx, [measurement]);
-  }
-
-  /** Removes the measurements from memory too. The caller deletes their own rows. */
-  #removeFields(tx: Transaction, measurements: readonly Measurement[]): void {
-    const ids = measurements.map(({ id }) => id);
-    deleteMeasurementRows(tx, ids, (id) => [measurementFieldsPrefix(id)]);
-    for (const measurement of measurements) this.#measurements.remove(measurement);
-    tx.onUndone(() => measurements.forEach((measurement) => this.#measurements.add(measurement)));
+    deleteFields(tx, [{ first: id, last: id }]);
+    this.#measurements.remove(measurement);
+    tx.onUndone(() => this.#measurements.add(measurement));
     this.#invalidateCachedIds(tx);
   }
 
@@ -595,6 +596,10 @@ function putMeasurement(tx: Transaction, measurement: Measurement): void {
   const { id, databaseId, name, about, pending } = measurement;
   const row: MeasurementRow = { id, name, ...about, pending };
   tx.put(measurementKey(databaseId, name), encodeJsonBytes(row));
+}
+
+function deleteFields(tx: Transaction, ids: readonly MeasurementIdRange[]): void {
+  deleteMeasurementRows(tx, ids, (id) => [measurementFieldsPrefix(id)]);
 }
 
 function putField(tx: Transaction, measurement: Measurement, field: Field): void {

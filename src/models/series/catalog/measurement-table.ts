@@ -13,12 +13,14 @@ import {
   parseMeasurementKey,
 } from "./catalog-rows.ts";
 import type { Measurement } from "./measurement.ts";
+import { MeasurementIdMap } from "./measurement-id-map.ts";
+import type { MeasurementIdRange } from "./measurement-id-map.ts";
 import { readMeasurement, readMeasurements } from "./read-measurements.ts";
 
 export class MeasurementTable {
   /** The measurements, keyed by database id and then by name. */
   readonly #byName = new Map<number, Map<string, Measurement>>();
-  readonly #byId = new Map<number, Measurement>();
+  readonly #byId = new MeasurementIdMap<Measurement>();
   /** The keys of the measurements' own rows that were in lost writes. */
   readonly #lostKeys = new Set<Key>();
   /** The ids of the measurements whose fields were in lost writes. */
@@ -48,6 +50,17 @@ export class MeasurementTable {
   remove(measurement: Measurement): void {
     this.#byName.get(measurement.databaseId)?.delete(measurement.name);
     this.#byId.delete(measurement.id);
+  }
+
+  /** Removes the measurements of a database, which have these ids. Returns a function that undoes it. */
+  removeAll(databaseId: number, ids: readonly MeasurementIdRange[]): () => void {
+    const named = this.#byName.get(databaseId);
+    this.#byName.delete(databaseId);
+    const removed = this.#byId.extract(ids);
+    return () => {
+      if (named !== undefined) this.#byName.set(databaseId, named);
+      this.#byId.restore(removed);
+    };
   }
 
   /** Replaces all measurements. */

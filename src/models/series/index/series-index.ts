@@ -20,6 +20,8 @@ import type { DerivedState, Rebuild } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { deleteMeasurementRows } from "../catalog/delete-measurement-rows.ts";
+import { MeasurementIdMap } from "../catalog/measurement-id-map.ts";
+import type { MeasurementIdRange } from "../catalog/measurement-id-map.ts";
 import {
   zeroSeriesCounts,
   putSeriesCounts,
@@ -117,7 +119,7 @@ export interface DraftedIndex {
 export class SeriesIndex implements DerivedState {
   readonly rowPrefix = indexPrefix;
   readonly observers = new Set<SeriesIndexObserver>();
-  readonly #counts = new Map<number, LiveAndDeletedSeriesCounts>();
+  readonly #counts = new MeasurementIdMap<LiveAndDeletedSeriesCounts>();
   readonly #new = new NewSeriesBuffer();
   readonly #stored = new StoredTagReader();
   readonly #renamed = new TagRenameMap();
@@ -352,10 +354,10 @@ export class SeriesIndex implements DerivedState {
     this.#hashes.addAll(index.#hashes, shift);
     this.#nextId = shift + index.#nextId;
     this.#nextSegment += index.#nextSegment - 1;
-    for (const [measurementId, added] of index.#counts) {
+    index.#counts.forEach((added, measurementId) => {
       const { count, gone } = this.#countsOf(measurementId);
       this.#setCounts(measurementId, { count: count + added.count, gone });
-    }
+    });
     this.#endChange(tx);
     for (const observer of this.observers) observer.onAdopted(drafted);
   }
@@ -385,7 +387,7 @@ export class SeriesIndex implements DerivedState {
   removeDraftedSeries(tx: Transaction, series: Omit<SeriesToRemove, "hashes">): number {
     const { measurementId } = series;
     this.#beginChange(tx);
-    this.#invalidateCachedIds(tx, [measurementId]);
+    this.#invalidateCachedIds(tx, measurementId);
     const removed = removeSeriesRows(tx, { ...series, hashes: this.#hashes });
     const { count, gone } = this.#countsOf(measurementId);
     const after = { count: count - removed, gone: gone + removed };
@@ -409,31 +411,29 @@ export class SeriesIndex implements DerivedState {
     if (isThere(to)) {
       throw seriesError("ALREADY_EXISTS", `tag already exists: ${names.to}`);
     }
-    this.#invalidateCachedIds(tx, [measurementId]);
+    this.#invalidateCachedIds(tx, measurementId);
     this.#renamed.rename(tx, measurementId, { from, to });
   }
 
   /** Removes all index data of a measurement. */
   removeMeasurement(tx: Transaction, measurementId: number): void {
-    this.removeMeasurements(tx, [measurementId]);
+    this.removeMeasurements(tx, [{ first: measurementId, last: measurementId }]);
   }
 
-  removeMeasurements(tx: Transaction, ids: readonly number[]): void {
-    this.#invalidateCachedIds(tx, ids);
+  removeMeasurements(tx: Transaction, ids: readonly MeasurementIdRange[]): void {
+    this.#invalidateCachedIds(tx);
     deleteMeasurementRows(tx, ids, measurementIndexPrefixes);
-    const removed = ids.map((id) => this.#counts.get(id));
-    let series = 0;
-    for (const [at, id] of ids.entries()) {
-      this.#renamed.forget(tx, id);
-      this.#counts.delete(id);
-      series += removed[at]?.count ?? 0;
-    }
-    tx.onUndone(() => {
-      for (const [at, id] of ids.entries()) {
-        const counts = removed[at];
-        if (counts !== undefined) this.#counts.set(id, counts);
+    const observers = [...this.observers];
+    for (const { first, last } of ids) {
+      for (let id = first; id <= last; id++) {
+        for (const observer of observers) observer.onChanged(id);
+        this.#renamed.forget(tx, id);
       }
-    });
+    }
+    const removed = this.#counts.extract(ids);
+    tx.onUndone(() => this.#counts.restore(removed));
+    let series = 0;
+    removed.forEach(({ count }) => (series += count));
     tx.onApplied(() => {
       this.#hashes.countRemoved(series);
       this.#scheduleWork();
@@ -531,10 +531,10 @@ export class SeriesIndex implements DerivedState {
 
   /** Resumes the merges that were unfinished when the previous process ended. */
   resumeWork(view: ReadView): void {
-    for (const [id, { count }] of this.#counts) {
-      if (count < RESUMED_MIN) continue;
+    this.#counts.forEach(({ count }, id) => {
+      if (count < RESUMED_MIN) return;
       for (const { prefix } of listIndexedTagKeys(view, id)) this.#merger.consider(prefix);
-    }
+    });
     this.#scheduleWork();
   }
 
@@ -554,8 +554,10 @@ export class SeriesIndex implements DerivedState {
     return true;
   }
 
-  #invalidateCachedIds(tx: Transaction, measurementIds: readonly number[]): void {
-    for (const observer of this.observers) for (const id of measurementIds) observer.onChanged(id);
+  /** Observers are notified only if a measurement is given. */
+  #invalidateCachedIds(tx: Transaction, measurementId?: number): void {
+    if (measurementId !== undefined)
+      for (const observer of this.observers) observer.onChanged(measurementId);
     this.#forgetIds();
     tx.onUndone(() => this.#forgetIds());
   }
