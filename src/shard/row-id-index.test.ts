@@ -4,6 +4,7 @@ import { bytes, openTestShard, text } from "../../test/support/test-shard.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { finishSteps } from "../base/steps.ts";
+import { SCAN_TOMBSTONES_MAX } from "../store/tombstone-limited-scan.ts";
 import { FollowerShard } from "./follower-shard.ts";
 import { UPDATED_ROWS_MAX } from "./row-id-index.ts";
 import type { IdTable } from "./row-id-index.ts";
@@ -109,3 +110,19 @@ for (const isLoadedFirst of [true, false]) {
     });
   }
 }
+
+test("RowIdIndex loads the rows behind many deleted ones in several steps", async (t) => {
+  const { shard } = await openWithThree();
+  const deleted = Array.from({ length: 3 * SCAN_TOMBSTONES_MAX }, (_, at) => `t:a${at}`);
+  await shard.execute((tx) => deleted.forEach((key) => tx.put(key, bytes("9"))));
+  await shard.execute((tx) => deleted.forEach((key) => tx.delete(key)));
+  const scans = t.mock.method(shard.tip, "range").mock;
+  const index = shard.idIndexes.of(table);
+  await index.load();
+  assert.ok(scans.callCount() >= 3, `${scans.callCount()} scans`);
+  assert.deepEqual(
+    [1, 2, 3, 9].map((id) => index.keyOf(id)),
+    ["t:a", "t:b", "t:c", undefined],
+  );
+  await shard.close();
+});

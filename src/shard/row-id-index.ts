@@ -15,6 +15,7 @@ import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
 import { runInSlices } from "../ports/run-slice.ts";
 import type { ReadView } from "../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../store/tombstone-limited-scan.ts";
 import type { DerivedState, Rebuild } from "./shard-options.ts";
 
 const LOADED_ROWS_PER_STEP = 128;
@@ -157,11 +158,13 @@ export class RowIdIndex implements DerivedState {
   #loadStep(from: Key): void {
     const limit = LOADED_ROWS_PER_STEP;
     let count = 0;
-    for (const [key, row] of this.#shard.tip.range(from, this.rowsEnd, { limit })) {
+    // A reload usually follows a large change, which may have deleted all rows.
+    const scan = new TombstoneLimitedScan(from, this.rowsEnd);
+    for (const [key, row] of scan.rows(this.#shard.tip, limit)) {
       for (const id of this.#table.idsOf(row)) this.#set(id, key);
       this.#loadFrom = `${key}\0`;
       count++;
     }
-    if (count < limit) this.#loadFrom = undefined;
+    if (count < limit) this.#loadFrom = scan.next;
   }
 }
