@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, hasCode, nextTick, openTestShard, text } from "../../test/support/test-shard.ts";
+import { OrderedTree } from "../store/ordered-tree.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import type { Shard } from "./shard.ts";
 
@@ -79,4 +80,48 @@ test("a commit that is undone and runs again still sees the writes in between", 
     return shard.run(operation);
   });
   await assert.rejects(committed, hasCode("CONFLICT"));
+});
+
+/** The names of many rows, in an order in which neighbors are far apart. */
+const scattered = keys.map((_, at) => `r${String((at * 7_919) % keys.length).padStart(5, "0")}`);
+
+function readScattered(tx: InteractiveTransaction): void {
+  for (const name of scattered) {
+    tx.get(`${name}a`);
+    assert.deepEqual([...tx.range(`${name}c`, `${name}e`)], []);
+  }
+}
+
+test("a large commit does not look up each of its scattered reads in the history", async (t) => {
+  const { shard } = await openTestShard();
+  const tx = beginLarge(shard);
+  readScattered(tx);
+  await shard.execute((other) => other.put("r10000b", bytes("1")));
+  let lookups = 0;
+  const { floor } = OrderedTree.prototype;
+  await tx.commit((apply) =>
+    shard.execute((own) => {
+      const { mock } = t.mock.method(OrderedTree.prototype, "floor", floor);
+      const result = apply(own);
+      lookups += mock.callCount();
+      mock.restore();
+      return result;
+    }),
+  );
+  assert.ok(lookups > 0 && lookups < 2_000, `${lookups} lookups`);
+});
+
+test("a large commit finds a conflict with any of its scattered reads", async () => {
+  const { shard } = await openTestShard();
+  for (const written of ["r00255a", "r19999a", "r00256c", "r5", "zz"]) {
+    const tx = beginLarge(shard);
+    readScattered(tx);
+    // This range reaches beyond the later ones of its group.
+    if (written > "r2")
+      assert.deepEqual([...tx.range("r19990f", written === "r5" ? "r6" : undefined)], []);
+    const committed = tx.commit();
+    shard.run((other) => other.put(written, bytes("1")));
+    await assert.rejects(committed, hasCode("CONFLICT"), written);
+    await shard.execute((other) => other.delete(written));
+  }
 });

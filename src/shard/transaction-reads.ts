@@ -21,6 +21,7 @@ import type { PendingWrites } from "./batch.ts";
 import type { ReadConflict, ReadSet, ConflictFilter } from "./commit-history.ts";
 import { QueryReadTracker } from "./query-reads.ts";
 import type { QueryReadSet } from "./query-reads.ts";
+import { groupReads } from "./read-groups.ts";
 import { ReadSetComparison } from "./read-refresh.ts";
 import type { RowPrecondition, Transaction } from "./transaction.ts";
 import { KeyRangeSet } from "./retry-priorities.ts";
@@ -35,6 +36,8 @@ const REFRESHES_MAX = 3;
 /** Up to this many rows are simply read again at commit. Each can be a value of many megabytes. */
 const FEW_ASSUMPTIONS = 16;
 const GROUP_ASSUMPTIONS = 256;
+/** Fewer keys and ranges are checked within about 20 ms, even if they are scattered among other writes. */
+export const GROUPED_READS_MIN = 8_192;
 
 /**
  * Consecutive conditions, which a commit can rule out together. Their smallest and largest key are
@@ -127,6 +130,8 @@ export class TransactionReadTracker implements ReadSet {
   #hasFullHistory = true;
   /** The comparison that advanceSnapshot() is running, if any. */
   #comparison: ReadSetComparison | undefined;
+  /** The result of prepareCheck(), and the number of keys and ranges that it covers. */
+  #grouped: { readonly groups: readonly ReadSet[]; readonly count: number } | undefined;
 
   constructor(host: ReadTrackerDependencies, options: ReadTrackerOptions) {
     this.#host = host;
@@ -209,6 +214,12 @@ export class TransactionReadTracker implements ReadSet {
     return Math.max(0, groups.length - 1) * GROUP_ASSUMPTIONS + (groups.at(-1)?.keys.length ?? 0);
   }
 
+  /** Makes check() of many reads short. The transaction must have ended, so that no range grows. */
+  *prepareCheck(): Steps<void> {
+    const count = this.keys.size + this.ranges.length;
+    if (count >= GROUPED_READS_MIN) this.#grouped = { groups: yield* groupReads(this), count };
+  }
+
   /**
    * Throws CONFLICT if something that was read has been written since, or was undone by a failed
    * log append. Otherwise returns the function that calls the `correct` callbacks with the rows'
@@ -287,7 +298,13 @@ export class TransactionReadTracker implements ReadSet {
   #conflict(): ReadConflict | undefined {
     const seen = this.#snapshot;
     const states = { before: seen.view, after: this.#host.tip };
-    return seen.conflict(this) ?? this.queries.conflict(seen.conflict, states);
+    const grouped = this.#grouped;
+    const isGrouped = grouped?.count === this.keys.size + this.ranges.length;
+    for (const reads of isGrouped ? grouped.groups : [this]) {
+      const conflict = seen.conflict(reads);
+      if (conflict !== undefined) return conflict;
+    }
+    return this.queries.conflict(seen.conflict, states);
   }
 
   /**
@@ -341,6 +358,7 @@ export class TransactionReadTracker implements ReadSet {
     this.keys.clear();
     this.ranges.length = 0;
     this.#allRanges.length = 0;
+    this.#grouped = undefined;
     this.queries.clear();
     this.unchecked = undefined;
     this.#assumptionGroups.length = 0;

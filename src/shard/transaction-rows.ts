@@ -308,6 +308,7 @@ export class TransactionRowView {
       }
       changes.merges = merges;
     }
+    yield* this.#reads.prepareCheck();
     return yield* stageWrites(this.#overlay);
   }
 
