@@ -1,5 +1,5 @@
 /** Creates, changes, renames and drops buckets. */
-import { finishSteps, mapInSteps, StepMeter } from "../../base/steps.ts";
+import { finishSteps, mapInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -29,8 +29,6 @@ import { checkViewDefinition } from "./views.ts";
 
 /** Dropping this many buckets takes a few time slices. */
 const FEW_BUCKETS_MAX = 256;
-/** Dropping a bucket costs about as much as reading this many bytes of rows. */
-const DROP_BYTES = 8 * 1024;
 /** One operation of a purge drops at most this many buckets of each namespace. */
 const PURGED_BUCKETS_MAX = 64;
 
@@ -212,20 +210,7 @@ export class BucketDefinitionService {
   ): Steps<void> {
     // The namespace may be moved or removed during a pause.
     context.namespaces.check(tx, namespace);
-    const meter = new StepMeter();
-    for (const bucket of yield* mapInSteps(
-      this.#buckets.catalog.list(tx, namespace.id),
-      (it) => it,
-    )) {
-      this.#buckets.drop(tx, namespace, bucket);
-      if (meter.add(DROP_BYTES)) yield;
-    }
-    this.#buckets.recordChange(tx, {
-      kind: "dropDatabase",
-      namespace: namespace.name,
-      namespaceId: namespace.id,
-      bucket: "",
-    });
+    yield* this.#buckets.dropAll(tx, namespace);
   }
 
   /**

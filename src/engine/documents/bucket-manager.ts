@@ -4,6 +4,8 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
+import { mapInSteps, wrapEachStep } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import { bsonDocumentFromFields, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -196,6 +198,20 @@ export class BucketManager {
   drop(tx: Transaction, namespace: SessionNamespace, bucket: Bucket): void {
     withConflictChecks(tx, () => this.catalog.drop(tx, bucket));
     this.recordChange(tx, { kind: "drop", ...changeLocationOf({ namespace, bucket }) });
+  }
+
+  dropAll(tx: Transaction, namespace: SessionNamespace): Steps<void> {
+    return wrapEachStep(this.#dropAll(tx, namespace), (step) => withConflictChecks(tx, step));
+  }
+
+  *#dropAll(tx: Transaction, namespace: SessionNamespace): Steps<void> {
+    const buckets = yield* this.catalog.dropAll(tx, namespace.id);
+    if (this.shard !== 0) return;
+    const drops = yield* mapInSteps(buckets, (bucket): StoredChange => {
+      return { kind: "drop", ...changeLocationOf({ namespace, bucket }) };
+    });
+    const all = { namespace: namespace.name, namespaceId: namespace.id, bucket: "" };
+    yield* this.#deps.changes.noteDatabaseDrop(tx, { kind: "dropDatabase", ...all }, drops);
   }
 
   /**

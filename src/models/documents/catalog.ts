@@ -5,6 +5,8 @@
  */
 import { asBuffer } from "../../base/as-buffer.ts";
 import { must } from "../../base/assert.ts";
+import { forEachInSteps, mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { unpooledCopy } from "../../base/unpooled-copy.ts";
 import type { Key } from "../../base/key.ts";
 import { areEqual } from "../../bson/compare.ts";
@@ -47,6 +49,8 @@ const UUID_BYTES = 16;
 export const BUCKET_NAME_BYTES_MAX = 255;
 /** The maximum number of decoded definitions in the cache. */
 const CACHED_DEFINITIONS_MAX = 10_000;
+/** Dropping a bucket costs about as much as reading this many bytes of rows. */
+const DROP_BYTES = 8 * 1024;
 
 export const defaultBucketSettings: BucketSettings = {
   collation: undefined,
@@ -202,15 +206,36 @@ export class BucketCatalog {
   /** Deletes a bucket with its documents and indexes. */
   drop(tx: Transaction, bucket: Bucket): void {
     tx.onDurable(() => this.#cache.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name)));
-    tx.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name));
-    if (readBucketTotals(tx, bucket.id).documents > 0) deleteAll(tx, documentRowPrefix(bucket.id));
-    tx.delete(bucketTotalsKey(bucket.id));
-    if (bucket.placement?.move !== undefined) dropRemovedBucketAndIndexRows(tx, [bucket], []);
-    for (const head of [cappedOrderPrefix, cappedPositionPrefix]) deleteAll(tx, head(bucket.id));
-    for (const { id } of bucket.indexes) dropIndexEntries(tx, id);
+    deleteBucketRows(tx, bucket);
     tx.useReserve();
     tx.onApplied(this.onRemoved);
   }
+
+  /** Works like drop() for all buckets of a namespace, and returns them. It adds each hook only once. */
+  *dropAll(tx: Transaction, namespaceId: number): Steps<readonly Bucket[]> {
+    const buckets = yield* mapInSteps(this.list(tx, namespaceId), (it) => it);
+    if (buckets.length === 0) return buckets;
+    yield* forEachInSteps(buckets, (bucket) => {
+      deleteBucketRows(tx, bucket);
+      return DROP_BYTES;
+    });
+    tx.onDurable(() => {
+      for (const [key, { bucket }] of this.#cache)
+        if (bucket.namespaceId === namespaceId) this.#cache.delete(key);
+    });
+    tx.useReserve();
+    tx.onApplied(this.onRemoved);
+    return buckets;
+  }
+}
+
+function deleteBucketRows(tx: Transaction, bucket: Bucket): void {
+  tx.delete(bucketDefinitionKey(bucket.namespaceId, bucket.name));
+  if (readBucketTotals(tx, bucket.id).documents > 0) deleteAll(tx, documentRowPrefix(bucket.id));
+  tx.delete(bucketTotalsKey(bucket.id));
+  if (bucket.placement?.move !== undefined) dropRemovedBucketAndIndexRows(tx, [bucket], []);
+  for (const head of [cappedOrderPrefix, cappedPositionPrefix]) deleteAll(tx, head(bucket.id));
+  for (const { id } of bucket.indexes) dropIndexEntries(tx, id);
 }
 
 /**

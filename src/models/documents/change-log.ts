@@ -8,6 +8,8 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { Fifo } from "../../base/fifo.ts";
 import { pushToMapList } from "../../base/maps.ts";
+import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { unpooledCopy } from "../../base/unpooled-copy.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -75,6 +77,8 @@ import {
 import type { ChangeHistoryStart, WatchedRow, WatchedScopes } from "./watched-scopes.ts";
 
 const PRUNED_MAX = 10_000;
+/** Encoding the change of a drop costs about as much as reading this many bytes of rows. */
+const DROP_CHANGE_BYTES = 1024;
 /** The reserved disk space that a watch may use, so that watching works on a full disk. */
 const RESERVE_BYTES = 64 * 1024;
 
@@ -395,6 +399,37 @@ export class ChangeLog {
     if (isKept) this.add(tx, [change]);
     else if (tx.assume !== undefined) return tx.atCommit((own) => this.note(own, change), 0);
     if (!isKept || !affectsOneBucket(change)) this.#recordUnwatched(tx, change);
+  }
+
+  /**
+   * Works like note() for the drops of all buckets of a namespace, and then for `change`. The drops
+   * of unwatched buckets are left out: `change` marks the recent changes of the whole namespace as
+   * lost, so no later watch could receive them.
+   */
+  *noteDatabaseDrop(
+    tx: Transaction,
+    change: StoredChange,
+    drops: readonly StoredChange[],
+  ): Steps<void> {
+    const unwatched: StoredChange[] = [];
+    yield* forEachInSteps(drops, (drop) => {
+      if (isWatched(this.#watched, drop)) this.add(tx, [drop]);
+      else unwatched.push(drop);
+      return DROP_CHANGE_BYTES;
+    });
+    const [first] = unwatched;
+    if (first !== undefined && tx.assume !== undefined) {
+      // This call locks the watched scopes of a prepared transaction. Other watches may start before the commit.
+      this.storesChangesOf(tx, first);
+      tx.atCommit((own) => {
+        if (!isWatched(this.#watched, change)) return;
+        this.add(
+          own,
+          unwatched.filter((drop) => isWatched(this.#watched, drop)),
+        );
+      }, 0);
+    }
+    this.note(tx, change);
   }
 
   /**
