@@ -224,7 +224,13 @@ export class StandingSelectRunner {
       release: () => {},
     };
     const points = { scan: () => [], release: () => {} };
-    const stored = new StorageDataSource({ models, tags: this.#tags, snapshot, points });
+    const stored = new StorageDataSource({
+      models,
+      tags: this.#tags,
+      snapshot,
+      points,
+      isShared: true,
+    });
     return new WriteBatchDataSource(stored, batches);
   }
 

@@ -1,8 +1,9 @@
 /**
  * The data source of a query over stored points: a snapshot of the points and the index from when
  * the query began. Names and fields come from the current catalog; any that are newer than the
- * snapshot simply have no points. Regular expressions match the names at the time of the first match,
- * so that a drop or rename during a pause in planning cannot remove a part of the result.
+ * snapshot simply have no points. The first regular expression fixes the measurement names of its
+ * database and the policies found so far, so that a change during a pause in planning cannot remove
+ * or repeat a part of that database's result.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { sortInSteps, StepMeter } from "../../../base/steps.ts";
@@ -91,6 +92,8 @@ export interface StorageDataSourceDependencies {
   readonly points: SeriesReadView;
   /** Cached lookups that are valid for the snapshot. */
   readonly lookups?: CachedSeriesLookups;
+  /** Set if later queries use this source too. They must find policies and measurements by their new names. */
+  readonly isShared?: boolean;
 }
 
 /** The measurements of a database at one moment. */
@@ -100,12 +103,15 @@ interface MeasurementListing {
   readonly names: readonly string[];
   /** The measurements whose names were returned by measurementNames(). */
   readonly matched: Map<string, Measurement>;
+  /** The catalog's generation, which changes with each drop or rename. */
+  readonly generation: number;
 }
 
 export class StorageDataSource implements SelectDataSource {
   readonly #state: StorageDataSourceDependencies;
   readonly #measurements = new Map<string, MeasurementInfo>();
-  /** The listings by policy id. */
+  readonly #policyIds = new Map<string, number>();
+  /** The listings by policy id. The policies of a database share one. */
   readonly #listings = new Map<number, MeasurementListing>();
   readonly #spans = new Map<string, ShardGroupsInTimeRange>();
 
@@ -114,10 +120,16 @@ export class StorageDataSource implements SelectDataSource {
   }
 
   policyId(databaseName: string, policyName: string): number {
-    const { catalog } = this.#state.models;
-    const database = catalog.database(databaseName);
+    const { models, isShared = false } = this.#state;
+    const key = `${databaseName.length} ${databaseName}${policyName}`;
+    const known = this.#policyIds.get(key);
+    // Without a listing, a dropped database must cause an error, because it would appear empty.
+    if (known !== undefined && !isShared && this.#listings.has(known)) return known;
+    const database = models.catalog.database(databaseName);
     if (database === undefined) throw databaseNotFoundError(databaseName);
-    return catalog.requirePolicy(database, policyName).id;
+    const { id } = models.catalog.requirePolicy(database, policyName);
+    this.#policyIds.set(key, id);
+    return id;
   }
 
   *measurementNames(policyId: number, matches: (name: string) => boolean): Steps<string[]> {
@@ -191,17 +203,25 @@ export class StorageDataSource implements SelectDataSource {
 
   #listingOf(policyId: number): MeasurementListing {
     return getOrCreate(this.#listings, policyId, () => {
+      const { catalog } = this.#state.models;
       const database = this.#databaseOf(policyId);
-      const measurements = database ? [...this.#state.models.catalog.measurements(database)] : [];
-      return { measurements, names: measurements.map(({ name }) => name), matched: new Map() };
+      const measurements = database ? [...catalog.measurements(database)] : [];
+      const names = measurements.map(({ name }) => name);
+      const listing = { measurements, names, matched: new Map(), generation: catalog.generation };
+      for (const { id } of database?.policies ?? []) getOrCreate(this.#listings, id, () => listing);
+      return listing;
     });
   }
 
   #find(policyId: number, name: string): Measurement | undefined {
-    const matched = this.#listings.get(policyId)?.matched.get(name);
+    const { models, isShared = false } = this.#state;
+    const listing = this.#listings.get(policyId);
+    const matched = listing?.matched.get(name);
     if (matched !== undefined) return matched;
+    if (listing !== undefined && !isShared && listing.generation !== models.catalog.generation)
+      return listing.measurements[listing.names.indexOf(name)];
     const database = this.#databaseOf(policyId);
-    return database && this.#state.models.catalog.measurement(database, name);
+    return database && models.catalog.measurement(database, name);
   }
 
   #databaseOf(policyId: number): SeriesDatabase | undefined {

@@ -120,3 +120,29 @@ for (const statement of [
     assert.ok(work() >= COUNT);
   });
 }
+
+for (const [query, change] of [
+  ["SELECT count(v) FROM /m/, x", "ALTER MEASUREMENT x RENAME TO m"],
+  ["SELECT count(v) FROM /m/, y", "ALTER MEASUREMENT m0 RENAME TO y"],
+  ["SELECT count(v) FROM /m/, kept././", "ALTER MEASUREMENT x RENAME TO y"],
+  ["SELECT count(v) FROM merge(/m/)", "ALTER RETENTION POLICY kept ON db DEFAULT"],
+  ["SELECT count(v) FROM merge(/m/)", "DROP DATABASE db"],
+] as const) {
+  test(`all sources of ${query} are from before ${change} in its first pause`, async () => {
+    let before = "";
+    let changed: string | undefined;
+    let now = 0;
+    const pause = async (): Promise<void> => {
+      if (before !== "") changed ??= await ask(change);
+    };
+    const { ask } = await openQueryFixture(`${manyLines}\nx v=1 0`, (statement, context) => {
+      return executeSelect(statement, { ...context, clock: () => (now += 10), pause });
+    });
+    await ask("CREATE RETENTION POLICY kept ON db DURATION INF REPLICATION 1");
+    await ask("SELECT v INTO kept.x FROM x");
+    before = await ask(query);
+    assert.doesNotMatch(before, /error/);
+    assert.equal(await ask(query), before);
+    assert.doesNotMatch(changed ?? "error", /error/);
+  });
+}
