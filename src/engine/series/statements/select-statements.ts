@@ -128,6 +128,9 @@ export class SelectStatementRunner {
       for (const text of await new EventLoopPacer(context).run(warnings)) {
         run.messages.push({ level: "warning", text });
       }
+    } catch (error) {
+      // The definition is already stored, so a kill or a timeout ends only the search for warnings.
+      if (!run.query.signal.aborted) throw error;
     } finally {
       data.release();
     }

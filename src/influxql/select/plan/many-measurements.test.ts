@@ -146,3 +146,18 @@ for (const [query, change] of [
     assert.doesNotMatch(changed ?? "error", /error/);
   });
 }
+
+test("a definition that is stored succeeds if its query is killed during the warnings", async (t) => {
+  const { ask, models, clock, queries } = await openQueryFixture(manyLines);
+  const { tagKeys } = models.index;
+  const lookups = t.mock.method(models.index, "tagKeys", (...args: Parameters<typeof tagKeys>) => {
+    queries.registry.killAll();
+    return tagKeys.apply(models.index, args);
+  }).mock;
+  t.mock.method(clock, "monotonic", () => lookups.callCount());
+  const select = "SELECT sum(v) INTO x FROM /m/ GROUP BY time(1h)";
+  const answer = await ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
+  assert.equal(models.continuousQueries.list().length, 1);
+  assert.doesNotMatch(answer, /error/);
+  assert.ok(lookups.callCount() > 0 && lookups.callCount() < COUNT);
+});
