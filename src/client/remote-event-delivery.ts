@@ -73,6 +73,8 @@ export class RemoteEventDelivery implements InProgressDelivery {
    * work may be done.
    */
   isRevoked = false;
+  /** Set if the server has recalled the delivery after a handler took it, until it is returned. */
+  recallReason: string | undefined;
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
 
@@ -156,6 +158,9 @@ export class RemoteEventDelivery implements InProgressDelivery {
 
   async nack(error = "", options: NackOptions = {}): Promise<void> {
     const { delayMs, isFinal } = nackOutcome(error, options);
+    // The abort of a recalled event is not a failure of its handler, so it must not use an attempt.
+    const isAbortedByRecall = this.isRevoked && this.recallReason !== undefined;
+    if (isAbortedByRecall && isFinal !== true) return this.postpone(0);
     // Truncate the stack to the size that the server stores, so that it cannot make the request too
     // large.
     const stack = options.stack?.slice(0, STACK_TRACE_BYTES_MAX);
@@ -217,11 +222,20 @@ export class RemoteEventDelivery implements InProgressDelivery {
     return this.#deps.group.hasEnded;
   }
 
-  /** Reports to the server that a handler is working on the event, by extending the lease. */
+  /**
+   * Reports to the server that a handler is working on the event, by extending the lease. The explicit
+   * duration makes the server return the event if it has just recalled it.
+   */
   reportInProgress(): void {
-    this.extend().catch((error: unknown) => {
-      if (isCronosError(error, "NOT_FOUND")) this.#deps.onLost();
-    });
+    const isRecalled = this.recallReason !== undefined;
+    this.extend(this.ackTimeoutMs).then(
+      () => {
+        if (isRecalled) this.recallReason = undefined;
+      },
+      (error: unknown) => {
+        if (isCronosError(error, "NOT_FOUND")) this.#deps.onLost();
+      },
+    );
   }
 
   /** Records that a transaction has acked or nacked the delivery. */

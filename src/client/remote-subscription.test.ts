@@ -11,11 +11,13 @@ import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { EventEncoder } from "../models/events/messages/event-encoder.ts";
+import { recallReasons } from "../models/events/groups/unanswered.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { encodeDelivery } from "../protocols/grpc/messages/encode-delivery.ts";
 import { connect } from "./connect.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { AckStream } from "./remote-acks.ts";
+import type { AckMessage } from "./remote-acks.ts";
 import type { RpcClient } from "./rpc-client.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 
@@ -294,4 +296,43 @@ test("reroute() moves an idle subscription, but not before the server has accept
   must(opened[0]).stream.emit("metadata", new Metadata());
   subscription.reroute();
   assert.equal(opened[1]?.owner, "shard 0");
+});
+
+/** Recalls an event that a handler has taken. `isReturned` is the server's answer to an extension. */
+async function recallRunning(reason: string, isReturned: boolean) {
+  const stream = Object.assign(new EventEmitter(), { write() {}, cancel() {} });
+  const sent: AckMessage[] = [];
+  const send = async (_id: string, message: AckMessage): Promise<void> => {
+    sent.push(message);
+    if ("extendMs" in message && !isReturned) throw new CronosError("NOT_FOUND", "Unknown");
+  };
+  const calls = { stream: () => stream, ownerOf() {} } as unknown as RpcClient;
+  const clock = new SimulatedClock();
+  const parts = { calls, acks: { send }, clock, handlers: 1, warn() {}, ended() {} };
+  const subscription = new RemoteSubscription({ topic: "t", group: "g" }, parts);
+  const encoder = new EventEncoder();
+  encoder.add({ topic: "t", id: "a", at: 1, payload: "p" });
+  const bytes = encoder.bytes.subarray(0, encoder.length);
+  const events = [{ bytes, partition: 0, offset: 0, createdAt: 1 }];
+  stream.emit("data", encodeDelivery({ deliveryId: "a", attempt: 1, ackTimeoutMs: 1000, events }));
+  const event = must(await subscription.take());
+  stream.emit("data", encodeDelivery({ deliveryId: "a", revoked: reason }));
+  await clock.advance(1);
+  return { event, sent };
+}
+
+for (const reason of Object.values(recallReasons)) {
+  test(`a handler keeps an event that is recalled as it starts: ${reason}`, async () => {
+    const { event, sent } = await recallRunning(reason, true);
+    assert.equal(event.signal.aborted, false);
+    await event.nack("boom");
+    assert.deepEqual(sent, [{ extendMs: 1000 }, { isAck: false, error: "boom" }]);
+  });
+}
+
+test("a handler that loses its event to a recall uses no attempt", async () => {
+  const { event, sent } = await recallRunning(recallReasons.paused, false);
+  assert.match(String(event.signal.reason), /Delivery was revoked: It was paused/);
+  await event.nack("aborted");
+  assert.deepEqual(sent.at(-1), { isAck: false, error: "", delayMs: 0, isPostponed: true });
 });

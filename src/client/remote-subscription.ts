@@ -20,7 +20,7 @@ import { CronosError } from "../base/errors.ts";
 import type { PullSubscription, InProgressDelivery } from "../engine/events/pull-subscription.ts";
 import { iterateEvents } from "../engine/events/pull-subscription.ts";
 import type { EventDelivery, SubscribeOptions } from "../engine/events/events-api.ts";
-import { cancelledReason } from "../models/events/groups/unanswered.ts";
+import { cancelledReason, isRecallReason } from "../models/events/groups/unanswered.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -335,7 +335,7 @@ export class RemoteSubscription implements PullSubscription {
     if (delivery === undefined) return;
     const { deliveryId } = delivery;
     if (delivery.event === undefined) {
-      if ("revoked" in delivery) this.#revoked(deliveryId, delivery.revoked);
+      if ("revoked" in delivery) this.#receivedRevocation(deliveryId, delivery.revoked);
       else this.#resumeId = delivery.resumeId;
       return;
     }
@@ -349,7 +349,7 @@ export class RemoteSubscription implements PullSubscription {
         if (this.#revokedInProgress.delete(deliveryId)) this.#sendRequest({});
       },
       onSettled: () => this.#acksInFlight.delete(deliveryId),
-      onLost: () => this.#revoked(deliveryId, lostReason(event)),
+      onLost: () => this.#revoked(deliveryId, event.recallReason ?? lostReason(event)),
       resubscribed: () => this.#resubscribed,
       isReturning: this.#canResume,
       group: this.#group,
@@ -357,6 +357,17 @@ export class RemoteSubscription implements PullSubscription {
     });
     this.#fetched.push(event, this.#isByPriority ? event.priority : 0);
     this.#wakeSoon();
+  }
+
+  /**
+   * A recall is meant for buffered events, but a handler may have taken one while it was in flight.
+   * That handler continues, and is aborted only if the server refuses to return the event.
+   */
+  #receivedRevocation(deliveryId: string, reason: string): void {
+    const running = this.#inProgress.get(deliveryId);
+    if (running === undefined || !isRecallReason(reason)) return this.#revoked(deliveryId, reason);
+    running.recallReason = reason;
+    running.reportInProgress();
   }
 
   #revoked(deliveryId: string, reason: string): void {

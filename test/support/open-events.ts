@@ -12,7 +12,7 @@ export async function openEvents(t: TestContext, settings: Partial<TopicSettings
     await events.publish(Array.from(ids, (id) => ({ topic: "t", id, at, payload })));
     await waitForIdle();
   };
-  const { model, clock } = events;
+  const { model, shard, clock } = events;
   const ack = async (deliveryId: string): Promise<void> => {
     await model.responses.settle(deliveryId, { ok: true });
     await waitForIdle();
@@ -21,5 +21,5 @@ export async function openEvents(t: TestContext, settings: Partial<TopicSettings
     await clock.advance(ms);
     await waitForIdle();
   };
-  return { model, publish, ack, pass };
+  return { model, shard, publish, ack, pass };
 }

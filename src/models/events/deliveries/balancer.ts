@@ -18,6 +18,7 @@ import type {
   DequeuedRetry,
   DequeuedEventRange,
 } from "../groups/group.ts";
+import { recallReasons } from "../groups/unanswered.ts";
 
 /** The interval between two checks of a group. */
 const CHECK_INTERVAL_MS = 100;
@@ -95,7 +96,7 @@ export class DeliveryBalancer {
       );
       if (waiting.length === 0) continue;
       member.pace.stalled(member.inProgress);
-      this.#dispatcher.takeBack(member, waiting, "Another consumer was free");
+      this.#dispatcher.takeBack(member, waiting, recallReasons.otherIsFree);
     }
     this.watch(group);
   }
@@ -120,7 +121,7 @@ export class DeliveryBalancer {
       });
       if (waiting.length === 0) continue;
       member.pace.stalled(member.inProgress);
-      this.#dispatcher.takeBack(member, waiting, "Another consumer was quicker");
+      this.#dispatcher.takeBack(member, waiting, recallReasons.otherIsQuicker);
     }
   }
 }

@@ -106,8 +106,12 @@ export class DeliveryResponseHandler {
   /**
    * Extends the delivery's lease to `ms` from now (by default the topic's `ackTimeoutMs`), and
    * returns that duration. Throws NOT_FOUND if the delivery is no longer in progress.
+   *
+   * An extension with `ms` also undoes a recall. One without does not, because clients send it to
+   * check a buffered event, and drop that event when its revocation arrives.
    */
   extend(delivery: Delivery | string, ms?: number): number {
+    if (typeof delivery === "string" && ms !== undefined) this.#undoRecall(delivery);
     const known = typeof delivery === "string" ? this.#findOpenOrLeased(delivery) : delivery;
     if (known === undefined || !known.isOpen || known.isSettling) {
       this.#dispatcher.cancelledWork.extend(delivery, ms);
@@ -183,6 +187,19 @@ export class DeliveryResponseHandler {
     if (isUnanswered(place, delivery)) return delivery;
     if (isRecalled(delivery)) this.#dispatcher.giveBack(delivery);
     return undefined;
+  }
+
+  /** Returns a recalled delivery to the member whose handler has it, if its event is still queued. */
+  #undoRecall(id: string): void {
+    const { open } = this.#dispatcher;
+    const place = open.find(id) === undefined ? open.decodeId(id) : undefined;
+    const members = place && groupOfDelivery(this.#deps, place)?.members.values();
+    const member = Array.from(members ?? []).find(({ recalledIds }) => recalledIds?.has(id));
+    if (member === undefined) return;
+    const delivery = this.recover(id);
+    if (delivery === undefined || delivery.member !== undefined || delivery.isSettling) return;
+    open.rename(delivery, id);
+    this.#dispatcher.transfer(delivery, member);
   }
 
   /**

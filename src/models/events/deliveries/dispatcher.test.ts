@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { openEvents } from "../../../../test/support/open-events.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
@@ -216,4 +217,41 @@ test("a handler that is busy with a revoked event is not assumed to start anothe
   model.dispatcher.occupy(member, 0);
   await pass(500);
   assert.equal(inbox.revocations.length, 2);
+});
+
+/** Pauses the group while a member that can reconnect runs "a" and has "b" and "c" buffered. */
+async function recalled(t: TestContext) {
+  const events = await openEvents(t);
+  const { model, shard, publish } = events;
+  const { inbox, member } = await subscribeInbox(model, { credits: 3, handlers: 1, heldIds: [] });
+  await publish("abc");
+  assert.equal(inbox.take(), "a@1 b@1 c@1");
+  // Ids are created on demand, as when a protocol sends the deliveries.
+  for (const nth of [0, 1, 2]) inbox.idOf(nth);
+  const pause = async (isPaused: boolean): Promise<void> => {
+    await shard.execute((tx) => model.groups.pause(tx, member.group, isPaused));
+    model.dispatcher.applyPauseState(member.group);
+    await waitForIdle();
+  };
+  await pause(true);
+  assert.deepEqual(inbox.revocations.splice(0), ["It was paused", "It was paused"]);
+  await events.ack(inbox.idOf(0));
+  return { ...events, inbox, resume: () => pause(false) };
+}
+
+test("an extension with a duration returns a recalled event to its member", async (t) => {
+  const { model, inbox, resume } = await recalled(t);
+  assert.equal(model.responses.extend(inbox.idOf(1), 5000), 5000);
+  await resume();
+  assert.equal(inbox.take(), "c@1");
+  const { running } = await model.changes.changeAll({ topic: "t", ids: ["b"] }, { kind: "cancel" });
+  assert.deepEqual([running, inbox.revocations], [1, ["Event was cancelled or moved"]]);
+});
+
+test("a recall stands after a check of the lease, or once the event was delivered again", async (t) => {
+  const { model, inbox, resume } = await recalled(t);
+  assert.throws(() => model.responses.extend(inbox.idOf(1)), { code: "NOT_FOUND" });
+  await resume();
+  assert.equal(inbox.take(), "b@1 c@1");
+  assert.throws(() => model.responses.extend(inbox.idOf(1), 5000), { code: "NOT_FOUND" });
 });

@@ -33,7 +33,7 @@ import { deliveriesWronglyMarkedStarted } from "./priority-overtaking.ts";
 import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
 import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";
-import { cancelledReason } from "../groups/unanswered.ts";
+import { cancelledReason, recallReasons } from "../groups/unanswered.ts";
 import { topicHasWakeUps } from "../groups/wake-ups.ts";
 
 const SLICED_COMMIT_EXTENSION_MS = 1000;
@@ -300,7 +300,7 @@ export class DeliveryDispatcher {
     const others = member.waiting.filter(({ spans, retries }) => {
       return [...spans, ...retries].every(({ at }) => member.group.isServed(at));
     });
-    this.takeBack(member, others, "Its consumer did not answer in time");
+    this.takeBack(member, others, recallReasons.stuck);
   }
 
   /** Stops or restarts deliveries after the group or its topic was paused or resumed. */
@@ -316,12 +316,14 @@ export class DeliveryDispatcher {
   #recallBuffered(group: Group): void {
     for (const member of group.members.values()) {
       if (member.handlers !== undefined && !member.isReturning) continue;
-      this.takeBack(member, member.waiting, "It was paused");
+      this.takeBack(member, member.waiting, recallReasons.paused);
     }
   }
 
   /** Revokes the given deliveries from the member's buffer and requeues their events. */
   takeBack(member: GroupMember, deliveries: readonly Delivery[], reason: string): void {
+    if (member.isReturning && deliveries.length > 0)
+      member.recalledIds = new Set(deliveries.flatMap(({ knownId }) => knownId ?? []));
     for (const delivery of deliveries.toReversed()) {
       this.giveBack(delivery);
       member.subscriber.revoked?.(delivery, reason);

@@ -194,6 +194,8 @@ export class GroupMember {
   readonly rotation: Map<number, number>;
   /** One past the highest offset delivered to the member. */
   offset = 0;
+  /** The delivery ids of the latest recall. A handler may have started one before it arrived. */
+  recalledIds: ReadonlySet<string> | undefined;
   #partitions: readonly GroupPartition[] = [];
   #seenChanges = -1;
   #heldEvents = 0;

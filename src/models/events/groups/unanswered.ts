@@ -22,3 +22,18 @@ export function isNoResponseError(error: string): boolean {
 
 /** The reason given when a delivery is revoked because its event was cancelled or rescheduled. */
 export const cancelledReason = "Event was cancelled or moved";
+
+/**
+ * The reasons given when the server recalls deliveries that it takes to be only buffered. A remote
+ * handler may have started one of them meanwhile. Clients recognise a recall by its text.
+ */
+export const recallReasons = {
+  paused: "It was paused",
+  stuck: "Its consumer did not answer in time",
+  otherIsFree: "Another consumer was free",
+  otherIsQuicker: "Another consumer was quicker",
+} as const;
+
+export function isRecallReason(reason: string): boolean {
+  return Object.values<string>(recallReasons).includes(reason);
+}
