@@ -240,3 +240,34 @@ for (const isOverdue of [false, true]) {
     assert.deepEqual((await db.subscribe()).ids, ["e6", "e7", "e8", "e9"]);
   });
 }
+
+for (const [name, positionOf, expected] of [
+  ["offset 0", () => ({ offset: 0 }), ["e0", "e2", "e3", "e6", "e7", "e9"]],
+  ["an offset", () => ({ offset: 3 }), ["e3", "e6", "e7", "e9"]],
+  ["a time", (start: number) => ({ time: start + 500 }), ["e6", "e7", "e9"]],
+] as const) {
+  test(`the backlog after a seek to ${name} omits cancelled and rescheduled events`, async (t) => {
+    const db = await EngineFixture.start(t);
+    const start = db.now + 1000;
+    await db.events.createGroup("g", "t");
+    await db.events.publishBatch(idsOf("e", 10).map((id, n) => db.event(id, start + 100 * n)));
+    await db.advance(5000);
+    await db.events.cancel({ topic: "t", ids: ["e1", "e4", "e5"] });
+    await db.events.reschedule({ topic: "t", ids: ["e8"] }, db.now + 1e9);
+    await db.events.seekGroup("g", "t", { position: positionOf(start) });
+    await assertWaitingAcrossKill(db, expected.length);
+    const inbox = await db.subscribe();
+    assert.deepEqual(inbox.ids, expected);
+    await inbox.ackAll();
+    await inbox.close();
+    await db.publish("later");
+    await assertWaitingAcrossKill(db, 1);
+  });
+}
+
+test("a seek to offset 0 omits any number of cancelled events from the lag", async (t) => {
+  const lives = await withBacklog(t, 5000);
+  await lives.settled(lives.db.events.cancel(selector));
+  await lives.db.events.seekGroup("g", "t", { position: { offset: 0 } });
+  await assertLagAcrossCrash(lives, 10_000);
+});

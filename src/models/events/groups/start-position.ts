@@ -1,8 +1,10 @@
 /** Computes the position at which a group starts, or to which a seek moves it. */
 import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventBlock } from "../topics/block.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { firstFiredSequence, readFiredLog } from "../topics/fired-log.ts";
 import { firstSequenceFiredSince } from "../topics/fired-search.ts";
+import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
 import { QUEUED_EVENTS_MAX } from "./group-partition.ts";
@@ -10,6 +12,8 @@ import type { PartitionResumePosition } from "./resume-id.ts";
 
 /** The firing times of a topic that has moved between shards come from several clocks. */
 const CLOCK_SKEW_MS = 10_000;
+/** A seek reads at most this many blocks of a partition to count its cancelled events. */
+const COUNTED_BLOCKS_MAX = 128;
 
 /** The start or new position of a group; see engine/events/events-api.ts. */
 export type SeekTarget =
@@ -30,7 +34,9 @@ export function startPosition(
 ): StoredGroupPosition {
   const end = partition.nextSequence;
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
-  if (target === "earliest") return { ...start, cancelled: partition.cancelledInFiredLog };
+  // gRPC has no other way to express "earliest" than offset 0.
+  if (target === "earliest" || (target !== "latest" && "offset" in target && target.offset === 0))
+    return { ...start, cancelled: partition.cancelledInFiredLog };
   if (target === "latest") return { ...start, ...positionAt(view, partition, end) };
   if ("resume" in target) {
     const { sequence = 0, offsetMin = 0 } = target.resume.get(partition.number) ?? {};
@@ -42,27 +48,60 @@ export function startPosition(
   // One offset applies to all partitions. A partition that has not reached it starts at its end.
   if ("offset" in target) {
     const offset = Math.min(target.offset, partition.nextOffset);
-    const sequence = firstSequenceFromOffset(view, partition, offset);
-    return { ...start, sequence, offset, offsetMin: offset };
+    const skippedIn = (span: FiredSpan): number =>
+      Math.min(span.count, Math.max(0, offset - span.offset));
+    const sequence =
+      offset === partition.nextOffset
+        ? end
+        : passSkippedEvents(view, partition, {
+            from: firstFiredSequence(view, partition),
+            skippedIn,
+          });
+    const cancelled = countCancelledEvents(view, partition, { from: sequence, skippedIn });
+    return { ...start, sequence, offset, offsetMin: offset, cancelled };
   }
-  const location = positionAt(view, partition, firstSequenceDueSince(view, partition, target.time));
-  return { ...start, ...location, dueMin: target.time, dueMinEnd: partition.nextOffset };
-}
-
-function firstSequenceDueSince(view: ReadView, partition: Partition, time: number): number {
-  const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
+  const { time } = target;
+  const skippedIn = ({ due, count }: FiredSpan): number => (due < time ? count : 0);
+  const log = { low: firstFiredSequence(view, partition), high: end };
   // No event fires before it is due, but some that fired later were overdue.
   const from = firstSequenceFiredSince(view, partition, { ...log, time: time - CLOCK_SKEW_MS });
-  const skippedIn = ({ due, count }: FiredSpan): number => (due < time ? count : 0);
-  return passSkippedEvents(view, partition, { from, skippedIn });
+  const sequence = passSkippedEvents(view, partition, { from, skippedIn });
+  const cancelled = countCancelledEvents(view, partition, { from: sequence, skippedIn });
+  const location = positionAt(view, partition, sequence);
+  return { ...start, ...location, dueMin: time, dueMinEnd: partition.nextOffset, cancelled };
 }
 
-function firstSequenceFromOffset(view: ReadView, partition: Partition, offset: number): number {
-  if (offset === partition.nextOffset) return partition.nextSequence;
-  const skippedIn = (span: FiredSpan): number =>
-    Math.min(span.count, Math.max(0, offset - span.offset));
-  const from = firstFiredSequence(view, partition);
-  return passSkippedEvents(view, partition, { from, skippedIn });
+interface FiredLogScan {
+  /** The sequence number at which the scan starts. */
+  readonly from: number;
+  /** Returns how many events at the start of the span the group skips. */
+  readonly skippedIn: (span: FiredSpan) => number;
+}
+
+/**
+ * Counts the cancelled events that the group will reach. The scan is bounded because it cannot pause,
+ * so cancelled events far beyond the position count as backlog until a consumer passes them.
+ */
+function countCancelledEvents(
+  view: ReadView,
+  partition: Partition,
+  { from, skippedIn }: FiredLogScan,
+): number {
+  if (partition.cancelledInFiredLog === 0) return 0;
+  const range = { from, to: partition.nextSequence, eventsMax: QUEUED_EVENTS_MAX };
+  let cancelled = 0;
+  let blocksRead = 0;
+  let block: EventBlock | undefined;
+  for (const span of readFiredLog(view, partition, range)) {
+    for (let offset = span.offset + skippedIn(span); offset < span.offset + span.count; offset++) {
+      if (block === undefined || offset < block.firstOffset || offset >= block.endOffset) {
+        if (++blocksRead > COUNTED_BLOCKS_MAX) return cancelled;
+        block = findBlock(view, partition, offset);
+      }
+      if (block?.isGone(offset - block.firstOffset) === true) cancelled++;
+    }
+  }
+  return cancelled;
 }
 
 /**
@@ -72,7 +111,7 @@ function firstSequenceFromOffset(view: ReadView, partition: Partition, offset: n
 function passSkippedEvents(
   view: ReadView,
   partition: Partition,
-  { from, skippedIn }: { readonly from: number; readonly skippedIn: (span: FiredSpan) => number },
+  { from, skippedIn }: FiredLogScan,
 ): number {
   const range = { from, to: partition.nextSequence, eventsMax: QUEUED_EVENTS_MAX };
   let sequence = from;
