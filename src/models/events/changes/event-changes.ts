@@ -157,6 +157,7 @@ export class CancelRescheduleService {
     }
     const counts = step.store();
     counts.unknown = wanted.unknown.size;
+    omitFinishedUnlessByIds(counts, wanted);
     return counts;
   }
 
@@ -249,6 +250,7 @@ export class CancelRescheduleService {
     counts.addAll(tracked.overtaken);
     counts.addAll(tracked.taken, -1);
     counts.unknown = tracked.countUnknown(unknown);
+    omitFinishedUnlessByIds(counts, resolved);
     return counts;
   }
 
@@ -586,6 +588,14 @@ export class CancelRescheduleService {
     );
     this.#dedup.remove(hash1, hash2, partition.number, offset);
   }
+}
+
+/** A scan meets only the finished events that follow an unfinished one, so their number is arbitrary. */
+function omitFinishedUnlessByIds(
+  counts: EventCountsByState,
+  { selection }: EventSearchRequest,
+): void {
+  if (selection.kind !== "ids") counts.finished = 0;
 }
 
 /** Splits the matches into slices of bounded size, because a block may have thousands of events. */

@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
+import { openEvents } from "../../../../test/support/open-events.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 
 const topic = "t";
@@ -67,4 +68,18 @@ test("a failed reschedule leaves the event with its consumer", async (t) => {
   assert.equal(await model.changes.stateOf(topic, "a"), "running");
   assert.deepEqual(inbox.revocations, []);
   await model.responses.settle(inbox.idOf(0), { ok: true });
+});
+
+test("a change by prefix counts no finished events", async (t) => {
+  const { model, shard, publish, ack } = await openEvents(t);
+  const { inbox } = await subscribeInbox(model);
+  const selector = { topic, prefix: "" };
+  await publish("ab");
+  await ack(inbox.idOf(1));
+  const atomic = await shard.execute((tx) => model.changes.change(tx, selector, cancel));
+  await publish("cd");
+  await ack(inbox.idOf(3));
+  const stepped = await model.changes.changeAll(selector, cancel);
+  assert.deepEqual([atomic.changed, atomic.finished], [1, 0]);
+  assert.deepEqual([stepped.changed, stepped.finished], [1, 0]);
 });
