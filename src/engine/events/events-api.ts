@@ -178,7 +178,8 @@ export interface EventDelivery extends StoredEvent {
   readonly isLastAttempt: boolean;
   readonly ackTimeoutMs: number;
   /**
-   * Aborted when the event is cancelled, the delivery times out, or seekGroup() moves the group.
+   * Aborted when the event is cancelled, the delivery times out, seekGroup() moves the group, or the
+   * topic or group is deleted.
    */
   readonly signal: AbortSignal;
   /** Acknowledges the event, and resolves when the acknowledgement is durable. */

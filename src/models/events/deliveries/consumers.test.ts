@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
+import { openEvents } from "../../../../test/support/open-events.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import type { TopicSettings } from "../topics/topic.ts";
 import { REMOVALS_PER_SLICE } from "./consumers.ts";
@@ -226,5 +227,18 @@ for (const isClosing of [false, true]) {
     else await left;
     assert.equal(groups().length, 0);
     await left;
+  });
+}
+
+for (const what of ["Topic t", "Group g"]) {
+  test(`deliveries are revoked before their subscription ends: ${what} is deleted`, async (t) => {
+    const { model, shard, publish } = await openEvents(t);
+    const { member, inbox } = await subscribeInbox(model);
+    await publish("a");
+    const revokedAtEnd: string[] = [];
+    t.mock.method(inbox, "ended", () => void revokedAtEnd.push(...inbox.revocations));
+    if (what === "Group g") await model.consumers.removeGroup(member.group);
+    else await shard.execute((tx) => model.catalog.remove(tx, "t"));
+    assert.deepEqual(revokedAtEnd, [`${what} was deleted`]);
   });
 }

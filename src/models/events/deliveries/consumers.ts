@@ -263,10 +263,14 @@ export class ConsumerManager {
 
   /** Ends the subscriptions and revokes the deliveries of a group that was deleted. */
   end(group: Group, reason: string): void {
-    this.#endMembers(group, reason);
+    // A remote consumer receives no revocations after its subscription has ended. The members leave
+    // first, so that a revocation does not start their buffered deliveries.
+    const members = Array.from(group.members.values());
+    for (const member of members) member.leave();
     for (const delivery of Array.from(this.#dispatcher.open)) {
       if (delivery.group === group) this.#dispatcher.revoke(delivery, reason);
     }
+    for (const member of members) member.subscriber.ended(reason);
     this.onGroupEnded();
   }
 
