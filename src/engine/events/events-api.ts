@@ -412,7 +412,11 @@ export interface EventsApi extends ResultsApi, RunsApi {
   getGroup(group: string): Promise<readonly GroupInfo[]>;
   /** Lists the consumer groups of a topic, or of all topics. */
   listGroups(topic?: string): Promise<readonly GroupInfo[]>;
-  /** Deletes a consumer group from a topic and returns whether it existed. */
+  /**
+   * Deletes a consumer group from a topic and returns whether it existed. Close its workers first: a
+   * running worker creates the group again at its `from`, by default the oldest event, so finished
+   * events that the topic still stores run again. To skip a backlog, use seekGroup().
+   */
   deleteGroup(group: string, topic: string): Promise<boolean>;
   /**
    * Pauses or resumes deliveries to the group. Creates the group if there is none; NOT_FOUND if the

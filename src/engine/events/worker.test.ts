@@ -250,6 +250,26 @@ test("a worker continues after its topic is deleted and recreated", async (t) =>
   await worker.close();
 });
 
+for (const [from, expected] of [
+  ["earliest", "a a b"],
+  ["latest", "a b"],
+] as const) {
+  test(`a worker creates its deleted group again at the ${from} event`, async (t) => {
+    const { db, work } = await opened(t);
+    const seen: string[] = [];
+    const worker = work({ from }, ({ id }) => void seen.push(id));
+    await db.waitForIdle();
+    await db.publish("a");
+    await db.waitForIdle();
+    assert.equal(await db.events.deleteGroup("g", "t"), true);
+    await db.advance(2000);
+    await db.publish("b");
+    await db.waitForIdle();
+    assert.equal(seen.join(" "), expected);
+    await worker.close();
+  });
+}
+
 test("invalid options are rejected immediately or through `done`", async (t) => {
   const { db } = await opened(t);
   const refused = hasCode("INVALID_ARGUMENT");
