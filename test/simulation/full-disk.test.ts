@@ -7,6 +7,8 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { isCronosError } from "../../src/base/errors.ts";
 import type { Engine } from "../../src/engine/engine.ts";
+import { defineJob } from "../../src/jobs/define-job.ts";
+import { createLibraryDatabase } from "../../src/jobs/with-jobs.ts";
 import { numberedDocuments } from "../support/documents-database.ts";
 import { documentOf, encodeObject } from "../support/documents-fixture.ts";
 import { Inbox, waitForIdle } from "../support/engine-fixture.ts";
@@ -393,5 +395,46 @@ test("a seek that a full disk refuses skips no event", async () => {
   const inbox = await subscribe(db, "g");
   await node.settle();
   assert.deepEqual(inbox.ids, ["due"]);
+  await db.close();
+});
+
+test("a worker with a new or changed failure policy starts on a full disk", async () => {
+  const node = new SimulatedNode(5);
+  const engine = await node.open();
+  const db = createLibraryDatabase(engine);
+  const jobs = [
+    defineJob("new", { retry: { attempts: 3 } }),
+    defineJob("changed", { retry: { attempts: 4 } }),
+    defineJob("forwarded", { deadLetterTopic: "dead" }),
+  ];
+  await db.events.setFailurePolicy("changed", { retry: { attempts: 3 } });
+  for (const job of jobs) await db.jobs.add(job, 1);
+  await fillByOthers(node, engine, 6 * 2 ** 20);
+  const handled: string[] = [];
+  for (const job of jobs) db.jobs.work(job, {}, () => void handled.push(job.topic));
+  await passSeconds(node, 2);
+  const started = handled.toSorted();
+  await db.close({ timeoutMs: 0 });
+  assert.deepEqual(started, ["changed", "forwarded", "new"]);
+});
+
+test("a starting worker can declare its limits, version and schedule on a full disk", async () => {
+  const node = new SimulatedNode(5);
+  const db = await node.open();
+  const { events } = db;
+  await events.createGroup("g", topic);
+  await fillByOthers(node, db, 6 * 2 ** 20);
+  const limits = { perKey: { tag: "user", concurrency: 1 }, rate: { events: 5, perMs: 3_600_000 } };
+  const schedule = { topic, name: "cron", cron: "0 0 * * *", payload: "x" };
+  for (let start = 0; start < 2; start++) {
+    assert.deepEqual((await events.limitGroup("g", topic, limits)).limits, limits);
+    assert.equal(
+      await events.deployWorkflow({ topic: "workflow.w", version: 2, runsPerKey: 1 }),
+      true,
+    );
+    await events.schedule(schedule);
+  }
+  for (const refused of [{ name: "second" }, { payload: "x".repeat(10_000) }])
+    await assert.rejects(events.schedule({ ...schedule, ...refused }), { code: "DISK_FULL" });
   await db.close();
 });

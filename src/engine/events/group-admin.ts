@@ -65,6 +65,8 @@ export class GroupAdmin {
     // The caller may change its object later, and pass it again.
     const copy = JSON.parse(JSON.stringify(limits)) as GroupLimits;
     const { group, before } = await this.#shard.execute((tx) => {
+      // A worker may declare its limits before its first job, also on a full disk.
+      tx.useReserve();
       const found = this.#ensure(tx, name, topicName);
       const stored = found.limits;
       this.#model.groups.setLimits(tx, found, copy);
@@ -76,7 +78,10 @@ export class GroupAdmin {
     if (group.limiter?.storesStarts === true) {
       // Store the recent delivery start times now, because under a previous rate limit with a short
       // period they were kept only in memory.
-      await this.#shard.execute((tx) => this.#model.groups.storeRates(tx, group));
+      await this.#shard.execute((tx) => {
+        tx.useReserve();
+        this.#model.groups.storeRates(tx, group);
+      });
     }
     return groupInfo(group);
   }

@@ -63,6 +63,8 @@ export class EventResultsService {
     const invalid = retry && findRetryPolicyError(retry, "retry");
     if (invalid !== undefined) throw invalid;
     return this.#shard.execute((tx) => {
+      // A worker stores its policy before its first job, and must be able to start on a full disk.
+      tx.useReserve();
       const topic = catalog.ensure(tx, ref);
       catalog.changeJobs(tx, topic, { retry, deadLetterTopic });
       if (deadLetterTopic === undefined) return;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { CronosError } from "../../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
 test("an encoded batch is split among the shards, with its options", async (t) => {
@@ -142,4 +143,20 @@ test("an abort ends a wait for a result or output on another shard at once", asy
   aborter.abort("revoked");
   await world.all.time.advance(1);
   assert.deepEqual(reasons, ["revoked", "revoked"]);
+});
+
+test("setFailurePolicy() succeeds if a full disk refuses the new dead-letter topic", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 1);
+  const configure = t.mock.method(world.model(0).catalog, "configure", () => {
+    throw new CronosError("DISK_FULL", "Disk is full");
+  });
+  await world.done(world.events.setFailurePolicy("t", { deadLetterTopic: "dead" }));
+  configure.mock.restore();
+  await world.publish("t", 1);
+  const { inbox } = await world.subscribe({ topic: "t", group: "g" });
+  const failure = { ok: false, error: "card expired", isFinal: true } as const;
+  await world.done(world.events.settleEncoded(inbox.deliveries[0]?.deliveryId ?? "", failure));
+  await world.pass(2_000);
+  assert.equal((await world.subscribe({ topic: "dead", group: "g" })).inbox.ids.length, 1);
 });

@@ -1,4 +1,5 @@
 /** Implements the event operations that need custom routing on the meta shard. */
+import { isCronosError } from "../../base/errors.ts";
 import { awaitAllWrites } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
@@ -99,8 +100,12 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     }
     await this.at(name, "setFailurePolicy", [name, policy]);
     if (target === undefined) return;
-    if (isUnassignedTopic(this.#find(target))) await this.configureTopic(target, {});
-    else await this.#deps.placer.settled([topicRef(this.#namespaceId, target)]);
+    if (isUnassignedTopic(this.#find(target))) {
+      await this.configureTopic(target, {}).catch((error: unknown) => {
+        // A worker must be able to start on a full disk. The first dead letter creates the topic.
+        if (!isCronosError(error, "DISK_FULL")) throw error;
+      });
+    } else await this.#deps.placer.settled([topicRef(this.#namespaceId, target)]);
   }
 
   async configureTopic(...[name, settings]: TopicCallArguments<"configureTopic">) {

@@ -58,6 +58,8 @@ const RUNNING_MAX = 32;
 /** The retry delays after a temporary error and after any other error. */
 const RETRY_MS = 1000;
 const FAULT_RETRY_MS = 60_000;
+/** The bytes that a declared schedule may add on a full disk, including the row of a new topic. */
+const DECLARATION_BYTES = 2048;
 
 export interface ScheduleRunnerOptions {
   /**
@@ -197,6 +199,9 @@ export class ScheduleRunner {
     if (!this.#entries.has(key) && this.#entries.size >= SCHEDULES_MAX) {
       throw new CronosError("TOO_LARGE", `Database must have at most ${SCHEDULES_MAX} schedules`);
     }
+    // A worker may declare its topic's schedule before its first job, also on a full disk. Further
+    // schedules are refused there, because a program may create them without limit.
+    if (this.#entries.has(key) || !this.#keysByTopic.has(topicId)) tx.useReserve(DECLARATION_BYTES);
     const schedule = putSchedule(tx, topicId, { input, now: this.#options.clock.now() });
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
