@@ -318,7 +318,7 @@ export class Engine implements SliceableDatabase, StatsSource {
   eventsOf(name: string): NamespaceEventsApi {
     if (name === globalNamespace.name) return this.events;
     const { namespaces, keysShard } = this.#services;
-    return this.events.inNamespace(() => namespaces.find(keysShard.tip, name).id);
+    return this.events.inNamespace(() => namespaces.find(keysShard.tip, name).id, name);
   }
 
   get keys(): KeysApi {

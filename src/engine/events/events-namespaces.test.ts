@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../../test/support/grpc-database.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { until } from "../../../test/support/until.ts";
+import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import { open } from "../open/open.ts";
 
 const event = { topic: "t", id: "1", payload: "x" };
@@ -68,7 +70,7 @@ test("events move with their namespace and are deleted when it is purged", async
   await assert.rejects(db.namespace("a.b").events.listTopics(), { code: "NOT_FOUND" });
   const subscription = assert.rejects(
     moved.subscribe({ topic: "t" })[Symbol.asyncIterator]().next(),
-    /Topic t was deleted/,
+    { code: "NOT_FOUND", message: "Namespace 'c.b' is being removed" },
   );
   await moved.get("t", "1");
   await db.namespaces.remove("c");
@@ -97,4 +99,57 @@ test("remote db.namespace(name).events operates on that namespace", async (t) =>
   const missing = remote.namespace("missing").events;
   await assert.rejects(missing.listTopics(), { code: "NOT_FOUND" });
   await assert.rejects(missing.publish({ ...event, at: 1 }), { code: "NOT_FOUND" });
+});
+
+const displacements: Record<string, (namespaces: NamespacesApi) => Promise<unknown>> = {
+  moved: (namespaces) => namespaces.move("a", "c"),
+  removed: (namespaces) => namespaces.remove("a"),
+  replaced: (namespaces) => Promise.all([namespaces.move("a", "c"), namespaces.create("a.b")]),
+};
+
+for (const [change, displace] of Object.entries(displacements)) {
+  test(`workers, subscriptions and polls end when their namespace is ${change}`, async (t) => {
+    const { remote, database } = await serveDatabase(t);
+    for (const path of ["a.b", "other"]) await database.namespaces.create(path);
+    const events = database.eventsOf("a.b");
+    const consumers = [
+      events.work({ topic: "t" }, () => {}).done,
+      remote.namespace("a.b").events.work({ topic: "t" }, () => {}).done,
+      events.subscribe({ topic: "t" })[Symbol.asyncIterator]().next(),
+      events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: Infinity }).taken,
+    ];
+    const codes: unknown[] = [];
+    for (const each of consumers) each.catch((error: { code: string }) => codes.push(error.code));
+    const other = database.eventsOf("other");
+    let isHandled = false;
+    other.work({ topic: "t" }, () => void (isHandled = true));
+    await until(async () => (await events.getGroup("workers"))[0]?.memberOffsets.size === 2);
+    await displace(database.namespaces);
+    await until(() => codes.length === consumers.length);
+    assert.deepEqual(new Set(codes), new Set(["NOT_FOUND"]));
+    await other.publish(event);
+    await until(() => isHandled);
+  });
+}
+
+test("a worker starts no buffered event after a move, and the events keep their attempts", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  await db.namespaces.create("a");
+  const { events } = db.namespace("a");
+  await events.publishBatch(Array.from({ length: 50 }, (_, n) => ({ ...event, id: `e${n}` })));
+  let started = 0;
+  const ended = events
+    .work({ topic: "t" }, async () => {
+      if (++started === 20) await db.namespaces.move("a", "b");
+    })
+    .done.catch((error: { code: string }) => error.code);
+  await until(() => started >= 20);
+  await db.clock.advance(0);
+  assert.equal(started, 20);
+  assert.equal(await ended, "NOT_FOUND");
+  const attempts: number[] = [];
+  db.namespace("b").events.work({ topic: "t" }, ({ attempt }) => void attempts.push(attempt));
+  await until(() => attempts.length === 30);
+  assert.deepEqual(new Set(attempts), new Set([1]));
 });

@@ -83,14 +83,14 @@ import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-subscription.ts";
 import { SharedEventServices } from "./shared-event-services.ts";
 import type { EventsServiceOptions } from "./shared-event-services.ts";
+import type { ConsumerScope } from "./namespace-consumers.ts";
 import { RunsService } from "./runs-service.ts";
 import { aheadOfDueWork } from "./timely-changes.ts";
 import type { EventCall } from "./timely-changes.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
-export interface NamespaceEventsOptions {
+export interface NamespaceEventsOptions extends ConsumerScope {
   readonly parts: SharedEventServices;
-  readonly namespaceId: () => number;
   readonly isVisible?: TopicVisibilityFilter | undefined;
 }
 
@@ -104,8 +104,11 @@ export interface NamespaceEventsApi
     EventPollingApi,
     EventsAccessControlApi {
   readonly scope: NamespaceEventsOptions;
-  /** Returns the service for another namespace. `namespaceId` runs on every call and may throw. */
-  inNamespace(namespaceId: () => number): NamespaceEventsApi;
+  /**
+   * Returns the service for another namespace. `namespaceId` runs on every call and may throw. If it
+   * resolves a `path`, consumers end when their namespace is no longer at that path.
+   */
+  inNamespace(namespaceId: () => number, path?: string): NamespaceEventsApi;
   withTopics(isVisible: TopicVisibilityFilter): NamespaceEventsApi;
   /** Returns this shard's statistics across all namespaces. */
   counts(): EventCounts;
@@ -145,8 +148,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     });
   }
 
-  inNamespace(namespaceId: () => number): EventsService {
-    return new EventsService({ parts: this.#parts, namespaceId });
+  inNamespace(namespaceId: () => number, path?: string): EventsService {
+    return new EventsService({ parts: this.#parts, namespaceId, path });
   }
 
   withTopics(isVisible: TopicVisibilityFilter): EventsService {
@@ -265,7 +268,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   #subscribe(options: SubscribeOptions, gate: CallGate | undefined): LocalSubscription {
     const warning = this.#parts.topics.typoWarning(this.#topic(options.topic));
     if (warning !== undefined) this.#parts.options.warn(warning);
-    return this.#parts.localConsumers.subscribe(this.#within(options), gate);
+    return this.#parts.localConsumers.subscribe(this.#within(options), this.scope, gate);
   }
 
   async subscribeEncoded(
@@ -276,9 +279,11 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     checkPositiveIntegerUpTo("Subscription handlers", handlers, SUBSCRIPTION_CREDITS_MAX);
     const request = toEncodedSubscribeRequest(this.#model, this.#within(options), handlers);
     const warning = this.#parts.topics.typoWarning(request.topic, this.#isVisible);
-    const member = await this.#model.consumers.subscribe(request, subscriber);
-    if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
-    return createEncodedSubscription(this.#model, member, warning);
+    return this.#parts.namespaceConsumers.subscribe(this.scope, subscriber, async (receiver) => {
+      const member = await this.#model.consumers.subscribe(request, receiver);
+      if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
+      return createEncodedSubscription(this.#model, member, warning);
+    });
   }
 
   takeEncoded({ topic, group, count, waitMs }: EventPollOptions): EventPollHandle {
@@ -289,7 +294,8 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     // Answer a non-blocking poll of a missing topic at once. Otherwise every such poll would create
     // the topic and remove it again.
     if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return emptyPoll;
-    return new EventPoll(this.#model, { clock: this.#clock, request, count, waitMs });
+    const poll = new EventPoll(this.#model, { clock: this.#clock, request, count, waitMs });
+    return this.#parts.namespaceConsumers.poll(this.scope, poll);
   }
 
   async listDeadLetters(query: DeadLetterQuery): Promise<Page<DeadLetter>> {

@@ -13,6 +13,7 @@ import { EventPublishService } from "./event-publishing.ts";
 import { EventLookupAndChangeService } from "./event-lookup-and-change.ts";
 import { EventReplayService } from "./event-replay-service.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
+import { NamespaceConsumers } from "./namespace-consumers.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { InProcessConsumerManager } from "./in-process-consumer-manager.ts";
@@ -42,12 +43,13 @@ export class SharedEventServices {
   readonly replays: EventReplayService;
   readonly results: EventResultsService;
   readonly localConsumers: InProcessConsumerManager;
+  readonly namespaceConsumers = new NamespaceConsumers();
   isClosed = false;
   readonly options: EventsServiceOptions;
 
   constructor(options: EventsServiceOptions) {
     this.options = options;
-    this.localConsumers = new InProcessConsumerManager(options);
+    this.localConsumers = new InProcessConsumerManager(options, this.namespaceConsumers);
     this.schedules = new SchedulesService(options);
     this.topics = new TopicAdmin(options);
     this.groups = new GroupAdmin(options);

@@ -50,6 +50,8 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   /** True if a wake-up of a waiting caller is already queued. */
   #isWakeQueued = false;
   #ended: CronosError | undefined;
+  /** Unlike `#ended`, it is thrown before buffered events are taken, and also after close(). */
+  #failure: CronosError | undefined;
   #closed = false;
   /** The number of requested events that have not arrived yet. */
   #requested = 0;
@@ -105,6 +107,12 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     this.#end(new CronosError("CLOSED", `Subscription ended: ${reason}`));
   }
 
+  /** Leaves the group like close(), so that buffered events keep their attempts. */
+  fail(error: CronosError): void {
+    this.#failure = error;
+    this.close().catch(() => {});
+  }
+
   /** Ends the subscription without an error, for example when the database closes. */
   finish(): void {
     this.#closed = true;
@@ -135,6 +143,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
 
   async take(): Promise<InProgressDelivery | undefined> {
     for (;;) {
+      if (this.#failure !== undefined) throw this.#failure;
       const event = this.#next();
       if (event !== undefined) return event;
       const isEmpty = this.#queue.size === 0;
@@ -165,7 +174,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
    */
   #next(done?: Delivery): LocalEventDelivery | undefined {
     // After a long pause of this process, another leader may have delivered the buffered events.
-    if (!this.#shard.isCurrent) return undefined;
+    if (!this.#shard.isCurrent || this.#failure !== undefined) return undefined;
     while (!this.#startQueue.isStarting) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;

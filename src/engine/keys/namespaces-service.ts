@@ -90,6 +90,11 @@ export interface NamespacesServiceOptions {
   readonly onPurge?: PurgeNamespace;
   /** Called after a namespace has been moved or removed. */
   readonly onMoved?: () => void;
+  /**
+   * Called as soon as paths may resolve differently in the newest state, before that is durable.
+   * The shard may be in the middle of an operation's hooks or of a rollback.
+   */
+  readonly onPathsChanged?: () => void;
 }
 
 /** See engine/limits/key-caches.ts. */
@@ -118,6 +123,7 @@ export class NamespacesService {
   /** Removes the data of a purged namespace that plain range deletions do not cover. */
   readonly #onPurge: PurgeNamespace;
   readonly #onMoved: () => void;
+  readonly #onPathsChanged: (() => void) | undefined;
   #version = 1;
   #assumed: ReadonlyMap<number, string> | undefined;
   /** The running transaction, if it has changed the namespace tree. */
@@ -125,11 +131,12 @@ export class NamespacesService {
 
   constructor(
     shard: Shard,
-    { clock, onPurge = () => true, onMoved = () => {} }: NamespacesServiceOptions,
+    { clock, onPurge = () => true, onMoved = () => {}, onPathsChanged }: NamespacesServiceOptions,
   ) {
     this.#clock = clock;
     this.#shard = shard;
     this.#onMoved = onMoved;
+    this.#onPathsChanged = onPathsChanged;
     this.#onPurge = onPurge;
     this.#index = shard.idIndexes.of(namespaceIdTable);
     shard.attach({ rebuild: () => this.#replaced() });
@@ -433,7 +440,10 @@ export class NamespacesService {
   /** Invalidates the caches now, for the rest of the transaction, and again when it is applied. */
   #changes(tx: Transaction): void {
     this.#changed();
-    tx.onApplied(() => this.#changed());
+    tx.onApplied(() => {
+      this.#changed();
+      this.#onPathsChanged?.();
+    });
     tx.onDurable(this.#onMoved);
     this.#markChanging(tx);
   }
@@ -448,6 +458,7 @@ export class NamespacesService {
   #replaced(): void {
     this.#additions.reset();
     this.#changed();
+    this.#onPathsChanged?.();
   }
 
   #changed(): void {

@@ -296,7 +296,15 @@ export class EngineServices {
       clock: this.#deps.clock,
       onPurge: purge,
       onMoved: () => tracking.allChanged(),
+      // Waiting for the next tick would let handlers fail under the old path meanwhile.
+      onPathsChanged: () => void Promise.resolve().then(() => this.#endDisplacedConsumers()),
     });
+  }
+
+  #endDisplacedConsumers(): void {
+    // Webhooks close their workers first, because they continue under the new path.
+    this.webhooks.followNamespaces();
+    this.events.scope.parts.namespaceConsumers.endDisplaced();
   }
 
   #openSeriesTasks(

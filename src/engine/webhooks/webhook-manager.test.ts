@@ -201,3 +201,18 @@ test("the log names each webhook that is stopped, once", async (t) => {
   for (const host of ["a.example", "b.example"]) allow(host);
   assert.deepEqual(lines, stopped);
 });
+
+test("a webhook follows its namespace to a new path, and stops when it is removed", async (t) => {
+  const { db, receiver } = await startWebhookFixture(t);
+  const { engine } = db;
+  await engine.namespaces.create("a");
+  await engine.webhooks.put({ ...unrestrictedCaller, namespace: "a" }, webhookName, { url });
+  await engine.namespaces.move("a", "b");
+  for (const delay of [10, 1000])
+    await engine.eventsOf("b").publish({ topic: "t", id: `${delay}`, in: delay, payload: "x" });
+  await db.advance(100);
+  await engine.namespaces.remove("b");
+  await db.advance(2000);
+  const posted = receiver.posts.map(({ body }) => JSON.parse(body.toString()).namespace);
+  assert.deepEqual(posted, ["b"]);
+});

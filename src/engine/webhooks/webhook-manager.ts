@@ -137,6 +137,11 @@ export class WebhookManager {
     this.#reconcile();
   }
 
+  /** Restarts the webhooks of moved namespaces under their new paths, and stops those of removed ones. */
+  followNamespaces(): void {
+    this.#reconcile();
+  }
+
   async close(): Promise<void> {
     this.#outbound = undefined;
     for (const key of this.#running.keys()) this.#end(key);

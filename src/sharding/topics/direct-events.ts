@@ -228,16 +228,19 @@ export class DirectToShardEventCalls {
     options: EncodedSubscribeOptions,
     subscriber: EncodedEventSubscriber,
   ): Promise<EncodedEventSubscription> {
-    const { isVisible } = this.scope;
+    const { isVisible, parts } = this.scope;
     this.#deps.checkCurrent();
     // Omit the warning about a mistyped topic name if the user may not see all topics. The warning
     // suggests another topic, and only the meta shard can filter that suggestion by permissions.
-    const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
-    return CrossShardSubscription.open(this.streamParts, wanted);
+    const wanted = { options, events: this, isWarned: isVisible === undefined };
+    return parts.namespaceConsumers.subscribe(this.scope, subscriber, (receiver) =>
+      CrossShardSubscription.open(this.streamParts, { ...wanted, subscriber: receiver }),
+    );
   }
 
   takeEncoded(options: EventPollOptions): EventPollHandle {
-    return startCrossShardEventPoll(this.streamParts, options);
+    const poll = startCrossShardEventPoll(this.streamParts, options);
+    return this.scope.parts.namespaceConsumers.poll(this.scope, poll);
   }
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {

@@ -75,7 +75,7 @@ function scoped(
   const { local } = router;
   const members: Omit<NamespaceEventsApi, keyof typeof eventOperations> = {
     scope: local.scope,
-    inNamespace: (namespaceId) => over(local.inNamespace(namespaceId)),
+    inNamespace: (namespaceId, path) => over(local.inNamespace(namespaceId, path)),
     withTopics: (isVisible) => over(local.withTopics(isVisible)),
     topicOfDelivery: (deliveryId) => router.topicOfDelivery(deliveryId),
     counts: () => local.counts(),

@@ -17,6 +17,7 @@ import type {
   EncodedSubscribeOptions,
   EncodedEventSubscriber,
   EncodedEventSubscription,
+  SubscriptionEnd,
 } from "../../../engine/events/encoded-events.ts";
 import type { StartPosition } from "../../../engine/events/events-api.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
@@ -181,8 +182,7 @@ class CallSubscriber implements EncodedEventSubscriber {
       if (this.#closed) await subscription.close(undefined, this.#heldIds);
       else this.#opened(subscription);
     } catch (thrown) {
-      this.#close();
-      failCall(this.#call, toGrpcStatus(thrown));
+      this.#fail(thrown);
     }
   }
 
@@ -235,8 +235,9 @@ class CallSubscriber implements EncodedEventSubscriber {
     this.#call.write(encodeDelivery({ deliveryId, revoked: reason }));
   }
 
-  ended(reason: string, { isPassing } = { isPassing: false }): void {
+  ended(reason: string, { isPassing, error }: SubscriptionEnd = { isPassing: false }): void {
     this.#subscription = undefined;
+    if (error !== undefined) return this.#fail(error);
     this.#end(isPassing || this.#live.draining ? status.UNAVAILABLE : status.ABORTED, reason);
   }
 
@@ -254,6 +255,11 @@ class CallSubscriber implements EncodedEventSubscriber {
   #end(code: status, details: string): void {
     this.#close();
     failCall(this.#call, { code, details });
+  }
+
+  #fail(error: unknown): void {
+    this.#close();
+    failCall(this.#call, toGrpcStatus(error));
   }
 
   #leave(heldIds: readonly string[]): void {
