@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serveDatabase } from "../../../test/support/grpc-database.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
+import { SimulatedNode } from "../../../test/support/simulated-node.ts";
 import { until } from "../../../test/support/until.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import { open } from "../open/open.ts";
@@ -152,4 +153,23 @@ test("a worker starts no buffered event after a move, and the events keep their 
   db.namespace("b").events.work({ topic: "t" }, ({ attempt }) => void attempts.push(attempt));
   await until(() => attempts.length === 30);
   assert.deepEqual(new Set(attempts), new Set([1]));
+});
+
+test("schedules continue after a move, and stop after a removal, also across a restart", async () => {
+  const node = new SimulatedNode(1);
+  let db = await node.open();
+  await db.namespaces.create("a.b");
+  await db.eventsOf("a.b").schedule({ topic: "t", name: "s", cron: "* * * * * *", payload: "x" });
+  await db.namespaces.move("a", "c");
+  await node.clock.advance(3500);
+  const { eventsReady } = await db.stats();
+  assert.ok(eventsReady >= 3);
+  await db.namespaces.remove("c");
+  await node.clock.advance(100_000);
+  assert.equal((await db.stats()).eventsReady, eventsReady);
+  node.die("kill", 5000);
+  db = await node.open();
+  await node.clock.advance(100_000);
+  assert.equal((await db.stats()).eventsReady, eventsReady);
+  await db.close();
 });

@@ -117,6 +117,8 @@ export class EngineServices {
     this.keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
     this.namespaces = this.#openNamespaces();
+    this.#model.schedules.isDisabled = (topicId) =>
+      this.namespaces.pathOf(this.#model.catalog.namespaceOf(topicId)) === undefined;
     this.queryMemory = new QueryMemoryBudget(deps.settings.queryMemoryBytes, deps.pressure);
     const { spillFiles } = deps;
     this.spooler = spillFiles && new ReadSpooler({ ...deps, spillFiles, shard: running.shard });

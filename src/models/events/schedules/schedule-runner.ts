@@ -129,6 +129,8 @@ class ScheduleAlarmEntry implements AlarmTarget {
 }
 
 export class ScheduleRunner {
+  /** Returns whether the topic's namespace was removed, in which case its schedules do not run. */
+  isDisabled = (_topicId: number): boolean => false;
   readonly #options: ScheduleRunnerOptions;
   readonly #entries = new Map<Key, ScheduleAlarmEntry>();
   readonly #keysByTopic = new Map<number, Set<Key>>();
@@ -339,6 +341,11 @@ export class ScheduleRunner {
     const { clock, publish, isUnfinished, onRefused } = this.#options;
     const topicId = topicIdFromScheduleKey(entry.key);
     if (this.#options.isClosed?.(topicId) === true) return 0;
+    if (this.isDisabled(topicId)) {
+      // Check again later instead of dropping the schedule, because the removal may be rolled back.
+      entry.nextAt = clock.now() + FAULT_RETRY_MS;
+      return 0;
+    }
     const taken = publishDueOccurrences(tx, entry.key, {
       // Use the earlier time, because the clock may have been set back since the alarm fired.
       now: Math.min(entry.wokenAt, clock.now()),
