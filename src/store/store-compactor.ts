@@ -12,6 +12,11 @@ export interface StoreCompactorDependencies {
   readonly clock: Clock;
   /** Writes the rows and deletions in memory to the base tree. */
   readonly flush: () => Promise<void>;
+  /**
+   * Called when the disk has no room for the copy. Resolves with true if other compactions may have
+   * made room meanwhile, and calls `checkOpen` while it waits for them.
+   */
+  readonly waitForRoom?: (checkOpen: () => void) => Promise<boolean>;
 }
 
 export interface CompactionRun {
@@ -54,7 +59,7 @@ export class StoreCompactor {
       run.outcome = { bytesAfter: base.stats().bytesOnDisk, error };
     };
     this.run = run;
-    this.ended = this.#compact(run).then(
+    this.ended = this.#compactWithRetry(run).then(
       () => end(),
       (error: unknown) => end(toCronosError(error)),
     );
@@ -64,6 +69,16 @@ export class StoreCompactor {
   close(): Promise<void> {
     this.#isClosed = true;
     return this.ended;
+  }
+
+  async #compactWithRetry(run: CompactionRun): Promise<void> {
+    try {
+      await this.#compact(run);
+    } catch (error) {
+      if (!isCronosError(error, "DISK_FULL")) throw error;
+      if ((await this.#deps.waitForRoom?.(() => this.#checkOpen())) !== true) throw error;
+      await this.#compact(run);
+    }
   }
 
   async #compact(run: CompactionRun): Promise<void> {

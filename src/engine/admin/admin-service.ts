@@ -2,7 +2,7 @@
 import { logIndex } from "../../base/ids.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { awaitWithTimeout } from "../../ports/sleep.ts";
+import { awaitWithTimeout, sleep } from "../../ports/sleep.ts";
 import { requestCompaction } from "../../shard/compaction-requests.ts";
 import { FollowerShard, leaderOnlyError } from "../../shard/follower-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -47,7 +47,10 @@ export class AdminService implements AdminApi {
 
   constructor(deps: AdminDependencies) {
     this.#deps = deps;
-    this.#compactor = new StoreCompactor(deps);
+    this.#compactor = new StoreCompactor({
+      ...deps,
+      waitForRoom: (checkOpen) => this.#waitForOtherShards(checkOpen),
+    });
   }
 
   get nodeId(): string {
@@ -157,9 +160,33 @@ export class AdminService implements AdminApi {
     return this.#compactor.close();
   }
 
+  /**
+   * Waits for the compactions of the shards that free more space than this one, because they may
+   * share its disk. That order keeps shards from waiting for each other. Returns false if there are
+   * no other shards.
+   */
+  async #waitForOtherShards(checkOpen: () => void): Promise<boolean> {
+    const { clock, otherCompactions } = this.#deps;
+    const readOthers = async () => (await otherCompactions({})?.catch(() => [])) ?? [];
+    if ((await readOthers()).length === 0) return false;
+    for (;;) {
+      // Pause first, because the request to start may not have reached every shard yet.
+      await sleep(clock, COMPACTION_WAIT_MS);
+      checkOpen();
+      const own = expectedGain(await this.ownCompaction({}));
+      const running = (await readOthers()).filter(({ state }) => state === "running");
+      if (running.every((other) => expectedGain(other) <= own)) return true;
+    }
+  }
+
   async #oldestAt(): Promise<number> {
     const { log } = this.#deps;
     for await (const record of log.read(log.first)) return record.time;
     return 0;
   }
+}
+
+/** Returns the bytes that a compaction frees at least, both before and after it replaces the file. */
+function expectedGain({ bytesBefore, bytesAfter, bytesFreeable }: CompactionStatus): number {
+  return bytesBefore - bytesAfter + bytesFreeable;
 }

@@ -63,10 +63,20 @@ export function combineCompactionStatuses(all: readonly CompactionStatus[]): Com
   return {
     state: "none",
     ...first,
+    ...(first?.error !== undefined && { error: first.error + describeCompacted(all) }),
     rowsCopied: sum("rowsCopied"),
     rows: sum("rows"),
     bytesBefore: sum("bytesBefore"),
     bytesAfter: sum("bytesAfter"),
     bytesFreeable: sum("bytesFreeable"),
   };
+}
+
+/** A failure leaves only its own shard unchanged, so its message says what the others have freed. */
+function describeCompacted(all: readonly CompactionStatus[]): string {
+  const done = all.filter(({ state }) => state === "done");
+  if (done.length === 0) return "";
+  const bytes = done.reduce((total, shard) => total + shard.bytesBefore - shard.bytesAfter, 0);
+  const freed = `${Math.round(Math.max(0, bytes) / 2 ** 20)} MB`;
+  return `. Compacted ${done.length} of ${all.length} shards, which freed ${freed}`;
 }

@@ -120,7 +120,7 @@ export interface Database {
   ): Promise<AtomicResults<Calls>>;
   /**
    * Shrinks the database's files after much data was deleted, while other calls continue. Rejects
-   * with DISK_FULL, and changes nothing, if a second copy of the remaining data does not fit.
+   * with DISK_FULL if a second copy of a shard's remaining data does not fit. That shard is unchanged.
    */
   compact(options?: CompactOptions): Promise<CompactionResult>;
   /** Returns the state of the backups to `backupUrl`, if open() was given one. */

@@ -175,6 +175,6 @@ function checkSpace(file: string, source: BaseTreeStats, bytes: number): void {
   );
   if (bavail * bsize - bytes >= kept) return;
   const needed = `up to ${Math.ceil((source.bytesUsed + kept) / 2 ** 20)} MB of free disk space`;
-  const text = `Cannot compact ${file}: a copy of its rows needs ${needed}; nothing was changed`;
+  const text = `Cannot compact ${file}: a copy of its rows needs ${needed}; this file was not changed`;
   throw new CronosError("DISK_FULL", text, { details: { file } });
 }
