@@ -32,6 +32,8 @@ export interface DiskSpaceProbe {
    * disk is reserved.
    */
   readonly reserveBytes: number;
+  /** Whether other shards may have their files on the same disk. */
+  readonly isShared?: boolean;
   readonly measure: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
 }
 
@@ -73,6 +75,8 @@ const FLUSH_FRACTION_MIN = 1 / 64;
  * being reused.
  */
 const PINNED_BYTES_REPORTED_MIN = 1024 * 1024;
+const SHARED_DISK_ADVICE =
+  ". Space freed in another shard's file is available only after db.compact() or cronosdb compact";
 const almostFull = ", which is almost full";
 
 interface SpaceDependencies {
@@ -336,7 +340,8 @@ export class DiskReserve {
     const held = `a transaction or query open for ${Math.ceil(ageMs / 1000)} s prevents the reuse of`;
     const size = `${Math.ceil(pinnedBytes / 2 ** 20)} MB`;
     const pinned = pinnedBytes < PINNED_BYTES_REPORTED_MIN ? "" : `${held} ${size}: end it, or `;
-    const advice = `${pinned}${remedy} or enlarge the disk`;
+    const shared = this.#options.disk.isShared === true ? SHARED_DISK_ADVICE : "";
+    const advice = `${pinned}${remedy} or enlarge the disk${shared}`;
     return new CronosError("DISK_FULL", `${state}; ${advice}`, options);
   }
 

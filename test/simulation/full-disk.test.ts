@@ -14,6 +14,7 @@ import { documentOf, encodeObject } from "../support/documents-fixture.ts";
 import { Inbox, waitForIdle } from "../support/engine-fixture.ts";
 import { serveResp } from "../support/resp-database.ts";
 import { SimulatedNode } from "../support/simulated-node.ts";
+import { SimulatedShards } from "../support/simulated-shards.ts";
 import { seeds } from "../support/torture.ts";
 import { until } from "../support/until.ts";
 
@@ -437,4 +438,17 @@ test("a starting worker can declare its limits, version and schedule on a full d
   for (const refused of [{ name: "second" }, { payload: "x".repeat(10_000) }])
     await assert.rejects(events.schedule({ ...schedule, ...refused }), { code: "DISK_FULL" });
   await db.close();
+});
+
+test("the DISK_FULL error of a shard names the compaction", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const { disk } = must(all.storages[1]);
+  disk.setCapacity(disk.usedBytes + 256 * 1024);
+  const client = all.connect(1);
+  let reply = "";
+  for (let n = 0; n < 1000 && !reply.includes("MISCONF"); n++)
+    reply = String(
+      await all.until(client.call(`SET ${all.keyOn(1, `k${n}`)} ${"x".repeat(4000)}`)),
+    );
+  assert.match(reply, /delete data .* another shard's file .* cronosdb compact/);
 });

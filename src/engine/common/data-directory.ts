@@ -33,9 +33,10 @@ export async function explainDirectoryErrors<T>(path: string, used: Promise<T>):
 export function createDiskSpaceMeter(
   disk: Disk,
   path: string,
-  settings: EngineSettings,
+  { settings, isShard = false }: { settings: EngineSettings; isShard: boolean | undefined },
 ): DiskSpaceProbe {
   return {
+    isShared: isShard,
     reserveBytes: settings.diskReserveBytes,
     measure: async () => ({
       freeBytes: await disk.freeBytes(path),

@@ -182,7 +182,7 @@ export async function openNode(
       node: place.node,
     });
     closers.push(async () => streams.close());
-    const space = createDiskSpaceMeter(disk, path, settings);
+    const space = createDiskSpaceMeter(disk, path, { settings, isShard: options.isShard });
     const { follow: _, ...nodeOptions } = options;
     const node = await ClusterNode.start({
       ...nodeOptions,

@@ -226,7 +226,7 @@ export async function openDirectory(
       pressure: components.pressure,
       marks: openInProgressEventsFile(disk, `${path}/in-work`, resolveMetricsAndWarn(options).warn),
       freeBytes: () => disk.freeBytes(path),
-      disk: createDiskSpaceMeter(disk, path, settings),
+      disk: createDiskSpaceMeter(disk, path, { settings, isShard: options.isShard }),
     });
     const durationMs = clock.monotonic() - startedMs;
     try {
