@@ -47,7 +47,7 @@ export interface EmptyWindowFillerOptions {
   /** Counts the points of each group in intervals of length `partNs`. */
   readonly count: (span: TimeSpan, partNs: bigint) => AsyncIterable<SeriesChunk>;
   /** Returns the statement's plan. It is set only if the statement has HAVING. */
-  readonly plan?: () => SelectPlan;
+  readonly plan?: () => Promise<SelectPlan>;
 }
 
 export class EmptyWindowFiller {
@@ -206,13 +206,13 @@ export class EmptyWindowFiller {
 
 async function* meetingHaving(
   chunks: AsyncIterable<SeriesChunk>,
-  makePlan: () => SelectPlan,
+  makePlan: () => Promise<SelectPlan>,
 ): AsyncGenerator<SeriesChunk, undefined> {
   let plan: SelectPlan | undefined;
   let meets: ReturnType<typeof compileHaving>;
   for await (const chunk of chunks) {
     // Plan only once a row exists, because a wildcard has no columns without data.
-    plan ??= makePlan();
+    plan ??= await makePlan();
     meets ??= compileHaving(plan);
     // Match columns by name, because a fill row may date from when a wildcard had fewer columns.
     const places = plan.columns.map((name) => chunk.columns.indexOf(name));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { unlimitedMemoryAccount } from "../../../influxql/memory-account.ts";
@@ -43,4 +44,33 @@ test("StandingSelectRunner reads all points in a span, or only the points of a w
   const batches = [seriesBatch(points, { policyId })];
   const expected = ["7 3 a", "8 8 b"];
   assert.deepEqual(await rowsOf(runner.batches(statement, place, batches)), expected);
+});
+
+test("StandingSelectRunner reads the schemas of a wide pattern in slices, or not at all", async (t) => {
+  const count = 600;
+  const lines = Array.from({ length: count }, (_, n) => `m${n} v=1 0`).join("\n");
+  const fixture = await openQueryFixture(lines);
+  const runner = new StandingSelectRunner({
+    ...fixture,
+    random: new SeededRandom(1),
+    queryMemory: unlimitedMemoryAccount,
+  });
+  const place = { database: "db", policy: "" };
+  const select = (text: string) => {
+    const [statement] = parseQuery(text);
+    return statement?.kind === "select" ? statement : assert.fail();
+  };
+  assert.deepEqual(runner.mistakes(select("SELECT w FROM /m59/"), place), [
+    "there is no field or tag w",
+  ]);
+  const lookups = t.mock.method(fixture.models.index, "tagKeys").mock;
+  assert.deepEqual(runner.mistakes(select("SELECT w FROM /m/"), place), []);
+  assert.ok(lookups.callCount() < count);
+
+  lookups.resetCalls();
+  const time = t.mock.method(fixture.clock, "monotonic", () => lookups.callCount());
+  const plan = runner.plan(select("SELECT * FROM /m/"), place);
+  time.mock.restore();
+  assert.ok(lookups.callCount() < 10);
+  assert.deepEqual((await plan).columns, ["time", "v"]);
 });

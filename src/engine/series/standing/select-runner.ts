@@ -8,7 +8,6 @@ import { executeSelect } from "../../../influxql/execute-select.ts";
 import { planWithoutRunning } from "../../../influxql/plan-without-running.ts";
 import { listResultGroups, findAffectedWindows } from "../../../influxql/analyze-select.ts";
 import type { WindowsAffectedByChange } from "../../../influxql/analyze-select.ts";
-import { finishSteps } from "../../../base/steps.ts";
 import { findLikelyMistakes } from "../../../influxql/likely-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { MemoryAccount } from "../../../influxql/memory-account.ts";
@@ -20,7 +19,7 @@ import type {
   SeriesChunk,
 } from "../../../influxql/result.ts";
 import type { MeasurementInfo, SelectDataSource } from "../../../influxql/select-data-source.ts";
-import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
+import { createPacingContext, EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
@@ -51,6 +50,9 @@ const limits: SelectLimits = {
   heldMax: 0,
   chunkRows: 5000,
 };
+
+/** A step reads the schema of one measurement, or compares a few hundred names. */
+const WARNING_STEPS_MAX = 400;
 
 export interface StandingSelectRunnerOptions {
   readonly shard: Shard;
@@ -121,24 +123,31 @@ export class StandingSelectRunner {
     return listResultGroups(statement, this.#context(data, defaults));
   }
 
-  /** Returns warnings about likely mistakes in a statement, without running it. */
+  /**
+   * Returns warnings about likely mistakes in a statement, without running it. A stream begins in the
+   * same step, so a pattern that takes long to expand gets no warnings.
+   */
   mistakes(statement: SelectStatement, defaults: DefaultDatabaseAndPolicy): readonly string[] {
-    return this.#withContext(defaults, (context) =>
-      finishSteps(findLikelyMistakes(statement, context)),
-    );
+    const data = openLocalDataSource({ ...this.#options, tags: this.#tags });
+    const work = findLikelyMistakes(statement, this.#context(data, defaults));
+    try {
+      for (let steps = 0; steps < WARNING_STEPS_MAX; steps++) {
+        const step = work.next();
+        if (step.done === true) return step.value;
+      }
+      return [];
+    } finally {
+      work.return([]);
+      data.release();
+    }
   }
 
   /** Plans a statement against the current schema. */
-  plan(statement: SelectStatement, defaults: DefaultDatabaseAndPolicy): SelectPlan {
-    return this.#withContext(defaults, (context) =>
-      finishSteps(planWithoutRunning(statement, context)),
-    );
-  }
-
-  #withContext<T>(defaults: DefaultDatabaseAndPolicy, use: (context: SelectContext) => T): T {
+  async plan(statement: SelectStatement, defaults: DefaultDatabaseAndPolicy): Promise<SelectPlan> {
     const data = openLocalDataSource({ ...this.#options, tags: this.#tags });
     try {
-      return use(this.#context(data, defaults));
+      const context = this.#context(data, defaults);
+      return await new EventLoopPacer(context).run(planWithoutRunning(statement, context));
     } finally {
       data.release();
     }

@@ -95,7 +95,7 @@ export class StaleCopiedPointCollector {
     const span = enclosingTimeSpan(owners.flatMap(({ times }) => [...times]));
     const results = new StaleResultRemover(
       this.#target,
-      new Set(expandedFieldsWrittenBy(select, { place, parts })),
+      new Set(await expandedFieldsWrittenBy(select, { place, parts })),
     );
     const rows = this.#rowsOf(select, span, { place, parts });
     const { message } = await writeSelectInto(results.track(rows), select, parts.write);

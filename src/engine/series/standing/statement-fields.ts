@@ -32,11 +32,11 @@ export function fieldNamesWrittenBy({ fields }: SelectStatement): FieldNamesOrAn
 }
 
 /** Like fieldNamesWrittenBy(), but expands wildcards and patterns against the current schema. */
-export function expandedFieldsWrittenBy(
+export async function expandedFieldsWrittenBy(
   select: SelectStatement,
   { place, parts }: SchemaContext,
-): Iterable<string> {
-  return fieldNamesWrittenBy(select) ?? parts.runner.plan(select, place).columns.slice(1);
+): Promise<Iterable<string>> {
+  return fieldNamesWrittenBy(select) ?? (await parts.runner.plan(select, place)).columns.slice(1);
 }
 
 /** Returns a function that checks whether any source has a field with a given name. */

@@ -58,7 +58,7 @@ export function createWindowResultWriter(
     if (ownersOf === undefined || into === undefined) {
       return writeResults(rowsOf(groups), select, parts);
     }
-    const columns = new Set(expandedFieldsWrittenBy(select, { place, parts }));
+    const columns = new Set(await expandedFieldsWrittenBy(select, { place, parts }));
     let refused: string | undefined;
     let count = 1n;
     for (let { from } = groups; from < groups.to;) {
