@@ -3,7 +3,9 @@ import { test } from "node:test";
 import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
+import type { SeriesStatementContext } from "../state/statement-context.ts";
 import { serverDiagnostics } from "./server-statistics.ts";
+import { showShardGroups } from "./show-server.ts";
 
 const times = '"start_time","end_time","expiry_time"';
 
@@ -42,4 +44,13 @@ test("SHOW SHARDS lists the windows that have blocks", async () => {
 test("SHOW DIAGNOSTICS reports the version", () => {
   const [system] = serverDiagnostics(new RealClock());
   assert.equal(system?.values.get("cronosdb_version"), productVersion);
+});
+
+test("SHOW SHARD GROUPS formats its rows in steps", async () => {
+  const { models } = await openQueryFixture();
+  const policyId = models.catalog.databases[0]?.policies[0]?.id ?? assert.fail();
+  const windows = Array.from({ length: 1000 }, (_, n) => ({ policyId, startHour: n * 168 }));
+  const steps = [...showShardGroups({ models } as SeriesStatementContext, windows)];
+  assert.ok(steps.filter((step) => step === undefined).length >= 3);
+  assert.equal(steps.at(-1)?.rows.length, 1000);
 });

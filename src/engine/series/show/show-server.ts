@@ -1,8 +1,8 @@
 /** Implements the SHOW statements for databases, background tasks and the server. */
 import { pushToMapList } from "../../../base/maps.ts";
+import { mapInSteps } from "../../../base/steps.ts";
 import type { StatementOf } from "../../../influxql/ast.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
-import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import type { TimeWindowId } from "../../../models/series/catalog/rows.ts";
 import { HOUR_NS_BIGINT } from "../../../models/series/catalog/series-time.ts";
@@ -16,6 +16,7 @@ import type { SeriesStatementContext } from "../state/statement-context.ts";
 import type { SeriesTaskReport } from "../results/task-report.ts";
 import type { SeriesTaskOwnerStatus, SeriesTaskOwnerChecker } from "../results/task-owners.ts";
 import { serverStatsDatabaseName } from "../state/server-database.ts";
+import type { LazyShowResult } from "./show-schema.ts";
 
 type Tables = readonly ResultSeries[];
 
@@ -197,39 +198,33 @@ export function windowsAsInfluxShards(
   return shards;
 }
 
-export function showShards(
+export function* showShards(
   state: SeriesStatementContext,
   windows: readonly TimeWindowId[],
-): Tables {
+): LazyShowResult {
   const times = ["start_time", "end_time", "expiry_time"];
   const columns = ["id", "database", "retention_policy", "shard_group", ...times, "owners"];
   const shards = new Map<string, InfluxShard[]>();
   for (const shard of windowsAsInfluxShards(state.models, windows))
     pushToMapList(shards, shard.database, shard);
-  return state.models.catalog.databases.map(({ name }: SeriesDatabase) => {
-    const rows = (shards.get(name) ?? []).map((shard): ResultCell[] => [
-      shard.id,
-      name,
-      shard.policy,
-      shard.id,
-      ...timesOf(shard),
-      "",
-    ]);
-    return createResultTable(columns, rows, name);
-  });
+  for (const { name } of state.models.catalog.databases) {
+    const rows = yield* mapInSteps(shards.get(name) ?? [], (shard): ResultCell[] => {
+      return [shard.id, name, shard.policy, shard.id, ...timesOf(shard), ""];
+    });
+    yield createResultTable(columns, rows, name);
+  }
 }
 
-export function showShardGroups(
+export function* showShardGroups(
   state: SeriesStatementContext,
   windows: readonly TimeWindowId[],
-): Tables {
+): LazyShowResult {
   const times = ["start_time", "end_time", "expiry_time"];
-  const rows = windowsAsInfluxShards(state.models, windows).map((shard): ResultCell[] => {
+  const shards = windowsAsInfluxShards(state.models, windows);
+  const rows = yield* mapInSteps(shards, (shard): ResultCell[] => {
     return [shard.id, shard.database, shard.policy, ...timesOf(shard)];
   });
-  return [
-    createResultTable(["id", "database", "retention_policy", ...times], rows, "shard groups"),
-  ];
+  yield createResultTable(["id", "database", "retention_policy", ...times], rows, "shard groups");
 }
 
 function timesOf({ start, end, expiry }: InfluxShard): string[] {
