@@ -86,6 +86,23 @@ test("the storage of a large tree is planned in steps, and includes later writes
   await until(() => engine.limits.list()[0]?.used === exact.bytes);
 });
 
+test("a bucket that moves while the ranges are planned counts once", async (t) => {
+  const { engine } = await openTree(t);
+  await engine
+    .namespace("all")
+    .bucket("b")
+    .insert({ value: "x".repeat(10_000) });
+  const meter = new RowStorageMeter(engine.shardParts.shard, "all");
+  meter.step();
+  meter.step();
+  const session = engine.openSession();
+  session.useNamespace("all");
+  const to = { namespace: "all.t599", bucket: "b", dropsTarget: false };
+  engine.documents.renameBucket(session.context, "b", to);
+  while (meter.isDue) meter.step();
+  assert.ok(meter.bytes > 10_000 && meter.bytes < 11_000, `${meter.bytes} bytes`);
+});
+
 test("shards report a changed usage at once, and look at only a few idle limits", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
   await all.until(Promise.all(tenants.map((name) => all.engine(0).namespaces.create(name))));

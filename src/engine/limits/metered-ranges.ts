@@ -52,6 +52,8 @@ export function* meteredRangesOf(
   const parts = yield* topicRanges(topics);
   parts.push(...sharedRowRanges.map((range) => ({ ...range, isOwn })));
   const hasDefinitions = countsBucketDefinitions(view);
+  // A bucket that is moved during a pause may be found in two namespaces.
+  const bucketIds = new Set<number | undefined>();
   const meter = new StepMeter();
   for (const id of ids) {
     for (const [first, last] of namespaceAndDatabaseIdRanges(id)) {
@@ -63,7 +65,9 @@ export function* meteredRangesOf(
       };
       if (hasDefinitions) parts.push(buckets);
       for (const [key, value] of view.range(buckets.start, buckets.end)) {
-        parts.push(...bucketRanges(key, value));
+        const ranges = bucketRanges(key, value);
+        if (!bucketIds.has(ranges[0]?.bucketId)) parts.push(...ranges);
+        bucketIds.add(ranges[0]?.bucketId);
         if (meter.add(BUCKET_BYTES)) yield;
       }
     }
