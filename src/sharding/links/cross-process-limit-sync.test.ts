@@ -88,3 +88,22 @@ test("the size of a cache is that of all shards, also after a restart", async (t
   assert.match(String(await client.call(mset)), /^-OOM command not allowed/);
   assert.equal(String(await all.connect(0).call("GET kept")), "1");
 });
+
+test("a limit that is set again does not count the usage from before its removal", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const { limits } = all.engine(0);
+  const [here, there] = all.keys();
+  const name = { kind: "namespaces", name: "global" } as const;
+  const value = "x".repeat(6_000);
+  const client = all.connect(0);
+  await limits.set(name, { storageBytes: 10_000 });
+  await client.call(["SET", there, value]);
+  await all.time.advance(300);
+  await limits.remove(name);
+  await client.call(["DEL", there]);
+  await all.time.advance(300);
+  await limits.set(name, { storageBytes: 10_000 });
+  assert.equal(await client.call(["SET", here, value]), "OK");
+  await all.time.advance(300);
+  assert.match(String(await client.call(["SET", there, value])), /^-OOM /);
+});

@@ -20,6 +20,8 @@ const REPEAT_REPORTS = 10;
 type Held = LimitSubject["elsewhere"];
 type Counts = readonly (readonly [LimitName, number])[];
 
+const nothingHeld: Held = { connections: 0, storageBytes: 0, pendingEvents: 0, overdraftBytes: 0 };
+
 /**
  * How much one process has used of the limits that apply to one `LimitSubject`. `taken` and
  * `refused` are the amounts admitted and rejected since the process's previous report.
@@ -90,6 +92,7 @@ export class CrossProcessLimitSync {
     limits.onChange((changed) => {
       for (const subject of changed === undefined ? limits.subjects : [changed])
         if (!this.#known.has(subject)) this.#sumElsewhere(subject);
+      if (changed !== undefined && limits.find(changed) === undefined) this.#withdraw(changed);
       // A process of an earlier release adds up the reports only when it receives one.
       this.#reported = new WeakMap();
       this.#reportedCaches = new WeakMap();
@@ -159,6 +162,15 @@ export class CrossProcessLimitSync {
     for (const other of this.#own.links.others) this.#service.notify(other, "used", uses);
   }
 
+  /**
+   * Makes the other processes forget this one's usage of a removed subject, which would be outdated
+   * if its limits were set again. Only the sender can tell which of its reports came before that.
+   */
+  #withdraw(subject: LimitSubject): void {
+    const uses = [{ subject: nameOf(subject), ...nothingHeld, taken: [], refused: [] }];
+    for (const other of this.#own.links.others) this.#service.notify(other, "used", uses);
+  }
+
   #receive(from: number, uses: readonly UsageReport[]): void {
     const now = this.#own.clock.monotonic();
     for (const use of uses) {
@@ -182,7 +194,7 @@ export class CrossProcessLimitSync {
 
   #sumElsewhere(subject: LimitSubject): void {
     const name = nameOf(subject);
-    const sum = { connections: 0, storageBytes: 0, pendingEvents: 0, overdraftBytes: 0 };
+    const sum = { ...nothingHeld };
     for (const [shard, bySubject] of this.#held.entries()) {
       const held = bySubject.get(name);
       if (held === undefined) continue;
