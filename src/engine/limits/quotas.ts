@@ -162,6 +162,7 @@ export class QuotaEnforcer {
     shard.admittedGuard = this.hasStorageQuotas ? (it) => this.#countAdmitted(it) : undefined;
     shard.stager.inspect = hasOwners ? (it) => this.#measureStaged(it) : undefined;
     model.onStored = this.#uses.size === 0 ? undefined : (events) => this.#checkEvents(events);
+    model.onUnchecked = this.#uses.size === 0 ? undefined : (...it) => this.#noteEvents(...it);
     model.quotaRooms = (tx, namespaceIds) => this.#roomsOf(tx, namespaceIds);
     const databases = [...this.#limited("databases").values()];
     this.#measuresPoints = databases.some(({ max }) => max.storageBytes !== undefined);
@@ -378,6 +379,15 @@ export class QuotaEnforcer {
       overdrawn.push(use);
     }
     for (const { subject } of overdrawn) subject.overdraft.note(outputBytes, { isFull: true });
+  }
+
+  #noteEvents(tx: Transaction, namespaceId: number, mayAdd: boolean): void {
+    for (const { topics, subject } of this.#usesOf(tx, namespaceId)) {
+      tx.onApplied(() => {
+        if (mayAdd) topics.invalidate();
+        subject.noteUse();
+      });
+    }
   }
 
   #roomsOf(tx: Transaction, namespaceIds: Iterable<number>): Map<number, QuotaRoom[]> {

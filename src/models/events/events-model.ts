@@ -169,6 +169,8 @@ export class EventsModel implements DerivedState {
   onPublished: ((topicId: number, events: number) => void) | undefined;
   /** Called in the operation that publishes or reschedules events; may throw to undo it. */
   onStored: ((events: PublishQuotaUsage) => void) | undefined;
+  /** Called for a change that onStored may miss: of existing events, or one that is already committed. */
+  onUnchecked: ((tx: Transaction, namespaceId: number, mayAdd: boolean) => void) | undefined;
   /** Returns the room in the quotas of each namespace. A shared quota is the same object. */
   quotaRooms: (tx: Transaction, namespaceIds: Iterable<number>) => Map<number, QuotaRoom[]> = () =>
     new Map();
@@ -322,7 +324,11 @@ export class EventsModel implements DerivedState {
       onFired: (partition, spans) => this.#becameFired(partition, spans),
       open: this.dispatcher.open,
       revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
-      onChanging: (...args) => this.results.changing(...args),
+      onChanging: (tx, events, change) => {
+        if (events[0])
+          this.onUnchecked?.(tx, topicRefNamespaceId(events[0].partition.topic.ref), false);
+        return this.results.changing(tx, events, change);
+      },
       reportCancelCount: (tx, count) => tx.onDurable(() => listener.cancelled(count)),
       publish: (tx, { topic, number: partition }, events) => {
         const how = { partition, knownIds: "moved", isRescheduled: true } as const;

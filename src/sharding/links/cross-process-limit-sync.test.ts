@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
+import { CronosError } from "../../base/errors.ts";
+import type { LimitValues } from "../../engine/limits/limit-names.ts";
+import { CommittedChangeApplier } from "../topics/transactions/committed-changes.ts";
 
 const user = { kind: "users", name: "default" } as const;
+const later = (id: string) => ({ id, in: 3_600_000, payload: "x" });
 
 test("a rate limit is shared by all processes", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
@@ -106,4 +112,62 @@ test("a limit that is set again does not count the usage from before its removal
   assert.equal(await client.call(["SET", here, value]), "OK");
   await all.time.advance(300);
   assert.match(String(await client.call(["SET", there, value])), /^-OOM /);
+});
+
+/** Shard 1 has the topic "t", and shard 0 has "u". A limit's turn in the reports is rare. */
+async function startBesideTenants(t: TestContext, max: LimitValues) {
+  const world = await TopicShards.start(t, { count: 2 });
+  const engine = world.all.engine(0);
+  await world.create("t", 1);
+  await world.create("u", 0);
+  const tenants = Array.from({ length: 600 }, (_, n) => `t${n}`);
+  const limitTenant = async (name: string) => {
+    await engine.namespaces.create(name);
+    await engine.limits.set({ kind: "namespaces", name }, { pendingEvents: 1 });
+  };
+  await world.done(Promise.all(tenants.map(limitTenant)));
+  const name = { kind: "namespaces", name: "global" } as const;
+  await world.done(engine.limits.set(name, max));
+  await world.rest(3000);
+  return { world, elsewhere: () => engine.limits.find(name)?.elsewhere ?? assert.fail() };
+}
+
+for (const limit of ["pendingEvents", "storageBytes"] as const) {
+  test(`a shard reports the ${limit} of a transaction that it finishes late`, async (t) => {
+    const { world, elsewhere } = await startBesideTenants(t, { [limit]: 1e6 });
+    const { time } = world.all;
+    const { finish } = CommittedChangeApplier.prototype;
+    let readyAt = 0;
+    function finishLate(this: CommittedChangeApplier, ...args: Parameters<typeof finish>) {
+      if (time.now() < readyAt) throw new CronosError("UNAVAILABLE", "Not yet");
+      return finish.apply(this, args);
+    }
+    t.mock.method(CommittedChangeApplier.prototype, "finish", finishLate);
+    const payload = "x".repeat(5000);
+    for (const id of ["a", "b", "c"]) {
+      const before = elsewhere()[limit];
+      readyAt = time.now() + 150;
+      await world.done(
+        world.transact(async (tx) => {
+          for (const topic of ["u", "t"]) await tx.publish({ ...later(id), topic, payload });
+        }),
+      );
+      await world.done(world.events.listPending({ topic: "t" }));
+      await world.rest(200);
+      const grown = elsewhere()[limit] - before;
+      assert.ok(grown >= (limit === "pendingEvents" ? 1 : payload.length), `${id}: ${grown}`);
+    }
+  });
+}
+
+test("a shard reports the room that a cancellation frees", async (t) => {
+  const { world } = await startBesideTenants(t, { pendingEvents: 1 });
+  for (const id of ["a", "b", "c"]) {
+    for (const topic of ["t", "u"]) {
+      await world.done(world.events.publish({ ...later(id), topic }));
+      await world.rest(200);
+      assert.equal(await world.done(world.events.cancel({ topic, ids: [id] })), 1);
+      await world.rest(200);
+    }
+  }
 });

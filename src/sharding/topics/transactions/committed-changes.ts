@@ -160,6 +160,7 @@ export class CommittedChangeApplier {
     if (change.tried?.error !== undefined) return change.tried;
     if (!batchOfChange(change) && !model.catalog.byId(change.topicId ?? 0))
       return this.#withoutTopic(tx, change);
+    model.onUnchecked?.(tx, change.namespaceId, true);
     try {
       return this.#withoutQuota(() => {
         if (change.kind === "settle") return this.#settle(tx, change);
