@@ -189,13 +189,16 @@ export class DeliveryResponseHandler {
     return undefined;
   }
 
-  /** Returns a recalled delivery to the member whose handler has it, if its event is still queued. */
+  /**
+   * Returns a recalled delivery to the member whose handler has it, if its event is still queued. In
+   * a group with limits the recall stands, because another event may have taken its slot.
+   */
   #undoRecall(id: string): void {
     const { open } = this.#dispatcher;
     const place = open.find(id) === undefined ? open.decodeId(id) : undefined;
     const members = place && groupOfDelivery(this.#deps, place)?.members.values();
     const member = Array.from(members ?? []).find(({ recalledIds }) => recalledIds?.has(id));
-    if (member === undefined) return;
+    if (member === undefined || member.group.isLimited) return;
     const delivery = this.recover(id);
     if (delivery === undefined || delivery.member !== undefined || delivery.isSettling) return;
     open.rename(delivery, id);

@@ -236,7 +236,7 @@ async function recalled(t: TestContext) {
   await pause(true);
   assert.deepEqual(inbox.revocations.splice(0), ["It was paused", "It was paused"]);
   await events.ack(inbox.idOf(0));
-  return { ...events, inbox, resume: () => pause(false) };
+  return { ...events, inbox, group: member.group, resume: () => pause(false) };
 }
 
 test("an extension with a duration returns a recalled event to its member", async (t) => {
@@ -254,4 +254,13 @@ test("a recall stands after a check of the lease, or once the event was delivere
   await resume();
   assert.equal(inbox.take(), "b@1 c@1");
   assert.throws(() => model.responses.extend(inbox.idOf(1), 5000), { code: "NOT_FOUND" });
+});
+
+test("a recall stands in a group with limits, where another event may have its slot", async (t) => {
+  const { model, shard, inbox, group, resume } = await recalled(t);
+  await shard.execute((tx) => model.groups.setLimits(tx, group, { concurrency: 1 }));
+  model.dispatcher.applyLimits(group);
+  await resume();
+  assert.equal(inbox.take(), "b@1");
+  assert.throws(() => model.responses.extend(inbox.idOf(2), 5000), { code: "NOT_FOUND" });
 });
