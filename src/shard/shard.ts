@@ -403,6 +403,14 @@ export class Shard {
     return operation.freesSpace(this.#storage.disk?.consumerRoomBytes ?? 0);
   }
 
+  /**
+   * Works like `tx.useReserve(bytes)` while half of the reserve is left, for writes that clients can
+   * repeat without limit. After that, it only lets the operation replace rows with ones of equal size.
+   */
+  useSpareReserve(tx: Transaction, bytes = Number.POSITIVE_INFINITY): void {
+    tx.useReserve(Math.min(bytes, 1 + (this.#storage.disk?.consumerRoomBytes ?? 0)));
+  }
+
   /** It is undefined unless the disk is full. */
   get diskFullError(): CronosError | undefined {
     return this.#storage.disk?.cause;

@@ -452,3 +452,29 @@ test("the DISK_FULL error of a shard names the compaction", async (t) => {
     );
   assert.match(reply, /delete data .* another shard's file .* cronosdb compact/);
 });
+
+const declarations: Record<string, (db: Engine, topic: string) => Promise<unknown>> = {
+  "failure policies": (db, name) => db.events.setFailurePolicy(name, { retry: { attempts: 3 } }),
+  schedules: (db, name) =>
+    db.events.schedule({ topic: name, name: "s", cron: "0 0 * * *", payload: "x".repeat(1000) }),
+};
+
+for (const [what, declare] of Object.entries(declarations)) {
+  test(`the ${what} of new topics leave half of the reserve for deletions`, async () => {
+    const node = new SimulatedNode(5);
+    const db = await node.open();
+    await declare(db, topic);
+    const half = 4 * 2 ** 20;
+    await fillByOthers(node, db, half + 40_000);
+    await declare(db, "first");
+    await assert.rejects(
+      async () => {
+        for (let n = 0; n < 200; n++) await declare(db, `${n}`.padStart(200, "t"));
+      },
+      { code: "DISK_FULL" },
+    );
+    // A worker that declares the same again can still start.
+    await declare(db, topic);
+    await db.close();
+  });
+}

@@ -64,7 +64,7 @@ export class EventResultsService {
     if (invalid !== undefined) throw invalid;
     return this.#shard.execute((tx) => {
       // A worker stores its policy before its first job, and must be able to start on a full disk.
-      tx.useReserve();
+      this.#shard.useSpareReserve(tx);
       const topic = catalog.ensure(tx, ref);
       catalog.changeJobs(tx, topic, { retry, deadLetterTopic });
       if (deadLetterTopic === undefined) return;

@@ -391,6 +391,7 @@ export class EventsModel implements DerivedState {
       alarm: this.#alarm,
       clock,
       execute: (operation) => shard.execute(operation, "due"),
+      useSpareReserve: (tx, bytes) => shard.useSpareReserve(tx, bytes),
       publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
       whenFree: (topicId, dueAt) => {

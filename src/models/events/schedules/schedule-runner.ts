@@ -73,6 +73,8 @@ export interface ScheduleRunnerOptions {
   readonly clock: Pick<Clock, "now" | "onSetBack">;
   /** Runs an operation; resolves when it is durable. */
   readonly execute: (operation: (tx: Transaction) => void) => Promise<void>;
+  /** See Shard.useSpareReserve(). */
+  readonly useSpareReserve?: (tx: Transaction, bytes: number) => void;
   /** Publishes the events as part of the operation, and skips those with a duplicate id. */
   readonly publish: (
     tx: Transaction,
@@ -203,7 +205,8 @@ export class ScheduleRunner {
     }
     // A worker may declare its topic's schedule before its first job, also on a full disk. Further
     // schedules are refused there, because a program may create them without limit.
-    if (this.#entries.has(key) || !this.#keysByTopic.has(topicId)) tx.useReserve(DECLARATION_BYTES);
+    if (this.#entries.has(key) || !this.#keysByTopic.has(topicId))
+      this.#options.useSpareReserve?.(tx, DECLARATION_BYTES);
     const schedule = putSchedule(tx, topicId, { input, now: this.#options.clock.now() });
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
