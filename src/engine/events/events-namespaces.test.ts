@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { serveDatabase } from "../../../test/support/grpc-database.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { SimulatedNode } from "../../../test/support/simulated-node.ts";
@@ -172,4 +173,54 @@ test("schedules continue after a move, and stop after a removal, also across a r
   await node.clock.advance(100_000);
   assert.equal((await db.stats()).eventsReady, eventsReady);
   await db.close();
+});
+
+for (const [change, displace] of Object.entries(displacements)) {
+  test(`waits for a result or output end when their namespace is ${change}`, async (t) => {
+    const { remote, database } = await serveDatabase(t);
+    await database.namespaces.create("a.b");
+    const events = database.eventsOf("a.b");
+    await events.publish(event);
+    const codes: unknown[] = [];
+    for (const each of [remote.namespace("a.b").events, events]) {
+      each.result("t", "1", { waitMs: Infinity }).catch(({ code }) => codes.push(code));
+      each
+        .readOutput({ topic: "t", id: "1" }, { waitMs: Infinity })
+        .catch(({ code }) => codes.push(code));
+    }
+    await remote.namespace("a.b").events.listTopics();
+    await displace(database.namespaces);
+    await until(() => codes.length === 4);
+    assert.deepEqual(new Set(codes), new Set(["NOT_FOUND"]));
+  });
+}
+
+test("a worker continues if the move of its namespace is lost", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.engine.namespaces.create("a");
+  const events = db.engine.eventsOf("a");
+  const seen: string[] = [];
+  const worker = events.work({ topic: "t" }, ({ id }) => void seen.push(id));
+  worker.done.catch(({ code }) => seen.push(code));
+  await db.waitForIdle();
+  db.failAppend();
+  await assert.rejects(db.engine.namespaces.move("a", "b"));
+  await db.advance(2000);
+  await events.publish(event);
+  await db.advance(100);
+  assert.deepEqual(seen, ["1"]);
+});
+
+test("many removals at once resolve the path of other consumers once", async (t) => {
+  const db = await EngineFixture.start(t);
+  const { namespaces } = db.engine;
+  const paths = Array.from({ length: 20 }, (_, n) => `old${n}`);
+  for (const path of paths) await namespaces.create(path);
+  const resolve = t.mock.fn(() => 0);
+  const events = db.events.inNamespace(resolve, "other");
+  for (let n = 0; n < 20; n++) events.work({ topic: "t" }, () => {});
+  await db.waitForIdle();
+  resolve.mock.resetCalls();
+  await Promise.all(paths.map((path) => namespaces.remove(path)));
+  assert.equal(resolve.mock.callCount(), 1);
 });

@@ -220,7 +220,17 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   }
 
   async result(topic: string, id: string, options: ResultOptions = {}) {
-    return this.#parts.results.result(() => this.#topic(topic), id, options);
+    const { results } = this.#parts;
+    return this.#wait(options, (wait) => results.result(() => this.#topic(topic), id, wait));
+  }
+
+  override async readOutput(...[request, options = {}]: Parameters<RunsService["readOutput"]>) {
+    return this.#wait(options, (wait) => super.readOutput(request, wait));
+  }
+
+  #wait<T>(options: ResultOptions, run: (options: ResultOptions) => Promise<T>): Promise<T> {
+    const scope = { path: this.scope.path, namespaceId: this.#namespaceId };
+    return this.#parts.namespaceConsumers.wait(scope, options, run);
   }
 
   async reportProgress(deliveryId: string, progress: string): Promise<void> {

@@ -67,7 +67,7 @@ export class InProcessConsumerManager {
   ): LocalSubscription {
     const credits = options.credits ?? CREDITS_DEFAULT;
     const request = toSubscribeRequest({ ...options, credits, batchSize: 1 });
-    const remove = this.#namespaceConsumers.add(scope, (error) => subscription.fail(error));
+    const remove = this.#namespaceConsumers.add(scope, (_, error) => subscription.fail(error));
     const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {
       clock: this.#parts.clock,
       shard: this.#parts.shard,

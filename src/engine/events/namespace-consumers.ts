@@ -1,14 +1,15 @@
 /**
- * Ends subscriptions and waiting polls when the path under which they were opened no longer leads to
+ * Ends subscriptions, polls and waits when the path under which they were opened no longer leads to
  * their namespace. Their handlers use that path, so they would fail on every further event.
  *
  * The process that has resolved the path ends them. Other shards know only the namespace's id.
  */
-import { isCronosError } from "../../base/errors.ts";
-import type { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
 import type { EncodedEventSubscriber, EncodedEventSubscription } from "./encoded-events.ts";
 import type { EventPollHandle } from "./event-poll.ts";
+import type { ResultOptions } from "./results-api.ts";
 
 /** The path that a consumer has named. */
 export interface ConsumerScope {
@@ -18,32 +19,50 @@ export interface ConsumerScope {
   readonly path?: string | undefined;
 }
 
-interface Consumer {
+/**
+ * `confirmed` resolves with `error` when the change is durable, or with UNAVAILABLE if it is lost.
+ * Remote consumers cannot wait for it, because their buffered events would fail meanwhile.
+ */
+type EndConsumer = (error: CronosError, confirmed: Promise<CronosError>) => void;
+
+/** The consumers that have resolved the same path to the same namespace. */
+interface ConsumersAtPath {
   readonly path: string;
   readonly id: number;
   readonly resolve: () => number;
-  readonly end: (error: CronosError) => void;
+  readonly ends: Set<EndConsumer>;
 }
 
 export class NamespaceConsumers {
-  readonly #consumers = new Set<Consumer>();
+  readonly #byPath = new Map<string, ConsumersAtPath>();
 
-  /** Ends the consumers whose namespace was moved or removed. */
-  endDisplaced(): void {
-    for (const consumer of this.#consumers) {
-      const error = displacementOf(consumer);
+  /** Ends the consumers whose namespace was moved or removed. `durable` rejects if that is lost. */
+  endDisplaced(durable: () => Promise<void>): void {
+    for (const [key, consumers] of this.#byPath) {
+      const error = displacementOf(consumers);
       if (error === undefined) continue;
-      this.#consumers.delete(consumer);
-      consumer.end(error);
+      this.#byPath.delete(key);
+      const lost = `A change of namespace '${consumers.path}' could not be stored`;
+      const confirmed = durable().then(
+        () => error,
+        (cause: unknown) => new CronosError("UNAVAILABLE", lost, { cause }),
+      );
+      for (const end of consumers.ends) end(error, confirmed);
     }
   }
 
   /** Registers a consumer until the returned function or `end` is called. */
-  add({ path, namespaceId: resolve }: ConsumerScope, end: Consumer["end"]): () => void {
+  add({ path, namespaceId: resolve }: ConsumerScope, end: EndConsumer): () => void {
     if (path === undefined) return () => {};
-    const consumer = { path, id: resolve(), resolve, end };
-    this.#consumers.add(consumer);
-    return () => void this.#consumers.delete(consumer);
+    const id = resolve();
+    const key = `${id} ${path}`;
+    const create = (): ConsumersAtPath => ({ path, id, resolve, ends: new Set() });
+    const { ends } = getOrCreate(this.#byPath, key, create);
+    ends.add(end);
+    return () => {
+      ends.delete(end);
+      if (this.#byPath.get(key)?.ends.size === 0) this.#byPath.delete(key);
+    };
   }
 
   /** Opens a subscription that is released when its namespace is moved or removed. */
@@ -86,9 +105,31 @@ export class NamespaceConsumers {
     });
     return { taken, cancel: () => poll.cancel() };
   }
+
+  /** Runs a wait for a result or output, and aborts it if its namespace is moved or removed. */
+  async wait<T>(
+    scope: ConsumerScope,
+    options: ResultOptions,
+    run: (options: ResultOptions) => Promise<T>,
+  ): Promise<T> {
+    const { waitMs = 0, signal } = options;
+    if (scope.path === undefined || waitMs === 0 || signal?.aborted === true) return run(options);
+    const controller = new AbortController();
+    const remove = this.add(scope, (_, confirmed) => {
+      void confirmed.then((error) => controller.abort(error));
+    });
+    const abort = (): void => controller.abort(signal?.reason);
+    signal?.addEventListener("abort", abort);
+    try {
+      return await run({ ...options, signal: controller.signal });
+    } finally {
+      remove();
+      signal?.removeEventListener("abort", abort);
+    }
+  }
 }
 
-function displacementOf({ path, id, resolve }: Consumer): CronosError | undefined {
+function displacementOf({ path, id, resolve }: ConsumersAtPath): CronosError | undefined {
   try {
     return resolve() === id ? undefined : noSuchNamespaceError(path);
   } catch (error) {

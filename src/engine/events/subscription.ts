@@ -51,7 +51,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   #isWakeQueued = false;
   #ended: CronosError | undefined;
   /** Unlike `#ended`, it is thrown before buffered events are taken, and also after close(). */
-  #failure: CronosError | undefined;
+  #failure: Promise<CronosError> | undefined;
   #closed = false;
   /** The number of requested events that have not arrived yet. */
   #requested = 0;
@@ -107,8 +107,8 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     this.#end(new CronosError("CLOSED", `Subscription ended: ${reason}`));
   }
 
-  /** Leaves the group like close(), so that buffered events keep their attempts. */
-  fail(error: CronosError): void {
+  /** Leaves the group at once like close(), so that buffered events keep their attempts. */
+  fail(error: Promise<CronosError>): void {
     this.#failure = error;
     this.close().catch(() => {});
   }
@@ -143,7 +143,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
 
   async take(): Promise<InProgressDelivery | undefined> {
     for (;;) {
-      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#failure !== undefined) throw await this.#failure;
       const event = this.#next();
       if (event !== undefined) return event;
       const isEmpty = this.#queue.size === 0;

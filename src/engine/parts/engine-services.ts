@@ -108,6 +108,8 @@ export class EngineServices {
   readonly spooler: ReadSpooler | undefined;
   readonly #model: EventsModel;
   readonly #warnings: WarningThrottle;
+  /** One check of the consumers' paths covers all changes until it runs. */
+  #isPathCheckQueued = false;
   readonly queryMemory: QueryMemoryBudget;
 
   constructor(deps: EngineDependencies, running: StartedShard, host: EngineMembers) {
@@ -298,15 +300,20 @@ export class EngineServices {
       clock: this.#deps.clock,
       onPurge: purge,
       onMoved: () => tracking.allChanged(),
-      // Waiting for the next tick would let handlers fail under the old path meanwhile.
-      onPathsChanged: () => void Promise.resolve().then(() => this.#endDisplacedConsumers()),
+      onPathsChanged: () => {
+        if (this.#isPathCheckQueued) return;
+        this.#isPathCheckQueued = true;
+        // Waiting for the next tick would let handlers fail under the old path meanwhile.
+        void Promise.resolve().then(() => this.#endDisplacedConsumers());
+      },
     });
   }
 
   #endDisplacedConsumers(): void {
+    this.#isPathCheckQueued = false;
     // Webhooks close their workers first, because they continue under the new path.
     this.webhooks.followNamespaces();
-    this.events.scope.parts.namespaceConsumers.endDisplaced();
+    this.events.scope.parts.namespaceConsumers.endDisplaced(() => this.keysShard.tipDurable());
   }
 
   #openSeriesTasks(

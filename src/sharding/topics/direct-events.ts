@@ -170,6 +170,11 @@ export class DirectToShardEventCalls {
    * delayed only by the reads, and interrupts the waits.
    */
   result(...[name, id, options = {}]: TopicCallArguments<"result">) {
+    const { namespaceConsumers } = this.scope.parts;
+    return namespaceConsumers.wait(this.scope, options, (wait) => this.#result(name, id, wait));
+  }
+
+  #result(...[name, id, options = {}]: TopicCallArguments<"result">) {
     const read = () => this.at(name, "result", [name, id]);
     return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
       const value = await read();
@@ -186,6 +191,11 @@ export class DirectToShardEventCalls {
 
   /** Waits for output in the same way as result(). */
   readOutput(...[request, options = {}]: TopicCallArguments<"readOutput">) {
+    const { namespaceConsumers } = this.scope.parts;
+    return namespaceConsumers.wait(this.scope, options, (wait) => this.#readOutput(request, wait));
+  }
+
+  #readOutput(...[request, options = {}]: TopicCallArguments<"readOutput">) {
     const read = () => this.atRun("readOutput", [request]);
     return awaitOutput(this.scope.parts.options.clock, options, async (leftMs) => {
       const page = await read();

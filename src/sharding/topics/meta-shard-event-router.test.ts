@@ -187,3 +187,21 @@ for (const change of ["move", "remove"] as const) {
     assert.deepEqual(members, [0]);
   });
 }
+
+test("a move of its namespace ends a wait for a result in all processes", async (t) => {
+  const world = await TopicShards.start(t);
+  const { namespaces } = world.all.engine(0);
+  await world.done(namespaces.create("shop"));
+  const shop = (shard: number) => world.all.engine(shard).eventsOf("shop");
+  await world.done(shop(0).publish({ topic: "t", id: "a", payload: "x" }));
+  await world.move("t", 1, "shop");
+  const codes: string[] = [];
+  for (const shard of [0, 1, 2]) {
+    const result = shop(shard).result("t", "a", { waitMs: 60_000 });
+    result.catch((error: CronosError) => codes.push(error.code));
+  }
+  await world.pass(20);
+  await world.done(namespaces.move("shop", "new"));
+  await world.pass(20);
+  assert.deepEqual(codes, ["NOT_FOUND", "NOT_FOUND", "NOT_FOUND"]);
+});
