@@ -181,6 +181,39 @@ test("an event that dies again after its group was moved back is one dead letter
   assert.deepEqual(await deadIds(db), ["a"]);
 });
 
+test("a redrive does not add a second copy of an event that a seek has queued", async (t) => {
+  for (const stage of ["queued", "delivered", "retrying"]) {
+    const db = await withDead(t, ["a", "b"], { maxAttempts: 1 });
+    await db.events.configureTopic("t", { maxAttempts: 2 });
+    await db.events.seekGroup("g", "t", { position: { offset: 1 } });
+    const early = stage === "queued" ? undefined : await db.subscribe();
+    if (stage === "retrying") await early?.nackAll("again");
+    assert.equal(await db.events.redriveDeadLetters({ topic: "t" }), 2);
+    const inbox = early ?? (await db.subscribe());
+    await db.advance(stage === "retrying" ? 10_000 : 1);
+    assert.deepEqual(inbox.ids.toSorted(), ["a", "b"], stage);
+    assert.deepEqual(await deadIds(db), []);
+  }
+});
+
+test("an event that succeeds after a seek is no longer a dead letter", async (t) => {
+  for (const failsOnce of [false, true]) {
+    const db = await withDead(t, ["a", "b"], { maxAttempts: 1 });
+    await db.events.configureTopic("t", { maxAttempts: 2 });
+    await db.events.seekGroup("g", "t", { position: { offset: 1 } });
+    const inbox = await db.subscribe();
+    if (failsOnce) {
+      await inbox.nackAll("again");
+      await db.advance(10_000);
+    }
+    assert.deepEqual(await deadIds(db), ["a", "b"]);
+    await inbox.ackAll();
+    assert.deepEqual(await deadIds(db), ["a"]);
+    assert.equal(await db.events.eventState("t", "b"), "acknowledged");
+    assert.equal(db.events.counts().deadLetters, 1);
+  }
+});
+
 test("invalid dead-letter requests are rejected", async (t) => {
   const db = await withDead(t, ["a"]);
   const bad = { code: "INVALID_ARGUMENT" };

@@ -28,6 +28,7 @@ import { encodeFailedEvent, STACK_TRACE_BYTES_MAX } from "../groups/retry.ts";
 import { rateLimitWindowsPrefix } from "../topics/rows.ts";
 import type { GroupEventRange } from "../groups/event-range-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
+import { deleteDeadLettersOfAcknowledged } from "../groups/requeued-dead-letters.ts";
 import { recordFinishTime } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
 import type { AttemptHistoryEntry } from "../topics/history-entry.ts";
@@ -359,6 +360,7 @@ export class DeliveryOutcomeWriter {
         const { result } = outcome;
         if (!group.ephemeral) this.#history.acknowledged(tx, delivery, taken);
         recordFinishTime(tx, at, span);
+        deleteDeadLettersOfAcknowledged(tx, group, { at, offset, count });
         this.#results.acknowledged(tx, group, { partition: at.partition, offset, count, result });
       }
       at.markSettled(tx, span);
@@ -374,6 +376,7 @@ export class DeliveryOutcomeWriter {
       if (outcome.ok) {
         const { result } = outcome;
         recordFinishTime(tx, at, { due: before.due, offset, count: 1 });
+        deleteDeadLettersOfAcknowledged(tx, group, { at, offset, count: 1 });
         this.#recordHistory(tx, { delivery, event: before.event }, { kind: "acknowledged" });
         this.#results.acknowledgedLate(tx, group, { partition: at.partition, offset, result });
       } else this.#fail(tx, { at, delivery, failure: { ...before, offset }, outcome });

@@ -27,6 +27,7 @@ import type { HistoryRecorder } from "../topics/history-entry.ts";
 import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { LocatedDeadLetter } from "./dead-index.ts";
+import { isDeadLetterRequeued } from "./requeued-dead-letters.ts";
 import { markRedrivenRunEvent } from "../run-data/redriven-event.ts";
 
 /** The limits on the dead letters that one operation changes, and on the rows that it examines. */
@@ -243,6 +244,7 @@ export function redriveOrPurgeDeadLetter(
   if (change.kind === "purged") {
     return results.purged(tx, group, { partition: at.partition, offset });
   }
+  if (isDeadLetterRequeued(tx, group, letter)) return;
   const key = at.retries.keyAt(change.at, offset);
   const event = markRedrivenRunEvent(group.topic.name, failed.event);
   tx.put(

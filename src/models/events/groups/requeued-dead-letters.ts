@@ -1,0 +1,53 @@
+/**
+ * A seek can queue an event again and keeps its dead letter. These functions prevent the two from
+ * becoming separate jobs. Workflows are left out: a failed run ignores its queued event, and only
+ * its dead letter can continue it.
+ */
+import type { Transaction } from "../../../shard/transaction.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
+import { findFiredSpan } from "../topics/fired-search.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
+import { deadLetterKey, readDeadLetterKey } from "../topics/rows.ts";
+import { deleteDeadLetter } from "./dead-index.ts";
+import type { LocatedDeadLetter } from "./dead-index.ts";
+import type { Group } from "./group.ts";
+import type { GroupPartition } from "./group-partition.ts";
+import { decodeFailedEvent } from "./retry.ts";
+
+/** Whether the group will deliver the dead letter's event anyway, or is delivering it. */
+export function isDeadLetterRequeued(
+  tx: Transaction,
+  group: Group,
+  { partition, offset, failed }: LocatedDeadLetter,
+): boolean {
+  const at = group.partitions.get(partition);
+  if (at === undefined || !mayHaveRequeuedLetters(group) || at.lag === 0) return false;
+  if (findStoredEvent(tx, at.partition, offset) === undefined) return false;
+  const span = findFiredSpan(tx, at.partition, { due: failed.due, offset });
+  const state = at.whereIs(tx, { span, offset });
+  return state === "ready" || state === "out" || state === "retrying";
+}
+
+/** Deletes the dead letters of events that have succeeded. */
+export function deleteDeadLettersOfAcknowledged(
+  tx: Transaction,
+  group: Group,
+  {
+    at,
+    offset,
+    count,
+  }: { readonly at: GroupPartition; readonly offset: number; readonly count: number },
+): void {
+  if (!mayHaveRequeuedLetters(group)) return;
+  const partition = at.partition.number;
+  const keyAt = (each: number) => deadLetterKey(at.topicId, group.id, { partition, offset: each });
+  for (const [key, row] of Array.from(tx.range(keyAt(offset), keyAt(offset + count)))) {
+    const letter = { ...readDeadLetterKey(key), failed: decodeFailedEvent(row) };
+    // A range may include events that were removed, and so were not delivered.
+    if (findStoredEvent(tx, at.partition, letter.offset)) deleteDeadLetter(tx, group, letter);
+  }
+}
+
+function mayHaveRequeuedLetters({ moves, deadLetters, topic }: Group): boolean {
+  return moves > 0 && deadLetters > 0 && !topic.name.startsWith(WORKFLOW_TOPIC_PREFIX);
+}
