@@ -330,7 +330,8 @@ export class BucketChangeFeed implements ChangeFeed {
     if (isEverywhere) return true;
     const isOwn = (location: QualifiedBucketName): boolean => {
       if (location.namespace !== this.#namespace) return false;
-      return own === undefined || location.bucket === own || location.bucket === "";
+      // As in MongoDB, the feed of a bucket gets only that bucket's drop from a "dropDatabase".
+      return own === undefined || location.bucket === own;
     };
     return isOwn({ namespace, bucket }) || (to !== undefined && isOwn(to));
   }

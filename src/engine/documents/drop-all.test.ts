@@ -91,3 +91,22 @@ for (const bucket of [undefined, "b1"]) {
     await assert.rejects(async () => watch({ bucket, from }).next(1, 0), /no longer|history/i);
   });
 }
+
+test("a watch of a bucket that starts after its end by dropAll() is not ended again", async (t) => {
+  const { engine, watch, dropAll } = await openWithBuckets(t);
+  const ended = watch({ bucket: "b1" });
+  await dropAll();
+  assert.deepEqual(await readToEnd(ended), ["drop b1", "invalidate"]);
+  await engine.bucket("b1").insert({});
+  const [change] = await watch({ bucket: "b1", after: ended.token }).next(1, 60_000);
+  assert.equal(change?.kind, "insert");
+});
+
+test("dropAll() does not end the watch of a bucket that does not exist", async (t) => {
+  const { engine, watch, dropAll } = await openWithBuckets(t);
+  const feed = watch({ bucket: "later" });
+  await dropAll();
+  await engine.bucket("later").insert({});
+  const [change] = await feed.next(1, 60_000);
+  assert.equal(change?.kind, "insert");
+});
