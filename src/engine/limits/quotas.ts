@@ -193,7 +193,7 @@ export class QuotaEnforcer {
     const use = this.#uses.get(subject);
     if (use?.rows === undefined) return 0;
     this.#followNamespaces();
-    if (use.topics.isStale) use.topics.count();
+    if (use.topics.isStale || use.topics.mayHaveShrunk) use.topics.count();
     measureRows(use);
     subject.overdraft.note(0, { isFull: isOverQuota(use, 0) });
     return use.rows.bytes + use.topics.bytes;
@@ -385,6 +385,7 @@ export class QuotaEnforcer {
     for (const { topics, subject } of this.#usesOf(tx, namespaceId)) {
       tx.onApplied(() => {
         if (mayAdd) topics.invalidate();
+        else topics.mayHaveShrunk = true;
         subject.noteUse();
       });
     }

@@ -43,6 +43,8 @@ export class TopicUsageMeter {
   bytes = 0;
   /** It is replaced only when it changes. */
   placement: TopicPlacement = new Map();
+  /** Whether events were cancelled since the last count. Only reports to other shards need that. */
+  mayHaveShrunk = false;
   readonly #deps: TopicUsageMeterDependencies;
   readonly #path: string;
   #countedAt = -Infinity;
@@ -97,7 +99,7 @@ export class TopicUsageMeter {
     if (!isPlacementSame || topics.length !== this.placement.size)
       this.placement = new Map(topics.map(({ id, away }) => [id, away === undefined]));
     this.#countedAt = now;
-    this.#isInvalid = false;
+    this.#isInvalid = this.mayHaveShrunk = false;
     this.#cooldownMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
   }
 

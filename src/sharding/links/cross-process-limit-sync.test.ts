@@ -171,3 +171,16 @@ test("a shard reports the room that a cancellation frees", async (t) => {
     }
   }
 });
+
+test("a shard reports the storage that a cancellation frees", async (t) => {
+  const { world } = await startBesideTenants(t, { storageBytes: 80_000 });
+  const payload = "x".repeat(50_000);
+  for (const id of ["a", "b", "c"]) {
+    for (const topic of ["t", "u"]) {
+      await world.done(world.events.publish({ ...later(id), topic, payload }));
+      await world.rest(200);
+      assert.equal(await world.done(world.events.cancel({ topic, ids: [id] })), 1);
+      await world.rest(200);
+    }
+  }
+});
