@@ -211,6 +211,21 @@ test("a worker continues if the move of its namespace is lost", async (t) => {
   assert.deepEqual(seen, ["1"]);
 });
 
+test("a poll gets a retryable error if the move of its namespace is lost", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.engine.namespaces.create("a");
+  const options = { topic: "t", group: "g", count: 1, waitMs: Infinity };
+  const ended = db.engine
+    .eventsOf("a")
+    .takeEncoded(options)
+    .taken.catch((error: { code: string }) => error.code);
+  await db.waitForIdle();
+  db.failAppend();
+  await assert.rejects(db.engine.namespaces.move("a", "b"));
+  await db.advance(2000);
+  assert.equal(await ended, "UNAVAILABLE");
+});
+
 test("many removals at once resolve the path of other consumers once", async (t) => {
   const db = await EngineFixture.start(t);
   const { namespaces } = db.engine;

@@ -21,7 +21,7 @@ export interface ConsumerScope {
 
 /**
  * `confirmed` resolves with `error` when the change is durable, or with UNAVAILABLE if it is lost.
- * Remote consumers cannot wait for it, because their buffered events would fail meanwhile.
+ * Remote subscriptions cannot wait for it, because their buffered events would fail meanwhile.
  */
 type EndConsumer = (error: CronosError, confirmed: Promise<CronosError>) => void;
 
@@ -94,13 +94,13 @@ export class NamespaceConsumers {
   /** Makes a poll reject if its namespace is moved or removed before it has taken events. */
   poll(scope: ConsumerScope, poll: EventPollHandle): EventPollHandle {
     if (scope.path === undefined) return poll;
-    let failure: CronosError | undefined;
-    const remove = this.add(scope, (error) => {
-      failure = error;
+    let failure: Promise<CronosError> | undefined;
+    const remove = this.add(scope, (_, confirmed) => {
+      failure = confirmed;
       poll.cancel();
     });
-    const taken = poll.taken.finally(remove).then((deliveries) => {
-      if (failure !== undefined && deliveries.length === 0) throw failure;
+    const taken = poll.taken.finally(remove).then(async (deliveries) => {
+      if (failure !== undefined && deliveries.length === 0) throw await failure;
       return deliveries;
     });
     return { taken, cancel: () => poll.cancel() };
