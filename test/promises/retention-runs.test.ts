@@ -94,3 +94,20 @@ test("runRetention() applies the requested limits and reports how much it remove
   await assert.rejects(run({ topic: "unknown" }), { code: "NOT_FOUND" });
   await assert.rejects(run({ partition: 9 }), { code: "INVALID_ARGUMENT" });
 });
+
+test("cancelled events do not count as held back", async (t) => {
+  const db = await EngineFixture.start(t);
+  const heldBack = async (options = {}) =>
+    (await db.events.runRetention({ topic: "t", ...options })).eventsHeldBack;
+  const cancel = (...ids: string[]) => db.events.cancel({ topic: "t", ids });
+  await db.publishRange(0, 10);
+  await cancel("e0", "e8");
+  assert.equal(await heldBack(), 8, "The topic has no group");
+  await db.events.createGroup("g", "t");
+  await db.events.seekGroup("g", "t", { position: { offset: 5 } });
+  await cancel("e6");
+  assert.equal(await heldBack(), 3, "The earlier events are kept for their age");
+  const inbox = await db.subscribe();
+  assert.deepEqual(inbox.ids, ["e5", "e7", "e9"]);
+  assert.equal(await heldBack({ maxAgeMs: 0 }), 3, "The group has passed the cancelled events");
+});

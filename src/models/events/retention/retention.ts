@@ -75,13 +75,21 @@ export function firstSequenceNeededByGroups(partition: Partition): number {
 
 /**
  * Counts the fired events that retention must keep: the first event that a group still needs, and
- * all later events.
+ * all later events that are not cancelled.
+ *
+ * An exact count would read every block. So cancelled events that all groups have passed may be
+ * included while the partition also has older, removable events.
  */
 export function countUnremovableEvents(view: ReadView, partition: Partition): number {
-  return (
-    partition.nextSequence -
-    Math.max(firstSequenceNeededByGroups(partition), firstFiredSequence(view, partition))
-  );
+  const first = firstFiredSequence(view, partition);
+  const from = Math.max(firstSequenceNeededByGroups(partition), first);
+  // Each term is a lower bound of the cancelled events from that sequence number on.
+  let cancelled = Math.max(0, partition.cancelledInFiredLog - (from - first));
+  for (const { cancelledCount } of partition.positions) {
+    const [, , queued = 0] = cancelledCount ?? [];
+    cancelled = Math.max(cancelled, queued);
+  }
+  return Math.max(0, partition.nextSequence - from - cancelled);
 }
 
 /** Removes the oldest events that the rule allows, up to the limits of one operation. */
