@@ -11,6 +11,7 @@ import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
 import { scanEventSlice, scanLocations } from "../../models/events/monitor/event-scan.ts";
 import type { EventScanMatch } from "../../models/events/monitor/event-scan.ts";
 import { scanRunSlice } from "../../models/events/monitor/run-scan.ts";
+import { RecentBlocks } from "../../models/events/topics/lookup.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { deleteKey } from "../../models/keys/generic.ts";
@@ -305,9 +306,10 @@ function lettersStep(
       action === "retry"
         ? ({ kind: "redriven", at: clock.now() } as const)
         : ({ kind: "purged" } as const);
+    const blocks = new RecentBlocks();
     for (const letter of letters) {
       const { history, results } = model;
-      redriveOrPurgeDeadLetter(tx, { group: letter.group, letter, history, results }, how);
+      redriveOrPurgeDeadLetter(tx, { group: letter.group, letter, blocks, history, results }, how);
     }
   };
   return { scanned: slice.scanned, isOver: slice.isOver, cursor: { letters: slice.next }, change };

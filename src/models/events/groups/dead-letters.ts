@@ -24,6 +24,7 @@ import {
 import { eventIdOf } from "../messages/stored-event.ts";
 import { isNoResponseError } from "./unanswered.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
+import { RecentBlocks } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { LocatedDeadLetter } from "./dead-index.ts";
@@ -180,10 +181,11 @@ export function redriveOrPurgeDeadLetters(
   if (next !== undefined) return { letters: [], next };
   const part = readPart(tx, filter, { after, isContinued });
   const byId = new Map(groups.map((group) => [group.id, group]));
+  const blocks = new RecentBlocks();
   for (const letter of part.letters) {
     const group = byId.get(letter.groupId);
     if (group === undefined) tx.delete(letter.key);
-    else redriveOrPurgeDeadLetter(tx, { group, letter, ...hooks }, change);
+    else redriveOrPurgeDeadLetter(tx, { group, letter, blocks, ...hooks }, change);
   }
   return part;
 }
@@ -232,7 +234,8 @@ export function redriveOrPurgeDeadLetter(
     letter,
     history,
     results,
-  }: DeadLetterHooks & { group: Group; letter: LocatedDeadLetter },
+    blocks = new RecentBlocks(),
+  }: DeadLetterHooks & { group: Group; letter: LocatedDeadLetter; blocks?: RecentBlocks },
   change: DeadLetterChange,
 ): void {
   const { partition, offset, failed } = letter;
@@ -244,7 +247,7 @@ export function redriveOrPurgeDeadLetter(
   if (change.kind === "purged") {
     return results.purged(tx, group, { partition: at.partition, offset });
   }
-  if (isDeadLetterRequeued(tx, group, letter)) return;
+  if (isDeadLetterRequeued(tx, { group, letter, blocks })) return;
   const key = at.retries.keyAt(change.at, offset);
   const event = markRedrivenRunEvent(group.topic.name, failed.event);
   tx.put(

@@ -6,7 +6,9 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
 import { findFiredSpan } from "../topics/fired-search.ts";
+import type { GroupEventState } from "../topics/group-partition-state.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
+import type { RecentBlocks } from "../topics/lookup.ts";
 import { deadLetterKey, readDeadLetterKey } from "../topics/rows.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { LocatedDeadLetter } from "./dead-index.ts";
@@ -17,15 +19,16 @@ import { decodeFailedEvent } from "./retry.ts";
 /** Whether the group will deliver the dead letter's event anyway, or is delivering it. */
 export function isDeadLetterRequeued(
   tx: Transaction,
-  group: Group,
-  { partition, offset, failed }: LocatedDeadLetter,
+  { group, letter, blocks }: { group: Group; letter: LocatedDeadLetter; blocks: RecentBlocks },
 ): boolean {
+  const { partition, offset, failed } = letter;
   const at = group.partitions.get(partition);
   if (at === undefined || !mayHaveRequeuedLetters(group) || at.lag === 0) return false;
-  if (findStoredEvent(tx, at.partition, offset) === undefined) return false;
-  const span = findFiredSpan(tx, at.partition, { due: failed.due, offset });
-  const state = at.whereIs(tx, { span, offset });
-  return state === "ready" || state === "out" || state === "retrying";
+  const block = blocks.find(tx, at.partition, offset);
+  // The search for an event that retention has removed would read the whole fired log.
+  const isStored = block?.isGone(offset - block.firstOffset) === false;
+  const span = isStored ? findFiredSpan(tx, at.partition, { due: failed.due, offset }) : undefined;
+  return isUnfinishedState(at.whereIs(tx, { span, offset }));
 }
 
 /** Deletes the dead letters of events that have succeeded. */
@@ -46,6 +49,10 @@ export function deleteDeadLettersOfAcknowledged(
     // A range may include events that were removed, and so were not delivered.
     if (findStoredEvent(tx, at.partition, letter.offset)) deleteDeadLetter(tx, group, letter);
   }
+}
+
+function isUnfinishedState(state: GroupEventState): boolean {
+  return state === "ready" || state === "out" || state === "retrying";
 }
 
 function mayHaveRequeuedLetters({ moves, deadLetters, topic }: Group): boolean {
