@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { spyOnAppliedDrafts } from "../support/applied-drafts.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
 
 const topic = "t";
+const onlyB = { topic, ids: ["b"] };
 
 /** Starts a database in which these ids are dead letters of group "g". */
 async function withDead(t: TestContext, ids: readonly string[]): Promise<EngineFixture> {
@@ -18,6 +20,12 @@ async function withDead(t: TestContext, ids: readonly string[]): Promise<EngineF
   return db;
 }
 
+async function deadIds(db: EngineFixture): Promise<readonly string[]> {
+  const { items } = await db.events.listDeadLetters({ topic, limit: 10_000 });
+  assert.equal(db.events.counts().deadLetters, items.length);
+  return items.map(({ id }) => id);
+}
+
 test("a redrive after a seek reads neither the fired log nor a block for each removed event", async (t) => {
   const ids = Array.from({ length: 100 }, (_, n) => `dead${n}`);
   const db = await withDead(t, ids);
@@ -29,4 +37,50 @@ test("a redrive after a seek reads neither the fired log nor a block for each re
   assert.equal(await db.events.redriveDeadLetters({ topic }), 100);
   assert.ok(ranges.callCount() > 0 && ranges.callCount() < 20, `${ranges.callCount()} scans`);
   assert.equal((await db.subscribe()).ids.length, 150);
+});
+
+/** Each change, with the number of times that the job must run afterwards. */
+const changes: [name: string, change: (db: EngineFixture) => Promise<unknown>, runs: number][] = [
+  ["cancelled", (db) => db.events.cancel(onlyB), 0],
+  ["cancelled in a transaction", (db) => db.engine.transact((tx) => tx.events.cancel(onlyB)), 0],
+  ["rescheduled", (db) => db.events.reschedule(onlyB, db.now + 5000), 1],
+  ["replaced", (db) => db.events.publish(db.event("b"), { replace: true }), 1],
+];
+
+for (const [name, change, runs] of changes) {
+  test(`a requeued event that is ${name} leaves no dead letter to redrive`, async (t) => {
+    for (const stage of ["queued", "delivered", "retrying"]) {
+      const db = await withDead(t, ["a", "b"]);
+      await db.events.seekGroup("g", topic, { position: { offset: 1 } });
+      const early = stage === "queued" ? undefined : await db.subscribe();
+      if (stage === "retrying") await early?.nackAll("again");
+      early?.take();
+      await change(db);
+      assert.deepEqual(await deadIds(db), ["a"], stage);
+      assert.equal(await db.events.redriveDeadLetters({ topic }), 1);
+      const inbox = early ?? (await db.subscribe());
+      await db.advance(6000);
+      assert.deepEqual(inbox.ids.toSorted(), ["a", "b"].slice(0, 1 + runs), stage);
+    }
+  });
+}
+
+test("a large cancel in a transaction deletes the dead letters of requeued events", async (t) => {
+  const ids = Array.from({ length: 1600 }, (_, n) => `e${n}`);
+  const db = await withDead(t, ids);
+  await db.events.seekGroup("g", topic, { position: { offset: 1 } });
+  const drafts = spyOnAppliedDrafts(t);
+  await db.engine.transactAsync(async (tx) => void (await tx.events.cancel({ topic, ids })));
+  assert.equal(drafts.mock.callCount(), 1);
+  assert.deepEqual(await deadIds(db), ["e0"]);
+  await db.restart();
+  assert.deepEqual(await deadIds(db), ["e0"]);
+});
+
+test("a cancel keeps the dead letter of a group that has not queued the event again", async (t) => {
+  const db = await withDead(t, ["a", "b"]);
+  await db.events.createGroup("other", topic);
+  await db.events.seekGroup("g", topic, { position: "latest" });
+  assert.equal(await db.events.cancel(onlyB), 1);
+  assert.deepEqual(await deadIds(db), ["a", "b"]);
 });

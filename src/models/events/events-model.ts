@@ -323,6 +323,10 @@ export class EventsModel implements DerivedState {
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
       onFired: (partition, spans) => this.#becameFired(partition, spans),
       open: this.dispatcher.open,
+      groupsOf: (partition) => {
+        const topic = this.catalog.byId(partition.topic.id);
+        return topic === undefined ? [] : [...this.groups.of(topic).values()];
+      },
       revoke: (delivery) => this.dispatcher.cancelled(delivery, cancelledReason),
       onChanging: (tx, events, change) => {
         if (events[0])

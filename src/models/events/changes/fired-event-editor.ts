@@ -21,7 +21,8 @@ import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
 import type { EditedEvent, EditHook } from "./move-tracker.ts";
-import type { Delivery } from "../groups/group.ts";
+import type { Delivery, Group } from "../groups/group.ts";
+import { deleteDeadLettersOfChanged } from "../groups/requeued-dead-letters.ts";
 import { findBlock } from "../topics/lookup.ts";
 import {
   countCancelledInFiredLog,
@@ -44,6 +45,7 @@ export const CHECKED_EVENTS_PER_STEP = 4096;
 export interface FiredEventEditorHooks extends EditHook {
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
+  groupsOf(partition: Partition): readonly Group[];
   /** Revokes a delivery whose event was cancelled. */
   revoke(delivery: Delivery): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
@@ -264,6 +266,9 @@ export class FiredEventEditor {
 
   /** `changes` must be in offset order. */
   *#cancel(partition: Partition, changes: readonly KnownFiredEvent[]): Steps<void> {
+    const changed = { partition: partition.number, events: changes };
+    for (const group of this.#hooks.groupsOf(partition))
+      yield* deleteDeadLettersOfChanged(this.#tx, group, changed);
     const revoked: Delivery[] = [];
     const offsets: number[] = [];
     let inLog = 0;

@@ -3,10 +3,12 @@
  * becoming separate jobs. Workflows are left out: a failed run ignores its queued event, and only
  * its dead letter can continue it.
  */
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
 import { findFiredSpan } from "../topics/fired-search.ts";
-import type { GroupEventState } from "../topics/group-partition-state.ts";
+import type { FiredEventLocation, GroupEventState } from "../topics/group-partition-state.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { RecentBlocks } from "../topics/lookup.ts";
 import { deadLetterKey, readDeadLetterKey } from "../topics/rows.ts";
@@ -49,6 +51,26 @@ export function deleteDeadLettersOfAcknowledged(
     // A range may include events that were removed, and so were not delivered.
     if (findStoredEvent(tx, at.partition, letter.offset)) deleteDeadLetter(tx, group, letter);
   }
+}
+
+/**
+ * Deletes the group's dead letters of requeued events that are about to be cancelled or rescheduled.
+ * A redrive would otherwise run a cancelled job, or add a second copy of a rescheduled one.
+ */
+export function* deleteDeadLettersOfChanged(
+  tx: Transaction,
+  group: Group,
+  { partition, events }: { partition: number; events: readonly FiredEventLocation[] },
+): Steps<void> {
+  const at = group.partitions.get(partition);
+  if (at === undefined || !mayHaveRequeuedLetters(group)) return;
+  yield* forEachInSteps(events, (event) => {
+    const location = { partition, offset: event.offset };
+    const row = tx.get(deadLetterKey(at.topicId, group.id, location));
+    if (row !== undefined && isUnfinishedState(at.whereIs(tx, event)))
+      deleteDeadLetter(tx, group, { ...location, failed: decodeFailedEvent(row) });
+    return row?.length ?? 0;
+  });
 }
 
 function isUnfinishedState(state: GroupEventState): boolean {
