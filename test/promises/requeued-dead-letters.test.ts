@@ -84,3 +84,18 @@ test("a cancel keeps the dead letter of a group that has not queued the event ag
   assert.equal(await db.events.cancel(onlyB), 1);
   assert.deepEqual(await deadIds(db), ["a", "b"]);
 });
+
+test("an event that succeeds after a seek is not reported as dead if its dead letter was purged", async (t) => {
+  for (const batchSize of [1, 2]) {
+    const db = await withDead(t, ["a", "b", "c"]);
+    await db.events.purgeDeadLetters({ topic, ids: ["a", "b"] });
+    await db.events.seekGroup("g", topic, { position: { offset: 1 } });
+    await db.events.purgeDeadLetters({ topic });
+    await (await db.subscribe({ batchSize })).ackAll();
+    const results = await Promise.all(["a", "b", "c"].map((id) => db.events.result(topic, id)));
+    assert.deepEqual(
+      results.map((result) => result?.state),
+      ["dead", "acknowledged", "acknowledged"],
+    );
+  }
+});

@@ -32,7 +32,12 @@ import type { BatchCoordinatorDependencies } from "./batches.ts";
 import { encodeDeadLetterTopicEvent } from "./dead-letter-event.ts";
 import { CrossShardOutbox } from "./outbox.ts";
 import type { OutboxMessage, OutboxDependencies } from "./outbox.ts";
-import { deleteResultRowsAt, readResultRow, updateResultRow } from "./result-row.ts";
+import {
+  clearPurgedMarks,
+  deleteResultRowsAt,
+  readResultRow,
+  updateResultRow,
+} from "./result-row.ts";
 import { ResultWaiterRegistry } from "./result-waiters.ts";
 import type { BatchChildOutcome } from "./batch-rows.ts";
 import type { RunMessage } from "./run-message.ts";
@@ -152,6 +157,8 @@ export class EventResultStore {
    */
   acknowledged(tx: Transaction, group: Group, events: Acknowledged): void {
     const { partition, result } = events;
+    // After a seek, an event can succeed although its dead letter was purged.
+    if (group.moves > 0 && this.#determinesResult(group)) clearPurgedMarks(tx, events);
     const isRelevant =
       this.reportsEnds(group.topic) || result !== undefined || this.waiters.has(partition);
     if (!isRelevant || !this.#determinesResult(group)) return;

@@ -65,6 +65,21 @@ export function putResultRow(tx: Transaction, location: EventLocation, row: Resu
   tx.put(keyAt(location), encodeJsonRowValue(row));
 }
 
+/** Removes the `purged` marks of consecutive events. */
+export function clearPurgedMarks(
+  tx: Transaction,
+  { partition, offset, count }: EventLocation & { readonly count: number },
+): void {
+  const start = keyAt({ partition, offset });
+  // Most calls are for one event without a row, and a point read is cheaper than a range read.
+  if (count === 1 && tx.get(start) === undefined) return;
+  const end = keyAt({ partition, offset: offset + count });
+  for (const [key, value] of Array.from(tx.range(start, end))) {
+    const { purged, ...rest } = decodeJsonRowValue<ResultRow>(value);
+    if (purged === true) tx.put(key, encodeJsonRowValue(rest));
+  }
+}
+
 /** Deletes the result rows of the events. Each read skips the events before the next row. */
 export function deleteResultRowsAt(tx: Transaction, events: readonly EventLocation[]): void {
   for (let from = 0, to = 1; from < events.length; from = to++) {
