@@ -35,8 +35,8 @@ async function startSaga(t: TestContext, ...failing: string[]) {
     },
     { timeoutMs: dayMs },
   );
-  db.workflows.work(saga, ignoreFailures);
-  return { db, log, broken, saga, handle: await db.workflows.start(saga, "a", undefined) };
+  const worker = db.workflows.work(saga, ignoreFailures);
+  return { db, log, broken, saga, worker, handle: await db.workflows.start(saga, "a", undefined) };
 }
 
 const undone = ["charge saga/a/charge", "reserve", "release", "refund saga/a/charge"];
@@ -111,9 +111,11 @@ test("a run whose catch block ran steps is retried only with force", async (t) =
 });
 
 test("a step that was interrupted runs again with its key, so that it can be undone", async (t) => {
-  const { db, log, handle } = await startSaga(t);
+  const { db, log, saga, worker, handle } = await startSaga(t);
   await db.clock.advance(50);
+  await worker.close({ timeoutMs: 0 });
   await db.events.cancel({ topic: "workflow.saga", ids: ["a"] });
+  db.workflows.work(saga, ignoreFailures);
   await db.clock.advance(1000);
   await assert.rejects(handle.result(), { state: "cancelled" });
   assert.deepEqual(log, [undone[0], undone[0], undone[3]]);

@@ -314,6 +314,7 @@ export class EventsModel implements DerivedState {
       draftEnds: (target) => this.runs.draftEnds(target),
       isRunStored,
       affectsRun: (topic, id, change) => this.runs.isAffectedBy(topic, id, change),
+      findRunStop: (tx, event, states) => this.runs.findStopOfExecuting(tx, event, states),
       isReplacing: () => this.runs.isReplacing,
       wallNow: () => this.#clock.now(),
       catalog: this.catalog,

@@ -44,6 +44,8 @@ export class ChangeStep {
   readonly #hooks: StepHooks;
   #changed: ChangedEvent[] = [];
   #events = 0;
+  /** The runs that a cancel stops without removing their events, by partition and offset. */
+  readonly #runStops = new Map<string, () => void>();
 
   constructor(tx: Transaction, change: EventChange, hooks: StepHooks) {
     this.#tx = tx;
@@ -84,10 +86,20 @@ export class ChangeStep {
     if (this.#fired.has(location)) return true;
     if (!this.#fired.isKnownAsFired(location) && this.addIfPending(location)) return true;
     this.#events += LOOKUP_EVENTS;
+    if (this.#change.kind === "cancel" && this.#addIfKept(location)) return true;
     const state = this.#fired.add(location);
     if (!isUnfinished(state)) return false;
     this.#counts.add(state);
     this.#changed.push({ partition: location.partition, offset: location.offset, hasFired: true });
+    return true;
+  }
+
+  #addIfKept(location: EventLocation): boolean {
+    const kept = this.#fired.findKept(location);
+    if (kept === undefined || !isUnfinished(kept.state)) return false;
+    const key = `${location.partition.number} ${location.offset}`;
+    if (!this.#runStops.has(key)) this.#counts.add(kept.state);
+    this.#runStops.set(key, kept.stopRun);
     return true;
   }
 
@@ -114,6 +126,7 @@ export class ChangeStep {
     const onChanged = this.#hooks.onChanging(this.#tx, this.#changed, this.#change);
     finishSteps(this.#storeEvents(undefined));
     onChanged();
+    for (const stopRun of this.#runStops.values()) stopRun();
     return this.#counts;
   }
 
@@ -127,6 +140,7 @@ export class ChangeStep {
         if (changed[to]?.isEndDrafted !== true) left--;
       reports.push(this.#hooks.onChanging(this.#tx, changed.slice(from, to), this.#change));
     }
+    for (const stopRun of this.#runStops.values()) reports.push(stopRun);
     yield* this.#storeEvents(drafted);
     return this.#counts;
   }

@@ -32,7 +32,9 @@ import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 
-type Dependencies = Pick<FiredEventEditorHooks, "open" | "onCancelled"> & { readonly clock: Clock };
+interface Dependencies extends Pick<FiredEventEditorHooks, "open" | "onCancelled" | "findRunStop"> {
+  readonly clock: Clock;
+}
 
 interface DraftedEvent extends KnownFiredEvent {
   readonly block: EventBlock;
@@ -115,8 +117,14 @@ export class DraftedFiredEvents {
     const rest = [...this.#rest];
     const added = new Map<Partition, number>();
     let checked = 0;
+    // The operation looks up such an event again, and then stops its run.
+    const isKeptByRun = (event: EventLocation): boolean =>
+      this.#change.kind === "cancel" && this.#deps.findRunStop(tx, event, states) !== undefined;
     for (const { partition, part, events, addedBytes } of this.#blocks) {
-      const isSelected = (it: DraftedEvent) => !ends.isSpared(it.end) && states.isUnfinished(it);
+      const kept = new Set(events.filter(isKeptByRun));
+      for (const event of kept) rest.push(event);
+      const isSelected = (it: DraftedEvent) =>
+        !ends.isSpared(it.end) && !kept.has(it) && states.isUnfinished(it);
       if (!part.isDropped && events.some((it) => it.isDrafted !== isSelected(it)))
         this.#draft.drop(part);
       const unfinished = known.get(partition) ?? [];
@@ -146,7 +154,8 @@ export class DraftedFiredEvents {
       if (ends.isSpared(end)) return ends.drop(end);
       const found = states.find(location);
       const { partition, offset, block, span } = found;
-      if (block === undefined || span === undefined || !states.isUnfinished(found)) {
+      const isRemovable = states.isUnfinished(found) && !isKeptByRun(location);
+      if (block === undefined || span === undefined || !isRemovable) {
         ends.drop(end);
         rest.push(location);
         return;

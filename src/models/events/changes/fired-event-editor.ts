@@ -42,10 +42,21 @@ export const REPUBLISHED_EVENTS_MAX = 1000;
 /** A step that only looks at the state of events in memory takes this many, each counted once per group. */
 export const CHECKED_EVENTS_PER_STEP = 4096;
 
+/**
+ * Is called for an event that is being cancelled. If its run must keep it, returns the function that
+ * stops the run instead.
+ */
+export type FindRunStop = (
+  tx: Transaction,
+  event: EventLocation,
+  states: FiredEventStateReader,
+) => (() => void) | undefined;
+
 export interface FiredEventEditorHooks extends EditHook {
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   groupsOf(partition: Partition): readonly Group[];
+  readonly findRunStop: FindRunStop;
   /** Revokes a delivery whose event was cancelled. */
   revoke(delivery: Delivery): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
@@ -117,6 +128,13 @@ export class FiredEventEditor {
     if (firstOffset !== this.#lastBlock) this.#bytes += bytes?.length ?? 0;
     this.#lastBlock = firstOffset;
     return state;
+  }
+
+  /** Like add() for a cancel, but returns undefined unless the event's run must keep it. */
+  findKept(location: EventLocation): { state: EventState; stopRun: () => void } | undefined {
+    const states = this.#states;
+    const stopRun = this.#hooks.findRunStop(this.#tx, location, states);
+    return stopRun && { state: states.combinedState(states.find(location)), stopRun };
   }
 
   /** Makes store() change these events too. It must come before add(). */

@@ -125,6 +125,13 @@ export class FiredEventStateReader {
     return holder.attempt > 1 ? "retrying" : "ready";
   }
 
+  /** Whether a consumer has the event, and has not acknowledged it. */
+  isHeld({ partition, offset }: EventLocation): boolean {
+    for (const group of partition.positions)
+      if (this.holderOf(group, offset)?.isAcknowledged === false) return true;
+    return false;
+  }
+
   /** Returns the group's delivery in progress that contains the event, if there is one. */
   holderOf(group: GroupPartitionState, offset: number): Delivery | undefined {
     this.#scanned ??= { group, offset, holder: findHolder(this.#open, group, offset) };

@@ -57,6 +57,7 @@ import {
   unsettledRange,
 } from "./event-search.ts";
 import type { EventSearchGenerator, FiredRange } from "./event-search.ts";
+import type { FindRunStop } from "./fired-event-editor.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
 import {
   blockChangeOf,
@@ -94,6 +95,7 @@ export interface ChangePreparerDependencies extends PendingEventEditorHooks {
     whenPublished(topic: TopicRef): Promise<void> | undefined;
   };
   readonly open: Iterable<Delivery>;
+  readonly findRunStop: FindRunStop;
   results(): {
     readonly waiters: {
       has(partition: Partition): boolean;

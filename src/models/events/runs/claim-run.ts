@@ -19,6 +19,7 @@ import type { ClaimedRun, ClaimRunReply, ClaimRunRequest } from "../run-data/run
 import { countRefusal, eventOfRun, scheduleRun, settleDelivery } from "./run-scheduling.ts";
 import { readSteps } from "./run-steps.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
+import type { RunRow, RunStop } from "../run-data/run-types.ts";
 import {
   applySettings,
   createRunOfEvent,
@@ -154,6 +155,12 @@ function claim({ row, tx, keys, op, id }: OpenRun, request: ClaimRunRequest): Cl
   };
 }
 
+export function stopOfCancelledEvent({ documentSignals }: RunRow): RunStop {
+  const error = "The run has lost its event: retry() continues it";
+  // For an imported run, this is how cancel() of 0.2.0 arrives, which is final.
+  return { state: "cancelled", ...(documentSignals === undefined && { error, isResumable: true }) };
+}
+
 /**
  * Handles the end of a run's event that no workflow operation has caused. Returns false if the run
  * had already finished.
@@ -172,12 +179,8 @@ export function eventOfRunEnded(run: OpenRun, event: EventPosition, end: BatchCh
     if (row.hasUndo === true) row.undoError = "No step was undone";
     row.deadLetter = event;
     markFinished(run);
-  } else if (row.stop === undefined) {
-    const error = "The run has lost its event: retry() continues it";
-    // For an imported run, this is how cancel() of 0.2.0 arrives, which is final.
-    const lost = row.documentSignals === undefined && { error, isResumable: true };
-    cancelRun(run, { state: "cancelled", ...lost }, true);
-  } else if (mayNeedUndo(run) && row.stop.skipsUndo !== true) scheduleRun(run, op.now);
+  } else if (row.stop === undefined) cancelRun(run, stopOfCancelledEvent(row), true);
+  else if (mayNeedUndo(run) && row.stop.skipsUndo !== true) scheduleRun(run, op.now);
   else finishRun(run);
   return true;
 }

@@ -14,8 +14,11 @@ import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import type { EndedEvent } from "../results/event-results.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { Topic } from "../topics/topic.ts";
-import { claimRun, eventOfRunEnded } from "./claim-run.ts";
+import { claimRun, eventOfRunEnded, stopOfCancelledEvent } from "./claim-run.ts";
 import type { DraftedEnds } from "../changes/drafted-ends.ts";
+import type { FiredEventStateReader } from "../changes/fired-states.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import type { EventChange } from "../changes/pending-event-editor.ts";
 import { EndDrafter } from "./end-drafter.ts";
 import type { EndDrafterDependencies, RunEndsToDraft } from "./end-drafter.ts";
@@ -284,6 +287,35 @@ export class WorkflowRuns {
         return true;
       return eventOfRunEnded(run, position, end);
     });
+  }
+
+  /**
+   * Implements FindRunStop. A worker that may be executing a step with an undo function keeps the run,
+   * as in cancelRun(). Otherwise another worker would repeat and undo that step while it still runs.
+   */
+  findStopOfExecuting(
+    tx: Transaction,
+    event: EventLocation,
+    states: FiredEventStateReader,
+  ): (() => void) | undefined {
+    const { partition, offset } = event;
+    const topic = this.#catalog.byId(partition.topic.id);
+    if (topic?.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return undefined;
+    // In these cases, the caller has already decided what happens to the run.
+    if (this.#isReplacing || this.#cancellation || !this.#ends.results.reportsEnds(topic))
+      return undefined;
+    const stored = states.isHeld(event) ? findStoredEvent(tx, partition, offset) : undefined;
+    if (stored === undefined) return undefined;
+    const id = stored.bytes.toString("utf8", stored.idStart, stored.idEnd);
+    const row = readJsonRow<RunRow>(tx, runRowKey(topic.id, id));
+    if (row?.state !== "running" || row.hasUndo !== true || row.documentSignals !== undefined)
+      return undefined;
+    return () =>
+      this.#operate(tx, topic, (op) => {
+        const run = op.find(id);
+        if (run !== undefined && isRunUnfinished(run.row) && run.row.stop === undefined)
+          cancelRun(run, stopOfCancelledEvent(run.row));
+      });
   }
 
   /** Moves the start of a run that has not begun, and with it the run's deadline. */
