@@ -173,6 +173,45 @@ test("a raised limit per key admits the queued runs before a new one", async (t)
   );
 });
 
+for (const [pausedMs, state] of [
+  [1200, "completed"],
+  [5000, "cancelled"],
+] as const) {
+  test(`every run's timeout counts from its due time, with a pause of ${pausedMs} ms`, async (t) => {
+    const { workflows, jobs, events, clock } = await openLibrary(t);
+    const topic = "workflow.w";
+    const begun: string[] = [];
+    const timed = defineWorkflow("w", (flow) => flow.step("s", () => void begun.push(flow.id)), {
+      timeoutMs: 1000,
+    });
+    const join = defineWorkflow("join", async () => "joined", { timeoutMs: 100 });
+    workflows.work(timed);
+    workflows.work(join);
+    await clock.advance(0);
+    await events.pauseTopic(topic, true);
+    const later = { in: 500 };
+    await workflows.start(timed, "started", undefined, later);
+    const withoutTimeout = defineWorkflow("w", async () => {});
+    await workflows.start(withoutTimeout, "older", undefined, later);
+    await jobs.batch("b", [timed.call(undefined, later)], {
+      // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+      then: join.call(undefined, { id: "j" }),
+    });
+    const startAt = clock.now() + 500;
+    await events.schedule({ topic, name: "cron", cron: "@every 1h", startAt, payload: "null" });
+    await clock.advance(pausedMs);
+    await events.pauseTopic(topic, false);
+    await clock.advance(2000);
+    const { items } = await workflows.list(timed);
+    assert.deepEqual(
+      items.map((it) => it.state),
+      [state, state, state, state],
+    );
+    assert.equal(begun.length, state === "completed" ? 4 : 0);
+    assert.equal((await workflows.get(join, "j"))?.state, "completed");
+  });
+}
+
 test("rescheduling a delayed run also moves its timeout", async (t) => {
   const { workflows, events, clock } = await openLibrary(t);
   const timed = defineWorkflow("w", (flow) => flow.sleep("s", 500), { timeoutMs: 1000 });

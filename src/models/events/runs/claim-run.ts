@@ -10,6 +10,7 @@ import {
   reopenRun,
   reportEnd,
   resumeRun,
+  timeOutRun,
 } from "./end-run.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
 import type { EventPosition } from "./run-dependencies.ts";
@@ -107,6 +108,11 @@ function mayExecute(run: OpenRun, request: ClaimRunRequest): boolean {
   // An operator, or a batch that has ended, may have made the event due early.
   row.startAt = Math.min(row.startAt, op.now);
   applySettings(run, request);
+  // A run that gets its timeout from a worker may be overdue, and its timer would come too late.
+  if (row.steps === 0 && row.stop === undefined && (row.deadline ?? Infinity) <= op.now) {
+    timeOutRun(run);
+    if (run.deliveryId === undefined) return false;
+  }
   const isHeld = row.copying !== undefined || row.resuming !== undefined;
   if (isHeld || (row.stop === undefined && !takeKeySlot(run))) {
     scheduleRun(run, Infinity);

@@ -51,6 +51,10 @@ export function cancelRun(run: OpenRun, stop: RunStop, isEventGone = false): voi
   if (!isScheduled) scheduleRun(run, op.now);
 }
 
+export function timeOutRun(run: OpenRun): void {
+  cancelRun(run, { state: "cancelled", error: `The run took longer than ${run.row.timeoutMs} ms` });
+}
+
 export function cancelMustUndo(run: ReadRun): boolean {
   if (isRunUnfinished(run.row)) return mayNeedUndo(run);
   const { undoError, stop } = run.row;

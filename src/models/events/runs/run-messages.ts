@@ -14,6 +14,7 @@ import {
   purgeDeadLetter,
   reportEnd,
   retryRun,
+  timeOutRun,
 } from "./end-run.ts";
 import { freeSlot } from "./key-slots.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
@@ -62,8 +63,7 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       if (run === undefined || !isRunUnfinished(run.row)) return;
       // A retry since the message was sent has set a new deadline.
       if (run.row.stop !== undefined || run.row.deadline !== undefined) return;
-      const error = `The run took longer than ${run.row.timeoutMs} ms`;
-      return cancelRun(run, { state: "cancelled", error });
+      return timeOutRun(run);
     }
     case "checkParent": {
       const parent = run?.row.historyId === action.historyId ? run : undefined;

@@ -62,14 +62,14 @@ export function setInput({ tx, keys, row }: OpenRun, { input, isParsed, key }: R
 }
 
 /** Fills in the settings that the run lacks, because its starter had no definition. */
-export function applySettings({ row, op }: OpenRun, settings: RunSettings): void {
+export function applySettings({ row }: OpenRun, settings: RunSettings): void {
   row.version = Math.max(row.version, settings.version ?? 0);
   row.retentionMs ??= settings.retentionMs;
   row.runsPerKey ??= settings.runsPerKey;
   // A deployment that adds a timeout must not cancel the runs that have already begun.
   if (row.timeoutMs !== undefined || row.hasBegun === true) return;
   row.timeoutMs = settings.timeoutMs;
-  setDeadline(row, Math.max(row.startAt, op.now));
+  setDeadline(row, Math.max(row.startAt, row.resumedAt ?? 0));
 }
 
 export function setDeadline(row: RunRow, from: number): void {
@@ -139,7 +139,7 @@ export function createSkippedRun(op: RunOperation, id: string): OpenRun | undefi
   return createRunOfEvent(op, event);
 }
 
-/** Stores the run that was so far only an event. It keeps that event's time of creation. */
+/** Stores the run that was so far only an event. It keeps that event's times of creation and start. */
 export function createRunOfEvent(
   op: RunOperation,
   event: DecodedEvent,
@@ -147,6 +147,9 @@ export function createRunOfEvent(
 ): OpenRun {
   const run = createRun(op, request);
   run.row.createdAt = event.createdAt;
+  // A run that a schedule publishes late is due when it is published.
+  run.row.startAt = Math.min(run.row.startAt, Math.max(event.at, event.createdAt));
+  setDeadline(run.row, run.row.startAt);
   return run;
 }
 
