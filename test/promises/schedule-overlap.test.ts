@@ -36,3 +36,67 @@ test("runs are skipped while the previous one is waiting, running, retrying or r
   await db.advance(2 * minute);
   assert.equal(await runs(), 3);
 });
+
+const declared = { topic, name: "s", cron: "@every 1m", payload: "x", overlap: "skip" } as const;
+
+const interruptions: Record<string, (db: EngineFixture) => Promise<unknown>> = {
+  "manual runs that have ended": async ({ events }) => {
+    for (let count = 0; count < 40; count++) {
+      const { id } = await events.runSchedule(topic, "s");
+      await events.cancel({ topic, ids: [id] });
+    }
+  },
+  "another cron expression": ({ events }) => events.schedule({ ...declared, cron: "* * * * *" }),
+  "another time zone": ({ events }) => events.schedule({ ...declared, timeZone: "Europe/Berlin" }),
+  "a pause": async ({ events }) => {
+    await events.pauseSchedule(topic, "s", true);
+    await events.pauseSchedule(topic, "s", false);
+  },
+  "a declaration during a pause": async ({ events }) => {
+    await events.pauseSchedule(topic, "s", true);
+    await events.schedule(declared);
+    await events.pauseSchedule(topic, "s", false);
+  },
+};
+
+async function runsOf(db: EngineFixture): Promise<number> {
+  return (await db.events.listSchedules(topic))[0]?.runs ?? 0;
+}
+
+/** Checks that the schedule publishes nothing until the selected event has ended. */
+async function assertWaitsFor(db: EngineFixture, prefix: string): Promise<void> {
+  const before = await runsOf(db);
+  await db.advance(3 * minute);
+  assert.equal(await runsOf(db), before);
+  assert.equal(await db.events.cancel({ topic, prefix }), 1);
+  await db.advance(minute);
+  assert.equal(await runsOf(db), before + 1);
+}
+
+for (const [name, interrupt] of Object.entries(interruptions)) {
+  test(`a schedule still waits for its run after ${name}`, async (t) => {
+    const db = await EngineFixture.start(t);
+    await db.events.schedule(declared);
+    await db.advance(minute);
+    await interrupt(db);
+    await db.restart();
+    await assertWaitsFor(db, "s@");
+  });
+}
+
+test("a schedule that begins to skip overlap waits for its previous run", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.events.schedule({ ...declared, overlap: "allow" });
+  await db.advance(minute);
+  await db.events.schedule(declared);
+  await assertWaitsFor(db, "s@");
+});
+
+test("a schedule waits for a manual run, also if a later one has ended", async (t) => {
+  const db = await EngineFixture.start(t);
+  await db.events.schedule(declared);
+  const first = await db.events.runSchedule(topic, "s");
+  const second = await db.events.runSchedule(topic, "s");
+  await db.events.cancel({ topic, ids: [second.id] });
+  await assertWaitsFor(db, first.id);
+});

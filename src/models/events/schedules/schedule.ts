@@ -86,8 +86,13 @@ export interface ScheduleProgress {
   readonly ahead?:
     | { readonly ranFrom: number; readonly until: number; readonly at: number }
     | undefined;
-  /** The id of the latest event. It is stored only if `overlap` is "skip". */
-  readonly lastRun?: string;
+  /**
+   * The id of the latest regular run. It is stored whatever `overlap` is, because a later
+   * declaration may change that option.
+   */
+  readonly lastRun?: string | undefined;
+  /** The ids of the latest manual runs since `lastRun`, oldest first. */
+  readonly manualRuns?: readonly string[] | undefined;
   /** The version of the time zone database with which `nextAt` was computed. */
   readonly zones?: string;
 }

@@ -3,8 +3,8 @@
  *
  *   schedule key             JSON { topic, name, cron, timeZone, payload (base64), meta, startAt?,
  *                            endAt?, jitterMs, missed, overlap?, priority?, paused }
- *   schedule key + 00        JSON { nextAt?, runs, ranFrom?, ahead?, lastRun?, zones }, see
- *                            schedule-progress.ts
+ *   schedule key + 00        JSON { nextAt?, runs, ranFrom?, ahead?, lastRun?, manualRuns?, zones },
+ *                            see schedule-progress.ts
  *
  * There are two rows so that an occurrence rewrites only a few bytes and not the payload. The
  * shard's leader computes and stores nextAt, so other nodes need no calendar. `now` is always
@@ -53,11 +53,13 @@ type DefinitionRow = Omit<ScheduleDefinition, "payload"> & { readonly payload: s
  */
 const progressSuffix = encodeKeyU8(0);
 const progressEnding: Key = `\x00\x01${progressSuffix}`;
+/** A schedule remembers this many manual runs, because each check for overlap looks up all of them. */
+const MANUAL_RUNS_MAX = 16;
 
 /**
- * Creates or replaces a schedule. A replaced schedule keeps its paused state and its run count. If
- * its rule is unchanged, it also keeps its next run, so that a program that declares its schedules
- * at startup does not lose missed runs.
+ * Creates or replaces a schedule. A replaced schedule keeps its paused state and its previous runs.
+ * If its rule is unchanged, it also keeps its next run, so that a program that declares its
+ * schedules at startup does not lose missed runs.
  */
 export function putSchedule(
   tx: Transaction,
@@ -76,7 +78,7 @@ export function putSchedule(
   }
   const paused = before?.paused ?? false;
   const nextAt = paused ? undefined : nextCronInstant(definition, now);
-  const progress = { runs: before?.progress.runs ?? 0, nextAt, ranFrom: nextAt };
+  const progress = progressStartingAt(nextAt, before?.progress);
   return writeSchedule(tx, key, { ...definition, paused, progress });
 }
 
@@ -92,8 +94,16 @@ export function setSchedulePaused(
   const before = getStored(tx, key, name);
   if (before.paused === paused) return toSchedule(before);
   const nextAt = paused ? undefined : nextCronInstant(before, now);
-  const progress = { runs: before.progress.runs, nextAt, ranFrom: nextAt };
+  const progress = progressStartingAt(nextAt, before.progress);
   return writeSchedule(tx, key, { ...before, paused, progress });
+}
+
+/** Keeps the ids of the previous runs, which may still be in progress. */
+function progressStartingAt(
+  nextAt: number | undefined,
+  { runs, lastRun, manualRuns }: ScheduleProgress = { runs: 0 },
+): ScheduleProgress {
+  return { runs, nextAt, ranFrom: nextAt, lastRun, manualRuns };
 }
 
 /** Removes the schedule, and returns whether it existed. Its published events are kept. */
@@ -182,10 +192,9 @@ export function publishDueOccurrences(
   if (schedule === undefined) return undefined;
   const { occurrences, progress } = advanceSchedule(schedule, now);
   let events = occurrences.map((instant) => createOccurrenceEvent(schedule, instant));
-  const { lastRun } = progress;
-  const skipsOverlap = schedule.overlap === "skip";
-  if (skipsOverlap) {
-    const isBusy = events.length > 0 && lastRun !== undefined && isUnfinished(lastRun);
+  if (schedule.overlap === "skip" && events.length > 0) {
+    const { lastRun, manualRuns = [] } = progress;
+    const isBusy = [lastRun, ...manualRuns].some((id) => id !== undefined && isUnfinished(id));
     events = isBusy ? [] : events.slice(0, 1);
   }
   let runs = 0;
@@ -196,9 +205,9 @@ export function publishDueOccurrences(
     if (!isCronosError(thrown, "LIMIT_EXCEEDED")) throw thrown;
     error = thrown;
   }
-  const run = error === undefined ? events[0] : undefined;
+  const run = error === undefined ? events.at(-1) : undefined;
   if (progress !== schedule.progress) {
-    const last = skipsOverlap && run !== undefined ? { lastRun: run.id } : {};
+    const last = run === undefined ? {} : { lastRun: run.id, manualRuns: undefined };
     writeProgress(tx, key, { ...progress, ...last, runs: progress.runs + runs });
     const notes = occurrences.map((at, index): StoredPastRun => {
       const value = publishedAt - at;
@@ -250,8 +259,8 @@ export function publishManualRun(
     const event = createManualRunEvent(schedule, { now, number });
     const { published, partition, offset } = publish([event]);
     if (published === 0) continue;
-    const last = schedule.overlap === "skip" ? { lastRun: event.id } : {};
-    writeProgress(tx, key, { ...progress, ...last, runs });
+    const manualRuns = [...(progress.manualRuns ?? []), event.id].slice(-MANUAL_RUNS_MAX);
+    writeProgress(tx, key, { ...progress, manualRuns, runs });
     recordPastRuns(tx, key, [{ kind: "extra", at: now, value: number }]);
     return { id: event.id, at: now, partition: partition[0] ?? 0, offset: offset[0] ?? 0 };
   }
