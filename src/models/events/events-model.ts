@@ -397,7 +397,7 @@ export class EventsModel implements DerivedState {
       clock,
       execute: (operation) => shard.execute(operation, "due"),
       useSpareReserve: (tx, bytes) => shard.useSpareReserve(tx, bytes),
-      publish: (tx, events, topicId) => this.#publishRuns(tx, events, topicId),
+      publish: (tx, events, target) => this.#publishRuns(tx, events, target),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
       whenFree: (topicId, dueAt) => {
         const topic = this.catalog.byId(topicId);
@@ -674,11 +674,11 @@ export class EventsModel implements DerivedState {
   #publishRuns(
     tx: Transaction,
     events: readonly OccurrenceEvent[],
-    topicId: number,
+    { topicId, keepsOrder }: { readonly topicId: number; readonly keepsOrder: boolean },
   ): PublishOutcome {
     this.list.encodeAll(events);
     const namespaceId = this.catalog.namespaceOf(topicId);
-    const outcome = this.publish(tx, this.list, { namespaceId });
+    const outcome = this.publish(tx, this.list, { namespaceId, keepsOrder });
     assert(
       outcome.errors === 0,
       "The occurrences of a schedule must be events that can be published",

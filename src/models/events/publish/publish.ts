@@ -66,6 +66,8 @@ export interface PublisherOptions {
   readonly knownIds?: DuplicateIdPolicy;
   /** A fixed partition, for republished events that must stay in their partition. */
   readonly partition?: number;
+  /** Whether events without a partition key must be delivered in the order of publishing. */
+  readonly keepsOrder?: boolean;
   /** Whether the events are copies of rescheduled events, which do not count as published again. */
   readonly isRescheduled?: boolean;
 }
@@ -201,6 +203,7 @@ export class Publisher {
   #blocks: RecentBlocks | undefined;
   /** The partition that all events of the current publish must use, if the caller fixed one. */
   #fixedPartition: number | undefined;
+  #keepsOrder = false;
   /**
    * An event with the same id that the last duplicate check found, but whose deduplication window
    * has ended.
@@ -222,6 +225,7 @@ export class Publisher {
     const { outcome } = this;
     outcome.reset(list.count);
     this.#fixedPartition = how.partition;
+    this.#keepsOrder = how.keepsOrder === true;
     // Cap the time at `tx.now`, which is recorded as the firing time, because the clock advances
     // during an operation. Otherwise an event could be logged as fired before its due time, and
     // searches of that log, which start at the due time, would miss it.
@@ -304,11 +308,12 @@ export class Publisher {
     const priority = list.priority[i] as number;
     const first = priority === 0 ? 0 : this.#catalog.ensurePriority(tx, topic, priority);
     const { partitions } = topic.settings;
-    // If a consumer group needs ordered delivery, put all events without a partition key in one
-    // partition, because only offsets record their order within a millisecond. Use the last
-    // partition, so that they sort after events that were spread over all partitions before
+    // If a consumer group or the caller needs ordered delivery, put all events without a partition
+    // key in one partition, because only offsets record their order within a millisecond. Use the
+    // last partition, so that they sort after events that were spread over all partitions before
     // ordering was enabled.
-    const usesLastPartition = topic.hasOrderedGroup && list.hasPartitionKey[i] === 0;
+    const isOrdered = topic.hasOrderedGroup || this.#keepsOrder;
+    const usesLastPartition = isOrdered && list.hasPartitionKey[i] === 0;
     const placement = usesLastPartition ? partitions - 1 : (list.placement[i] as number);
     const number = this.#fixedPartition ?? first + (placement % partitions);
     const partition = topic.partition(number);

@@ -79,7 +79,7 @@ export interface ScheduleRunnerOptions {
   readonly publish: (
     tx: Transaction,
     events: readonly OccurrenceEvent[],
-    topicId: number,
+    target: { readonly topicId: number; readonly keepsOrder: boolean },
   ) => OccurrencePublishOutcome;
   /** Returns whether a schedule must wait for its previous event, `id`. See overlap-check.ts. */
   readonly isUnfinished: (tx: Transaction, key: Key, id: string) => boolean;
@@ -117,6 +117,8 @@ class ScheduleAlarmEntry implements AlarmTarget {
    * does not count.
    */
   wokenAt = 0;
+  /** Whether the previous step has left missed runs, which must stay behind those it published. */
+  isCatchingUp = false;
   readonly #onWake: (entry: ScheduleAlarmEntry) => void;
 
   constructor(key: Key, onWake: (entry: ScheduleAlarmEntry) => void) {
@@ -228,7 +230,7 @@ export class ScheduleRunner {
     const { clock, onPublished: onRuns, publish } = this.#options;
     const run = publishManualRun(tx, name, {
       now: clock.now(),
-      publish: (events) => publish(tx, events, name.topicId),
+      publish: (events) => publish(tx, events, { topicId: name.topicId, keepsOrder: false }),
     });
     tx.onDurable(() => onRuns(1));
     return run;
@@ -353,12 +355,14 @@ export class ScheduleRunner {
       // Use the earlier time, because the clock may have been set back since the alarm fired.
       now: Math.min(entry.wokenAt, clock.now()),
       publishedAt: clock.now(),
-      publish: (events) => publish(tx, events, topicId),
+      isCatchingUp: entry.isCatchingUp,
+      publish: (events, keepsOrder) => publish(tx, events, { topicId, keepsOrder }),
       isUnfinished: (id) => isUnfinished(tx, entry.key, id),
     });
     if (taken === undefined) return 0;
     tx.onApplied(() => {
       entry.nextAt = taken.nextAt;
+      entry.isCatchingUp = taken.isCatchingUp === true;
     });
     const { refusal } = taken;
     if (refusal !== undefined) tx.onDurable(() => onRefused?.(topicId, refusal));

@@ -160,7 +160,10 @@ interface PublishDueOptions {
    * The actual time of publishing, which is later than `now` if the schedule waited in the queue.
    */
   readonly publishedAt?: number;
-  readonly publish: PublishOccurrences;
+  /** Whether the previous call has left missed runs. */
+  readonly isCatchingUp?: boolean;
+  /** Works like PublishOccurrences. See PublisherOptions for `keepsOrder`. */
+  publish(events: readonly OccurrenceEvent[], keepsOrder: boolean): OccurrencePublishOutcome;
   /** Returns whether the event with this id is still running or waiting to run. */
   isUnfinished(id: string): boolean;
 }
@@ -169,6 +172,8 @@ interface PublishDueOptions {
 export interface PublishedOccurrences {
   readonly published: number;
   readonly nextAt: number | undefined;
+  /** Set if the schedule publishes all missed runs, and more of them are left. */
+  readonly isCatchingUp?: true;
   readonly refusal?: ScheduleQuotaRefusal;
 }
 
@@ -186,7 +191,7 @@ export interface ScheduleQuotaRefusal {
 export function publishDueOccurrences(
   tx: Transaction,
   key: Key,
-  { now, publishedAt = now, publish, isUnfinished }: PublishDueOptions,
+  { now, publishedAt = now, isCatchingUp = false, publish, isUnfinished }: PublishDueOptions,
 ): PublishedOccurrences | undefined {
   const schedule = readStored(tx, key);
   if (schedule === undefined) return undefined;
@@ -197,10 +202,14 @@ export function publishDueOccurrences(
     const isBusy = [lastRun, ...manualRuns].some((id) => id !== undefined && isUnfinished(id));
     events = isBusy ? [] : events.slice(0, 1);
   }
+  // Missed runs all become due at once, so their due times do not order them.
+  const firesAll = schedule.missed === "fire-all" && schedule.overlap !== "skip";
+  const hasMore = firesAll && (progress.nextAt ?? Infinity) <= publishedAt;
+  const keepsOrder = isCatchingUp || hasMore || events.length > 1;
   let runs = 0;
   let error: CronosError | undefined = undefined;
   try {
-    if (events.length > 0) runs = tx.savepoint(() => publish(events).published);
+    if (events.length > 0) runs = tx.savepoint(() => publish(events, keepsOrder).published);
   } catch (thrown) {
     if (!isCronosError(thrown, "LIMIT_EXCEEDED")) throw thrown;
     error = thrown;
@@ -221,7 +230,12 @@ export function publishDueOccurrences(
     ]);
   }
   const refused = error && { refusal: { name: schedule.name, error } };
-  return { published: runs, nextAt: progress.nextAt, ...refused };
+  return {
+    published: runs,
+    nextAt: progress.nextAt,
+    ...(hasMore && { isCatchingUp: true }),
+    ...refused,
+  };
 }
 
 /**
