@@ -10,6 +10,7 @@ import { hasReplaceOption } from "../engine/events/publish-options.ts";
 import type { Handle, JobCall, JobsScope } from "../engine/library/jobs-api.ts";
 import { PAYLOAD_BYTES_MAX } from "../models/events/messages/event-error.ts";
 import { RETRY_TAG } from "../models/events/messages/retry-policy.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../models/events/messages/waiting-join.ts";
 import { addJobOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./job-arguments.ts";
 import { JobHandle } from "./job-handle.ts";
 import type { Awaitable, JobStore, JobTransaction } from "./job-store.ts";
@@ -17,11 +18,6 @@ import { chainAwaitable, resolveAwaitables, sendInOrder } from "./job-store.ts";
 import { checkJsonAgainstSchema, toSizeLimitedJson } from "./json-values.ts";
 import { newId } from "./new-id.ts";
 import type { BatchInput } from "../engine/events/results-api.ts";
-
-/**
- * The tag that holds the batch id on a join, which is the job that runs after a batch's children.
- */
-export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
 
 const JOBS_PER_SLICE = 1024;
 

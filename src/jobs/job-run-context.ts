@@ -9,7 +9,7 @@ import { parseRetryPolicy, RETRY_TAG } from "../models/events/messages/retry-pol
 import type { BatchChild } from "../models/events/results/batch-rows.ts";
 import { PROGRESS_BYTES_MAX } from "../models/events/results/result-row.ts";
 import type { FailurePolicy } from "../models/events/topics/topic.ts";
-import { JOIN_JOB_BATCH_ID_TAG } from "./add-job.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../models/events/messages/waiting-join.ts";
 import type { JobStore } from "./job-store.ts";
 import { fromJson, toSizeLimitedJson } from "./json-values.ts";
 import { retryUntilAvailable } from "./until-available.ts";

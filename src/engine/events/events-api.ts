@@ -351,7 +351,8 @@ export interface EventsApi extends ResultsApi, RunsApi {
   cancelEvents(selector: EventSelector): Promise<ChangedEvents>;
   /**
    * Moves unfinished events to another time, and returns how many. A past time means now. An event
-   * that was already due becomes a new event, starting from attempt 1.
+   * that was already due becomes a new event, starting from attempt 1. Only `ids` selects the join
+   * of a batch whose children have not all ended.
    */
   reschedule(selector: EventSelector, at: number): Promise<number>;
   /** Like reschedule(), but returns the counts by previous state. */

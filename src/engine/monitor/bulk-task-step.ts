@@ -6,6 +6,7 @@ import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
 import { readOrigin, readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
+import { isWaitingJoin } from "../../models/events/messages/waiting-join.ts";
 import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
 import { scanEventSlice, scanLocations } from "../../models/events/monitor/event-scan.ts";
@@ -242,7 +243,10 @@ function eventsStep(
     if (event.createdAt > newest && !isCopyToCancel(task, event)) return true;
     // The scan may meet an event again that this step has taken, or an earlier step has moved.
     if (moves?.unexamined.has(event) === true) return true;
-    return action === "move" && readScheduleTime(bytes, start, end) === at;
+    if (action !== "move") return false;
+    // As in reschedule(), only its id makes a join run before its children have ended.
+    if (filter.id === undefined && isWaitingJoin(bytes, start, end)) return true;
+    return readScheduleTime(bytes, start, end) === at;
   };
   const { open } = model.dispatcher;
   const change = (tx: Transaction): void => {

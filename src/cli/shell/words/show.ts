@@ -1,6 +1,6 @@
 /** Implements the `show` command, which prints an event's state and history. */
 import type { BatchInfo, EventResult } from "../../../engine/events/results-api.ts";
-import { JOIN_JOB_BATCH_ID_TAG } from "../../../jobs/add-job.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../../../models/events/messages/waiting-join.ts";
 import type { EventResponse, EventHistoryResponse, SearchResponse } from "../responses.ts";
 import type { ParsedArguments } from "../arguments.ts";
 import {

@@ -147,7 +147,7 @@ export class CancelRescheduleService {
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
   ): EventCountsByState {
-    const wanted = this.#resolveSelector(selector);
+    const wanted = this.#resolveSelector(selector, change);
     if (wanted instanceof EventCountsByState) return wanted;
     this.#backlog.publishNow(tx, wanted.topic, selector.ids);
     const step = new ChangeStep(tx, change, this.#hooks);
@@ -167,7 +167,7 @@ export class CancelRescheduleService {
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
   ): Steps<number> {
-    const wanted = this.#resolveSelector(selector);
+    const wanted = this.#resolveSelector(selector, change);
     if (wanted instanceof EventCountsByState) return 0;
     this.#backlog.publishNow(tx, wanted.topic, selector.ids);
     return yield* changeInSteps(tx, { wanted, change }, { dedup: this.#dedup, hooks: this.#hooks });
@@ -224,7 +224,7 @@ export class CancelRescheduleService {
     if (backpressure !== undefined) await backpressure;
     const publishing = this.#backlog.whenPublished(selector.topic);
     if (publishing !== undefined) await publishing;
-    const resolved = this.#resolveSelector(selector);
+    const resolved = this.#resolveSelector(selector, change);
     if (resolved instanceof EventCountsByState) return resolved;
     const { topic, selection, unknown } = resolved;
     const isRun = (id: string): boolean => this.#isRunStored(this.#shard.tip, topic, id);
@@ -476,8 +476,9 @@ export class CancelRescheduleService {
    */
   #resolveSelector(
     selector: WithTopicRef<EventSelectorInput>,
+    change?: EventChange,
   ): EventSearchRequest | EventCountsByState {
-    const selection = compileEventSelector(selector);
+    const selection = compileEventSelector(selector, change);
     const topic = this.#catalog.find(selector.topic);
     if (topic !== undefined) return { topic, selection, unknown: new Set() };
     const counts = new EventCountsByState();

@@ -8,7 +8,8 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { decodeDueSpan } from "../topics/due-index.ts";
+import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
+import { decodeDueSpan, dueSpanKey } from "../topics/due-index.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -31,12 +32,32 @@ export interface MatchingOffsets {
  * Yields the partition's matching pending events, and undefined where the caller may let the event
  * loop run.
  */
-export function* scanPendingEvents(
+export function scanPendingEvents(
   view: ReadView,
   partition: Partition,
   matches: EventMatcher,
 ): Generator<MatchingOffsets | undefined, void> {
-  let start: Key | undefined = partition.duesPrefix;
+  return scanFrom(view, partition, { first: partition.duesPrefix, matches });
+}
+
+/** Works like scanPendingEvents(), but skips the events that are due before INDEFINITE_DUE_TIME. */
+export function scanHeldEvents(
+  view: ReadView,
+  partition: Partition,
+  matches: EventMatcher,
+): Generator<MatchingOffsets | undefined, void> {
+  return scanFrom(view, partition, {
+    first: dueSpanKey(partition, INDEFINITE_DUE_TIME, 0),
+    matches,
+  });
+}
+
+function* scanFrom(
+  view: ReadView,
+  partition: Partition,
+  { first, matches }: { readonly first: Key; readonly matches: EventMatcher },
+): Generator<MatchingOffsets | undefined, void> {
+  let start: Key | undefined = first;
   while (start !== undefined) {
     const offsets = new OffsetSet();
     start = yield* collect(view, partition, { start, offsets });

@@ -9,6 +9,7 @@
  *
  *   the parts that concurrent writes have dropped
  *   events that were published meanwhile   found in the blocks after the partition's former end
+ *   joins that were released meanwhile     which a reschedule had left out
  *
  * This remaining work runs in steps, so a commit that has much of it becomes a sliced commit.
  *
@@ -68,7 +69,7 @@ import {
 } from "./pending-event-editor.ts";
 import type { DueEvents, EventChange, PendingEventEditorHooks } from "./pending-event-editor.ts";
 import { spansOfOffsets } from "./pending-event-set.ts";
-import { scanPendingEvents } from "./pending-scan.ts";
+import { matchEventsAtOffsets, scanHeldEvents, scanPendingEvents } from "./pending-scan.ts";
 import { compileEventSelector, idMatcher } from "./select.ts";
 import type { EventSelection, EventSelectorInput } from "./select.ts";
 import { withPagedScans } from "./stepped-change.ts";
@@ -125,6 +126,8 @@ interface ChangePlan {
   readonly fired: DraftedFiredEvents;
   /** The parts of the fired logs that were searched for a prefix or tags, and the retries seen. */
   readonly scanned: Map<Partition, FiredRange & { readonly seen: OffsetSet }>;
+  /** The joins that the search has left out. */
+  readonly waitingJoins: Map<Partition, OffsetSet>;
   /** The ids that the dedup index does not list completely. */
   readonly often: Set<string>;
   /** It is set if the change is the cancel for a debounced publish. */
@@ -266,7 +269,7 @@ export class ChangePreparer {
     const { shard, catalog } = this.#deps;
     // Replacements and commands on runs use their draft however little is left of it.
     if (!isReplacing && draftEnds === undefined) draft.droppedPartsMax = DROPPED_PARTS_MAX;
-    const selection = compileEventSelector(selector);
+    const selection = compileEventSelector(selector, change);
     const topic = catalog.find(selector.topic);
     if (topic === undefined || topic.away !== undefined) return undefined;
     const now = Math.min(this.#deps.wallNow(), shard.now);
@@ -291,6 +294,7 @@ export class ChangePreparer {
       pending: [],
       fired: new DraftedFiredEvents(this.#deps, draft, change),
       scanned: new Map(),
+      waitingJoins: new Map(),
       often: new Set(),
       predecessors,
     };
@@ -323,7 +327,14 @@ export class ChangePreparer {
     return selected;
   }
 
-  *#search({ topic, selection, often, ends, scanned }: ChangePlan): EventSearchGenerator {
+  *#search({
+    topic,
+    selection,
+    often,
+    ends,
+    scanned,
+    waitingJoins,
+  }: ChangePlan): EventSearchGenerator {
     const { shard, dedup } = this.#deps;
     if (selection.kind === "ids") {
       const { ids } = selection;
@@ -337,6 +348,9 @@ export class ChangePreparer {
         yield* scanPendingEvents(view, range.partition, selection.matches);
         yield* scanFired(view, range, selection.matches);
         yield* scanRetries(view, range, selection.matches);
+        if (selection.waitingJoins === undefined || topic.jobs.hasBatches !== true) continue;
+        const joins = scanHeldEvents(view, range.partition, selection.waitingJoins);
+        waitingJoins.set(range.partition, yield* collectOffsets(joins));
       }
     } finally {
       view.release();
@@ -459,6 +473,8 @@ function* findRest(
       );
       yield* collect(scanNewRetries(paged, done, matches), rest);
     }
+    const offsets = plan.waitingJoins.get(partition);
+    if (offsets) yield* collect(matchEventsAtOffsets(paged, partition, { offsets, matches }), rest);
     const published = eventsFrom(paged, partition, ends.get(partition) ?? 0);
     yield* forEachInSteps(published, ({ offset, event }) => {
       plan.draftedEnds?.onPublished(event);
@@ -468,6 +484,15 @@ function* findRest(
   }
   // Neighbouring events share the reads of their block.
   return rest.sort((a, b) => a.partition.number - b.partition.number || a.offset - b.offset);
+}
+
+function* collectOffsets(search: EventSearchGenerator): Generator<undefined, OffsetSet> {
+  const offsets = new OffsetSet();
+  for (const found of search) {
+    if (found === undefined) yield;
+    else for (const offset of found.offsets) offsets.add(offset, 1);
+  }
+  return offsets;
 }
 
 function* collect(search: EventSearchGenerator, events: EventLocation[]): Steps<void> {

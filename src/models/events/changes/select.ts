@@ -5,6 +5,7 @@ import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import type { WithTopicRef } from "../messages/topic-ref.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
+import { isWaitingJoin } from "../messages/waiting-join.ts";
 
 /** The maximum number of ids in one selector. */
 export const SELECTED_IDS_MAX = 100_000;
@@ -22,22 +23,39 @@ export type EventMatcher = (bytes: Buffer, start: number, end: number) => boolea
 
 export type EventSelection =
   | { readonly kind: "ids"; readonly ids: ReadonlySet<string> }
-  | { readonly kind: "matching"; readonly matches: EventMatcher };
+  | {
+      readonly kind: "matching";
+      readonly matches: EventMatcher;
+      /** Matches the joins that are left out only because they wait for their children. */
+      readonly waitingJoins?: EventMatcher;
+    };
 
 const META = 5;
 const reader = new ProtobufFieldReader();
 const entryReader = new ProtobufFieldReader();
 
-/** Compiles a selector. Throws INVALID_ARGUMENT if the selector is invalid. */
-export function compileEventSelector(selector: WithTopicRef<EventSelectorInput>): EventSelection {
+/**
+ * Compiles a selector. Throws INVALID_ARGUMENT if the selector is invalid. For a reschedule, a prefix
+ * or tags do not select a waiting join, which would then run before its children have ended.
+ */
+export function compileEventSelector(
+  selector: WithTopicRef<EventSelectorInput>,
+  change?: { readonly kind: "cancel" | "reschedule" },
+): EventSelection {
   const { ids, prefix, meta } = selector;
   const given = [ids, prefix, meta].filter((part) => part !== undefined).length;
   if (given !== 1) {
     refuse(`must have exactly one of ids, prefix and meta: it has ${given}`);
   }
   if (ids !== undefined) return { kind: "ids", ids: checkedIds(ids) };
-  if (prefix !== undefined) return { kind: "matching", matches: prefixMatcher(prefix) };
-  return { kind: "matching", matches: metaMatcher(meta ?? {}) };
+  const matches = prefix === undefined ? metaMatcher(meta ?? {}) : prefixMatcher(prefix);
+  if (change?.kind !== "reschedule") return { kind: "matching", matches };
+  return {
+    kind: "matching",
+    matches: (bytes, start, end) => matches(bytes, start, end) && !isWaitingJoin(bytes, start, end),
+    waitingJoins: (bytes, start, end) =>
+      matches(bytes, start, end) && isWaitingJoin(bytes, start, end),
+  };
 }
 
 /** Matches events with one of these ids. */

@@ -23,6 +23,7 @@ import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
+import { markAsJoin } from "../messages/waiting-join.ts";
 import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import { decodeJsonRowValue, encodeJsonRowValue } from "../topics/rows.ts";
@@ -207,7 +208,8 @@ export class BatchCoordinator {
 
   addJoin(tx: Transaction, { event, ...how }: Publishing & { readonly event: NewEvent }): void {
     const { topic, id, payload, meta = {}, priority = 0 } = event;
-    this.#publish(tx, [{ topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority }], how);
+    const join = { topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority };
+    this.#publish(tx, [join], { ...how, isJoin: true });
   }
 
   record(tx: Transaction, batch: BatchDefinition): void {
@@ -420,8 +422,12 @@ export class BatchCoordinator {
   }
 
   /** Publishes the events, and returns their topics by name. */
-  #publish(tx: Transaction, events: readonly NewEvent[], how: Publishing): Map<string, Topic> {
-    const { namespaceId, isDecided = false } = how;
+  #publish(
+    tx: Transaction,
+    events: readonly NewEvent[],
+    how: Publishing & { readonly isJoin?: boolean },
+  ): Map<string, Topic> {
+    const { namespaceId, isDecided = false, isJoin = false } = how;
     const { catalog, publish, clock } = this.#deps;
     const list = this.#list;
     const topics = new Map<string, Topic>();
@@ -437,6 +443,11 @@ export class BatchCoordinator {
       this.#deps.isRunStored(tx, must(topics.get(topic)), id),
     );
     if (taken !== undefined && !isDecided) throw childIdInUseError(taken);
+    if (isJoin) {
+      list.scanEach([markAsJoin(list.bytes.subarray(list.start[0], list.end[0]))]);
+      // The event was validated above, and the mark must not count toward its size limit.
+      list.error[0] = eventErrorNumber.none;
+    }
     const knownIds = isDecided ? "replace" : "refuse";
     const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });
     if (duplicates > 0) throw childIdInUseError(must(events[duplicate.indexOf(1)]));

@@ -3,7 +3,7 @@ import { forEachInTimeSlices } from "../../../engine/common/time-slices.ts";
 import type { EventInput } from "../../../engine/events/events-api.ts";
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { JOIN_JOB_BATCH_ID_TAG } from "../../../jobs/add-job.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../../../models/events/messages/waiting-join.ts";
 import { newId } from "../../../jobs/new-id.ts";
 import { admitEvents } from "../admit-request.ts";
 import {

@@ -11,7 +11,7 @@ import {
   priority,
   tags,
 } from "../../../engine/events/run-field-shapes.ts";
-import { JOIN_JOB_BATCH_ID_TAG } from "../../../jobs/add-job.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../../../models/events/messages/waiting-join.ts";
 import { newId } from "../../../jobs/new-id.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import type { RespClient } from "../command.ts";

@@ -1,0 +1,29 @@
+/**
+ * Recognizes the join of a batch whose children have not all ended.
+ *
+ * Its due time is not enough, because workflow runs and a program's own events may have the same.
+ * So a join is stored with the varint field 102, which the proto file does not declare. Joins of
+ * earlier releases lack that field, and are recognized by their tag.
+ */
+import { encodeVarintField } from "../../../base/protobuf.ts";
+import { ProtobufFieldReader } from "./field-reader.ts";
+import { readEventTag } from "./read-event-tag.ts";
+import { INDEFINITE_DUE_TIME, readScheduleTime } from "./schedule-time.ts";
+
+/** The tag with the batch's id. A join from events.startBatch() has it only if the caller sets it. */
+export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
+const IS_JOIN = 102;
+
+const tagName = Buffer.from(JOIN_JOB_BATCH_ID_TAG);
+const reader = new ProtobufFieldReader();
+
+export function markAsJoin(event: Uint8Array): Buffer {
+  return Buffer.concat([event, encodeVarintField(IS_JOIN, 1)]);
+}
+
+export function isWaitingJoin(bytes: Uint8Array, start: number, end: number): boolean {
+  if (readScheduleTime(bytes, start, end) !== INDEFINITE_DUE_TIME) return false;
+  reader.over(bytes, start, end);
+  while (reader.next()) if (reader.field === IS_JOIN) return true;
+  return readEventTag(bytes.subarray(start, end), tagName) !== undefined;
+}
