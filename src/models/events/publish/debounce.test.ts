@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dayMs, openLibrary } from "../../../../test/support/library-database.ts";
+import { dayMs, ignoreFailures, openLibrary } from "../../../../test/support/library-database.ts";
 
 const cases = [
   [{}, ["9 at 11500"]],
@@ -82,3 +82,26 @@ test("each event of a debounced list keeps the time of its own pending predecess
   const kept = ["a at 2000", "b at 2000", "c at 2000", "d at 3000"];
   assert.deepEqual(runs, ["done at 500", ...kept, "done at 10000"]);
 });
+
+for (const [options, expected] of cases) {
+  for (const cause of ["a retry", "another group"]) {
+    test(`an event that waits for ${cause} does not hasten edits with ${JSON.stringify(options)}`, async (t) => {
+      const { events, clock } = await openLibrary(t);
+      await events.configureTopic("t", { retryBackoffMs: 60_000, maxAttempts: 2 });
+      if (cause === "another group") await events.createGroup("idle", "t");
+      const start = clock.now();
+      const runs: string[] = [];
+      events.work({ topic: "t", ...ignoreFailures }, ({ payload }) => {
+        runs.push(`${payload} at ${clock.now() - start}`);
+        if (cause === "a retry") throw new Error("No");
+      });
+      for (let payload = 0; payload < 10; payload++) {
+        const event = { topic: "t", id: "a", in: 2500, payload };
+        await events.publish(event, { replace: "unless-running", ...options });
+        await clock.advance(1000);
+      }
+      await clock.advance(10_000);
+      assert.deepEqual(runs, expected);
+    });
+  }
+}

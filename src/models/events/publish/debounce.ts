@@ -51,6 +51,8 @@ export interface UnfinishedSameIdEvent extends EventLocation {
    * The delivery, if a consumer holds the event. Its handler is running or may start at any moment.
    */
   readonly holder: Delivery | undefined;
+  /** Whether a group has made an attempt, which ends the wait that `at` and `since` describe. */
+  readonly wasAttempted: boolean;
   readonly isSuccessor: boolean;
   readonly at: number;
   readonly since: number;
@@ -85,13 +87,16 @@ export class SameIdEventReader {
       const { partition, offset } = location;
       const stored = storedEventIn(this.#blocks.find(this.#view, partition, offset), offset);
       if (stored === undefined) continue;
-      let holder: Delivery | undefined;
-      if (!this.#isPending(location, stored.due)) {
-        if (!isUnfinished(states.combinedState(states.find(location)))) continue;
-        const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
-        [holder] = groups.flatMap((group) => states.holderOf(group, offset) ?? []);
+      if (this.#isPending(location, stored.due)) {
+        events.push(predecessorOf(location, stored));
+        continue;
       }
-      events.push(predecessorOf(location, stored, holder));
+      const fired = states.find(location);
+      if (!isUnfinished(states.combinedState(fired))) continue;
+      const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
+      const [holder] = groups.flatMap((group) => states.holderOf(group, offset) ?? []);
+      const wasAttempted = groups.some((group) => states.stateInGroup(group, fired) !== "ready");
+      events.push({ ...predecessorOf(location, stored), holder, wasAttempted });
     }
     return events;
   }
@@ -111,13 +116,13 @@ export class SameIdEventReader {
   }
 }
 
+/** Describes an event that has not been delivered. */
 export function predecessorOf(
   { partition, offset }: EventLocation,
   stored: StoredEventBytes,
-  holder?: Delivery,
 ): UnfinishedSameIdEvent {
   const { since, at, isSuccessor } = timesOf(stored);
-  return { partition, offset, since, at, isSuccessor, holder };
+  return { partition, offset, since, at, isSuccessor, holder: undefined, wasAttempted: false };
 }
 
 export interface DebouncedTimes {
@@ -138,10 +143,9 @@ export function debouncedTimes(
   let kept: number | undefined;
   let isHeld = false;
   for (const each of predecessors) {
-    if (each.holder !== undefined) {
-      isHeld = true;
-      continue;
-    }
+    if (each.holder !== undefined) isHeld = true;
+    // The times of a delivered event have passed, so they would make every replacement due at once.
+    if (each.holder !== undefined || each.wasAttempted) continue;
     since = Math.min(since, each.since);
     if (keepTime === true) kept ??= each.at;
   }
