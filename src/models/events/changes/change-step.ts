@@ -3,6 +3,8 @@ import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
+import { AwaitedEventFinder } from "./awaited-event-finder.ts";
+import type { AwaitedEventFinderDependencies } from "./awaited-event-finder.ts";
 import type { CheckedFiredEvents } from "./drafted-fired-events.ts";
 import { EventCountsByState, isUnfinished } from "./event-state.ts";
 import { CHECKED_EVENTS_PER_STEP, FiredEventEditor } from "./fired-event-editor.ts";
@@ -27,7 +29,8 @@ export interface ChangedEvent extends EventLocation {
   readonly isEndDrafted?: boolean | undefined;
 }
 
-export interface StepHooks extends PendingEventEditorHooks, FiredEventEditorHooks {
+export interface StepHooks
+  extends PendingEventEditorHooks, FiredEventEditorHooks, AwaitedEventFinderDependencies {
   /**
    * Called before events are cancelled or rescheduled, while they can still be read. The function
    * that it returns is called after the change, and may change other events.
@@ -38,6 +41,7 @@ export interface StepHooks extends PendingEventEditorHooks, FiredEventEditorHook
 export class ChangeStep {
   readonly #pending: PendingEventEditor;
   readonly #fired: FiredEventEditor;
+  readonly #awaited: AwaitedEventFinder | undefined;
   readonly #change: EventChange;
   readonly #counts = new EventCountsByState();
   readonly #tx: Transaction;
@@ -52,6 +56,7 @@ export class ChangeStep {
     this.#hooks = hooks;
     this.#pending = new PendingEventEditor(tx, change, hooks);
     this.#fired = new FiredEventEditor(tx, hooks);
+    this.#awaited = change.kind === "cancel" ? undefined : new AwaitedEventFinder(tx, hooks);
     this.#change = change;
   }
 
@@ -87,6 +92,7 @@ export class ChangeStep {
     if (!this.#fired.isKnownAsFired(location) && this.addIfPending(location)) return true;
     this.#events += LOOKUP_EVENTS;
     if (this.#change.kind === "cancel" && this.#addIfKept(location)) return true;
+    if (this.#awaited?.isAwaited(location) === true) return true;
     const state = this.#fired.add(location);
     if (!isUnfinished(state)) return false;
     this.#counts.add(state);

@@ -25,6 +25,8 @@ import { findFiredSpan, findFiredSpanNear } from "../topics/fired-search.ts";
 import { findBlock, RecentBlocks } from "../topics/lookup.ts";
 import type { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
+import { AwaitedEventFinder } from "./awaited-event-finder.ts";
+import type { AwaitedEventFinderDependencies } from "./awaited-event-finder.ts";
 import type { CheckedEnds, DraftedEnd, DraftEnd } from "./drafted-ends.ts";
 import { CHECKED_EVENTS_PER_STEP } from "./fired-event-editor.ts";
 import type { FiredEventEditorHooks, KnownFiredEvent } from "./fired-event-editor.ts";
@@ -32,9 +34,8 @@ import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 
-interface Dependencies extends Pick<FiredEventEditorHooks, "open" | "onCancelled" | "findRunStop"> {
-  readonly clock: Clock;
-}
+type Dependencies = AwaitedEventFinderDependencies &
+  Pick<FiredEventEditorHooks, "onCancelled" | "findRunStop"> & { readonly clock: Clock };
 
 interface DraftedEvent extends KnownFiredEvent {
   readonly block: EventBlock;
@@ -116,12 +117,10 @@ export class DraftedFiredEvents {
     const known = new Map<Partition, DraftedEvent[]>();
     const rest = [...this.#rest];
     const added = new Map<Partition, number>();
+    const isKept = this.#keptTest(tx, states);
     let checked = 0;
-    // The operation looks up such an event again, and then stops its run.
-    const isKeptByRun = (event: EventLocation): boolean =>
-      this.#change.kind === "cancel" && this.#deps.findRunStop(tx, event, states) !== undefined;
     for (const { partition, part, events, addedBytes } of this.#blocks) {
-      const kept = new Set(events.filter(isKeptByRun));
+      const kept = new Set(events.filter(isKept));
       for (const event of kept) rest.push(event);
       const isSelected = (it: DraftedEvent) =>
         !ends.isSpared(it.end) && !kept.has(it) && states.isUnfinished(it);
@@ -154,7 +153,7 @@ export class DraftedFiredEvents {
       if (ends.isSpared(end)) return ends.drop(end);
       const found = states.find(location);
       const { partition, offset, block, span } = found;
-      const isRemovable = states.isUnfinished(found) && !isKeptByRun(location);
+      const isRemovable = states.isUnfinished(found) && !isKept(location);
       if (block === undefined || span === undefined || !isRemovable) {
         ends.drop(end);
         rest.push(location);
@@ -170,6 +169,14 @@ export class DraftedFiredEvents {
       tx.onDurable(() => void runInSlices(this.#forgetIds(known), this.#deps.clock));
     };
     return { known, rest, addLate, onApplied };
+  }
+
+  /** Finds the events that stay with their workers. The operation looks them up again. */
+  #keptTest(tx: Transaction, states: FiredEventStateReader): (event: EventLocation) => boolean {
+    if (this.#change.kind === "cancel")
+      return (event) => this.#deps.findRunStop(tx, event, states) !== undefined;
+    const awaited = new AwaitedEventFinder(tx, this.#deps);
+    return (event) => awaited.isAwaited(event);
   }
 
   *#writeBlock(

@@ -12,6 +12,7 @@ import type { DraftPart, WriteDraft } from "../../../shard/write-draft.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { must } from "../../../base/assert.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
+import { staysSuccessor } from "../topics/successors.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { dueSpanKey, writeDueSpanRow } from "../topics/due-index.ts";
 import type { DueSpan } from "../topics/due-span.ts";
@@ -158,7 +159,8 @@ export class DraftedPendingEvents {
       }
       const due = block?.due(offset - block.firstOffset);
       const span = due === undefined ? due : findSpanAfter(tip, partition, { due, offset, last });
-      if (span === undefined) {
+      // The operation reschedules debounced successors itself, because they keep their due time.
+      if (span === undefined || (change.kind !== "cancel" && staysSuccessor(partition, span.due))) {
         others.add(offset, 1);
         offset = selected.next(offset + 1);
         continue;

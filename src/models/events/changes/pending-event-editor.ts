@@ -5,11 +5,18 @@
  *   reschedule  a new schedule_ts is appended to the event, which gets a new span; if the new
  *               time has already come, the event goes straight to the fired log
  *
+ * A debounced successor gets only a new real due time, and keeps waiting (publish/debounce.ts).
+ *
  * Other events in the same blocks may have fired; they are not changed here.
  */
 import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import {
+  staysSuccessor,
+  WAITING_REPLACEMENT_DUE_TIME,
+  withIntendedTime,
+} from "../topics/successors.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { deleteDueSpan, putDueSpan } from "../topics/due-index.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
@@ -27,7 +34,12 @@ import type { BlockEdit, PartitionEdits } from "./pending-event-set.ts";
 
 export type EventChange =
   | { readonly kind: "cancel" }
-  | { readonly kind: "reschedule"; readonly at: number };
+  | {
+      readonly kind: "reschedule";
+      readonly at: number;
+      /** Whether debounced successors stop waiting for their predecessors. */
+      readonly isRelease?: true;
+    };
 
 /** The callbacks that connect `PendingEventEditor` to the rest of the events model. */
 export interface PendingEventEditorHooks extends EditHook {
@@ -125,21 +137,43 @@ export class PendingEventEditor {
     }
     recordChangeHistory(tx, edits, { change, history: hooks.history });
     hooks.onEdited(tx, editOfPending(edits, change.kind));
+    const waiting = this.#findWaiting(edits, offsets);
+    const changes = waiting.size === 0 ? change : changesWithWaiting(change, waiting);
     yield* forEachInSteps(edits.blocks.values(), (edit) => {
-      editAndStoreBlock(tx, partition, { ...edit, change });
+      editAndStoreBlock(tx, partition, { ...edit, change: changes });
       return edit.block.bytes.length;
     });
     if (change.kind === "cancel") {
       countCancelled(tx, partition, offsets.length);
       tx.onDurable(() => reportCancelled(edits, hooks));
     } else {
-      const spans = spansOfOffsets(offsets, change.due);
+      for (const span of spansOfOffsets(Float64Array.from(waiting), WAITING_REPLACEMENT_DUE_TIME))
+        putDueSpan(tx, partition, span);
+      const moved = waiting.size === 0 ? offsets : offsets.filter((it) => !waiting.has(it));
+      const spans = spansOfOffsets(moved, change.due);
       if (this.#isDue) return spans;
       for (const span of spans) putDueSpan(tx, partition, span);
       tx.onApplied(() => hooks.onScheduled(partition, change.due));
     }
     return [];
   }
+
+  /** Returns those of the ascending `offsets` that are rescheduled but remain successors. */
+  #findWaiting({ partition, spans }: PartitionEdits, offsets: Float64Array): Set<number> {
+    const change = this.#change;
+    if (change.kind === "cancel" || change.isRelease === true) return new Set();
+    const successors = new Set<number>();
+    for (const { due, offset, count } of spans.values()) {
+      if (staysSuccessor(partition, due))
+        for (let k = 0; k < count; k++) successors.add(offset + k);
+    }
+    return successors.size === 0 ? successors : new Set(offsets.filter((it) => successors.has(it)));
+  }
+}
+
+function changesWithWaiting(change: BlockChange, waiting: ReadonlySet<number>) {
+  const ofWaiting = { ...change, due: WAITING_REPLACEMENT_DUE_TIME, withTime: withIntendedTime };
+  return (offset: number): BlockChange => (waiting.has(offset) ? ofWaiting : change);
 }
 
 /** Rescheduled events are due at their new time, but not before `dueMin`. */

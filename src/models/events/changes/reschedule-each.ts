@@ -7,6 +7,7 @@ import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
+import { staysSuccessor } from "../topics/successors.ts";
 import { deleteDueSpan, putDueSpan } from "../topics/due-index.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import { editAndStoreBlock } from "../topics/edited-block.ts";
@@ -37,7 +38,10 @@ export interface NewTimes {
   readonly times: ReadonlyMap<number, number>;
 }
 
-/** Returns false, and changes nothing, if the events would not fire in the given order. */
+/**
+ * Returns false, and changes nothing, if the events would not fire in the given order, or include a
+ * debounced successor.
+ */
 export function* rescheduleEach(
   tx: Transaction,
   { partition, times }: NewTimes,
@@ -54,6 +58,8 @@ export function* rescheduleEach(
       changed.push({ partition, offset, hasFired });
     return 0;
   });
+  for (const { spans } of pending.partitions())
+    for (const span of spans.values()) if (staysSuccessor(partition, span.due)) return false;
   const due = changed.filter(({ offset }) => must(times.get(offset)) <= now);
   if (due.some(({ hasFired }) => hasFired !== due[0]?.hasFired)) return false;
   // Runs read their new time from their event.

@@ -22,21 +22,15 @@ import type { DueSpan } from "../topics/due-span.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
 import { RecentBlocks, storedEventIn } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
+import { INTENDED_AT, WAITING_REPLACEMENT_DUE_TIME } from "../topics/successors.ts";
 
 const SINCE = 100;
-const INTENDED_AT = 101;
 /** The tag of an event in a PublishBatchRequest. */
 const EVENT_TAG = 0x0a;
 /** An upper bound for that tag, the event's length and three fields with times. */
 const ADDED_BYTES_MAX = 48;
 
 const fieldReader = new ProtobufFieldReader();
-
-/**
- * The placeholder due time of replacement events that wait for a running event with their id. No
- * other event has this time, so looking it up in the index of pending events finds exactly these.
- */
-export const WAITING_REPLACEMENT_DUE_TIME = INDEFINITE_DUE_TIME + 1;
 
 /** The publish options that control debouncing. See PublishOptions. */
 export interface DebounceOptions {

@@ -18,9 +18,10 @@ import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
+import { WAITING_REPLACEMENT_DUE_TIME } from "../topics/successors.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { UnfinishedSameIdEvent } from "./debounce.ts";
-import { SameIdEventReader, WAITING_REPLACEMENT_DUE_TIME } from "./debounce.ts";
+import { SameIdEventReader } from "./debounce.ts";
 
 const WRITE_AGAIN_MS = 1000;
 /** Releasing a successor may rewrite its block, so a slice checks few ids. */
@@ -140,6 +141,6 @@ export class WaitingReplacementTracker implements AlarmTarget {
     tx.useReserve();
     changes.cancel(tx, replaced);
     for (const [at, successors] of releasedByTime)
-      changes.changeAt(tx, successors, { kind: "reschedule", at });
+      changes.changeAt(tx, successors, { kind: "reschedule", at, isRelease: true });
   }
 }

@@ -26,6 +26,8 @@ export type BlockChange =
       readonly at: number;
       /** The new due time: `at`, or the current time if `at` has passed. */
       readonly due: number;
+      /** Stores `at` in the event, in place of withScheduleTime(). */
+      readonly withTime?: (event: Uint8Array, at: number) => Buffer;
     };
 
 /** One change for all events, or the change of each offset. */
@@ -155,7 +157,7 @@ function layOut(block: EventBlock, isChanged: Uint8Array, change: BlockChanges):
       const own = changeAt(change, block.firstOffset + k);
       if (own.kind === "cancel") length = 0;
       else {
-        const event = withScheduleTime(block.event(k), own.at);
+        const event = (own.withTime ?? withScheduleTime)(block.event(k), own.at);
         parts.push(event);
         starts[k] = end;
         length = event.length;
