@@ -6,7 +6,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { finishSteps } from "../../../base/steps.ts";
 import { WindowBlockEditor, readBlocks } from "./block-rows.ts";
 import { HeadBuffer } from "./head-buffer.ts";
-import { HeadBufferPointSource } from "./head-source.ts";
+import { readHeadSources } from "./head-source.ts";
 import { emptyWindowStats, readWindowStats } from "./window-stats.ts";
 
 const at = { policyId: 1, startHour: 0, seriesId: 4 };
@@ -21,7 +21,7 @@ test("WindowBlockEditor keeps the statistics of the window in step with its bloc
   head.append(seriesBatch(points));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
-  const source = HeadBufferPointSource.of(head, window, { seriesId: 4, end: 2500 });
+  const [source] = finishSteps(readHeadSources(head, window, { seriesId: 4, end: 2500 }));
   assert.ok(source !== undefined);
   shard.run((tx) => {
     const edit = new WindowBlockEditor(tx, at);

@@ -373,7 +373,6 @@ export class WindowBlockEditor {
    * Writes at least one block, stops when the edit is full, and returns the first unwritten row.
    */
   seal(seriesId: number, sealed: PointSourceWithColumns, start: number): number {
-    if (start === 0) this.#updateNewestPoint(seriesId, sealed);
     const end = sealed.source.count;
     let next = start;
     do next = this.#putBlock(seriesId, sealed, { start: next, end });
@@ -419,9 +418,13 @@ export class WindowBlockEditor {
     if (this.#mayHaveNewest()) deleteNewestPoint(this.#tx, this.#window, seriesId);
   }
 
-  #updateNewestPoint(seriesId: number, sealed: PointSourceWithColumns): void {
+  /**
+   * Must be called before a head's first seal() of a series, which has `count` points in that head.
+   * `sealed` needs to contain only the last of them.
+   */
+  updateNewestPoint(seriesId: number, sealed: PointSourceWithColumns, count: number): void {
     const at = { ...this.#window, seriesId };
-    const { count, lastOffset: from } = sealed.source;
+    const from = sealed.source.lastOffset;
     const known = this.#mayHaveNewest() ? readNewestPoint(this.#tx, at, seriesId) : undefined;
     if (known === undefined ? count < this.#newestMin : known.lastOffset > from) return;
     // Each class of block duration costs a seek per series, so search only those that are in use.

@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { HeadBuffer } from "./head-buffer.ts";
 
 function rowsOf(head: HeadBuffer, seriesId: number, end = head.rowCount): number[] {
   const window = head.window(1, 0);
-  return window === undefined ? [] : [...head.rowsOf(window, seriesId, { end })];
+  return window === undefined ? [] : [...finishSteps(head.rowsOf(window, seriesId, { end }))];
 }
 
 test("HeadBuffer.rowsOf() returns a series' rows in arrival order, up to a given row", () => {

@@ -18,6 +18,7 @@
  * Rows with the same series and time are not merged here. The later one wins when they are read.
  */
 import { assert, must } from "../../../base/assert.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { fieldTypeCodes } from "../columns/field-type.ts";
 import { windowOffsetFromSeconds, windowStartHourFromSeconds } from "../catalog/series-time.ts";
 import { NO_ROW, NewestRowBySeries } from "../index/newest-row-by-series.ts";
@@ -32,6 +33,8 @@ const VALUE_MASK = (1 << VALUE_BITS) - 1;
 /** The estimated memory overhead of a string, excluding its characters. */
 const TEXT_BYTES = 24;
 const BIG_BYTES = 64;
+/** One series can fill a head, so loops over its rows pause after this many. */
+export const HEAD_ROWS_PER_STEP = 32_768;
 
 class RowSegment {
   readonly offsets = new Float64Array(1 << ROW_BITS);
@@ -189,14 +192,19 @@ export class HeadBuffer {
     return (this.#rows[row >>> ROW_BITS] as RowSegment).offsets[row & ROW_MASK] as number;
   }
 
-  offsetsOf(rows: Int32Array): Float64Array {
-    const offsets = new Float64Array(rows.length);
-    for (let i = 0; i < rows.length; i++) {
-      const row = rows[i] as number;
-      const segment = this.#rows[row >>> ROW_BITS] as RowSegment;
-      offsets[i] = segment.offsets[row & ROW_MASK] as number;
+  /**
+   * Stores the offsets of one step's rows, beginning at index `start` of both arrays. Returns
+   * whether each is greater than the one before it.
+   */
+  copyOffsets(rows: Int32Array, offsets: Float64Array, start: number): boolean {
+    const end = Math.min(rows.length, start + HEAD_ROWS_PER_STEP);
+    let isAscending = true;
+    for (let i = start; i < end; i++) {
+      const offset = this.offsetOf(rows[i] as number);
+      if (i > 0 && offset <= (offsets[i - 1] as number)) isAscending = false;
+      offsets[i] = offset;
     }
-    return offsets;
+    return isAscending;
   }
 
   /** Returns the shape that the rows share, or undefined if their shapes differ. */
@@ -259,22 +267,42 @@ export class HeadBuffer {
   }
 
   /** Returns the rows of a series in arrival order. */
-  rowsOf(window: HeadBufferTimeWindow, seriesId: number, range: HeadBufferRowRange): Int32Array {
+  *rowsOf(
+    window: HeadBufferTimeWindow,
+    seriesId: number,
+    range: HeadBufferRowRange,
+  ): Steps<Int32Array> {
     const { end, from = 0, to = Number.POSITIVE_INFINITY } = range;
-    const newest = this.#newestBefore(window.series.get(seriesId), end);
-    // The time offset at which to stop going back through the series' rows: once a row is older,
-    // all rows written before it precede `from`.
-    const past = from - window.lateness;
+    // `past` is the time offset at which to stop going back through the series' rows: once a row is
+    // older, all rows written before it precede `from`.
+    const times = { from, to, past: from - window.lateness };
+    const parts: Int32Array[] = [];
+    for (let row = this.#newestBefore(window.series.get(seriesId), end); ;) {
+      const rows: number[] = [];
+      row = this.#collectRows(row, times, rows);
+      rows.reverse();
+      parts.unshift(new Int32Array(rows));
+      if (row === NO_ROW) return joinRows(parts);
+      yield;
+    }
+  }
+
+  /** Follows the links from `newest` for one step. Returns the row to continue with, or NO_ROW. */
+  #collectRows(
+    newest: number,
+    { from, to, past }: { readonly from: number; readonly to: number; readonly past: number },
+    into: number[],
+  ): number {
     // Follow the links between rows only once: the rows of a series are far apart, so each step is
     // a cache miss.
-    const rows: number[] = [];
-    for (let row = newest; row !== NO_ROW; row = this.#previousRow(row)) {
+    let row = newest;
+    for (let left = HEAD_ROWS_PER_STEP; row !== NO_ROW && left > 0; left--) {
       const offset = this.offsetOf(row);
-      if (offset < past) break;
-      if (offset >= from && offset <= to) rows.push(row);
+      if (offset < past) return NO_ROW;
+      if (offset >= from && offset <= to) into.push(row);
+      row = this.#previousRow(row);
     }
-    rows.reverse();
-    return new Int32Array(rows);
+    return row;
   }
 
   /** Returns the series' row if it has exactly one before row `end`, and NO_ROW otherwise. */
@@ -355,6 +383,17 @@ export class HeadBuffer {
       } else if (value !== value) this.#bigs.set(first + i, must(batch.bigs.get(start + i)));
     }
   }
+}
+
+function joinRows(parts: readonly Int32Array[]): Int32Array {
+  if (parts.length === 1) return parts[0] as Int32Array;
+  const rows = new Int32Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) {
+    rows.set(part, at);
+    at += part.length;
+  }
+  return rows;
 }
 
 function windowKey(policyId: number, startHour: number): string {

@@ -2,16 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { encodeBlock, encodeSinglePointBlock } from "./block.ts";
 import { HeadBuffer } from "./head-buffer.ts";
-import { HeadBufferPointSource } from "./head-source.ts";
+import { readHeadSources } from "./head-source.ts";
+import type { HeadBufferPointSource } from "./head-source.ts";
 
 function sourceOf(points: readonly Omit<TestPoint, "seriesId">[]): HeadBufferPointSource {
   const head = new HeadBuffer(3);
   head.append(seriesBatch(points.map((point) => ({ ...point, seriesId: 1 }))));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
-  const source = HeadBufferPointSource.of(head, window, { seriesId: 1, end: head.rowCount });
+  const [source] = finishSteps(readHeadSources(head, window, { seriesId: 1, end: head.rowCount }));
   assert.ok(source !== undefined);
   return source;
 }
@@ -55,7 +57,8 @@ test("encodeSinglePointBlock() encodes a point as a block if all its values are 
     const head = new HeadBuffer(3);
     head.append(seriesBatch([{ seriesId: 1, time: 5n, fields: each }]));
     const window = head.window(1, 0) ?? assert.fail();
-    const source = HeadBufferPointSource.of(head, window, { seriesId: 1, end: 1 }) ?? assert.fail();
+    const source =
+      finishSteps(readHeadSources(head, window, { seriesId: 1, end: 1 }))[0] ?? assert.fail();
     const columns = source.fieldIds().flatMap((id) => {
       const column = source.column(id);
       return column === undefined ? [] : [[id, column] as const];

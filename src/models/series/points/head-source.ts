@@ -1,20 +1,134 @@
-/** Reads the points that a head holds for one series and window, sorted by time. */
-import { getOrCreate } from "../../../base/maps.ts";
+/**
+ * Reads the points that a head holds for one series and window, sorted by time. A series can fill a
+ * head, so it is read in steps, and divided into small sources that have no time in common.
+ */
+import type { Steps } from "../../../base/steps.ts";
 import type { Column } from "../columns/column.ts";
 import { fieldTypeCodes, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
+import { HEAD_ROWS_PER_STEP } from "./head-buffer.ts";
 import type { HeadBuffer, HeadBufferRowRange, HeadBufferTimeWindow } from "./head-buffer.ts";
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { RowSchema } from "../lines/row-schema.ts";
 import { sortByTime } from "./sort-by-time.ts";
 
-/** A larger source is read in several batches or parts, each of which asks for its columns. */
-const UNCACHED_POINTS_MAX = 8192;
+/** A source ends when it reaches either limit, but never between rows with the same time. */
+export interface HeadSourceLimits {
+  readonly times: number;
+  readonly rows: number;
+}
+
+/** A query reads all its columns of a source in one step. */
+const queryLimits: HeadSourceLimits = { times: 4096, rows: 4096 };
+/** Fewer rows are merged quickly, even if all have the same time. */
+const OVERWRITTEN_ROWS_KEPT_MAX = 1024;
+
+/** Returns the sources of a series in time order, or none if it has no points in the range. */
+export function* readHeadSources(
+  head: HeadBuffer,
+  window: HeadBufferTimeWindow,
+  part: HeadBufferRowRange & { readonly seriesId: number; readonly limits?: HeadSourceLimits },
+): Steps<HeadBufferPointSource[]> {
+  const { seriesId, limits = queryLimits } = part;
+  const rows = yield* head.rowsOf(window, seriesId, part);
+  if (rows.length === 0) return [];
+  const offsets = new Float64Array(rows.length);
+  let isAscending = true;
+  for (let at = 0; at < rows.length; at += HEAD_ROWS_PER_STEP) {
+    if (at > 0) yield;
+    if (!head.copyOffsets(rows, offsets, at)) isAscending = false;
+  }
+  let start = 0;
+  if (!isAscending) {
+    yield* sortByTime(rows, offsets);
+    if (rows.length > OVERWRITTEN_ROWS_KEPT_MAX)
+      start = yield* dropOverwrittenRows(head, rows, offsets);
+  }
+  const sources: HeadBufferPointSource[] = [];
+  for (let stepEnd = start + HEAD_ROWS_PER_STEP; start < rows.length;) {
+    const { end, times } = endOfSource(offsets, start, limits);
+    const isAll = end - start === rows.length;
+    const own = isAll
+      ? { rows, offsets, times }
+      : { rows: rows.subarray(start, end), offsets: offsets.subarray(start, end), times };
+    sources.push(new HeadBufferPointSource(head, own));
+    start = end;
+    if (start < stepEnd) continue;
+    stepEnd = start + HEAD_ROWS_PER_STEP;
+    yield;
+  }
+  return sources;
+}
+
+/**
+ * Removes the sorted rows whose fields all occur in later rows with the same time, so that a time
+ * keeps at most one row for each field. The replacement marker counts as a field, so its last row
+ * stays. The remaining rows move to the end of both arrays, and the index of the first is returned.
+ */
+function* dropOverwrittenRows(
+  head: HeadBuffer,
+  rows: Int32Array,
+  offsets: Float64Array,
+): Steps<number> {
+  /** For each field and type, the time at which the loop has last seen it. */
+  const seenAt = new Map<number, number>();
+  let first = rows.length;
+  let later: RowSchema | undefined;
+  for (let at = rows.length - 1, work = 0; at >= 0; at--) {
+    const row = rows[at] as number;
+    const offset = offsets[at] as number;
+    const hasLater = first < rows.length && offsets[first] === offset;
+    let isNeeded = true;
+    if (hasLater || (at > 0 && offsets[at - 1] === offset)) {
+      const shape = head.shapeOf(row);
+      isNeeded = !(hasLater && shape === later) && addFields(seenAt, shape, offset);
+      later = shape;
+      work += shape.size;
+    }
+    if (isNeeded) {
+      rows[--first] = row;
+      offsets[first] = offset;
+    }
+    if (++work < HEAD_ROWS_PER_STEP) continue;
+    work = 0;
+    yield;
+  }
+  return first;
+}
+
+/** Records the fields of a row, and returns whether any of them is new at its time. */
+function addFields(seenAt: Map<number, number>, shape: RowSchema, offset: number): boolean {
+  let hasNew = false;
+  for (let i = 0; i < shape.size; i++) {
+    const field = ((shape.fieldIds[i] as number) << 3) | shape.typeAt(i);
+    if (seenAt.get(field) === offset) continue;
+    seenAt.set(field, offset);
+    hasNew = true;
+  }
+  return hasNew;
+}
+
+function endOfSource(
+  offsets: Float64Array,
+  start: number,
+  limits: HeadSourceLimits,
+): { readonly end: number; readonly times: number } {
+  let times = 1;
+  let end = start + 1;
+  for (; end < offsets.length; end++) {
+    if (offsets[end] === offsets[end - 1]) continue;
+    if (times >= limits.times || end - start >= limits.rows) break;
+    times++;
+  }
+  return { end, times };
+}
 
 export class HeadBufferPointSource implements PointSource {
   readonly sequence: number;
   readonly count: number;
+  /** The number of distinct times. */
+  readonly timeCount: number;
   readonly hasRepeats: boolean;
   readonly #head: HeadBuffer;
   readonly #rows: Int32Array;
@@ -22,31 +136,20 @@ export class HeadBufferPointSource implements PointSource {
   /** The shape that all rows share, or undefined if their shapes differ. */
   readonly #shape: RowSchema | undefined;
   #firstValues: Uint32Array | undefined;
-  #columns: Map<number, Column | undefined> | undefined;
 
-  private constructor(head: HeadBuffer, rows: Int32Array) {
+  constructor(
+    head: HeadBuffer,
+    sorted: { readonly rows: Int32Array; readonly offsets: Float64Array; readonly times: number },
+  ) {
+    const { rows, offsets, times } = sorted;
     this.sequence = head.sequence;
     this.count = rows.length;
+    this.timeCount = times;
+    this.hasRepeats = times < rows.length;
     this.#head = head;
     this.#rows = rows;
-    this.#offsets = head.offsetsOf(rows);
+    this.#offsets = offsets;
     this.#shape = head.commonShapeOf(rows);
-    let order = orderOf(this.#offsets);
-    if (order === "unordered") {
-      sortByTime(rows, this.#offsets);
-      order = orderOf(this.#offsets);
-    }
-    this.hasRepeats = order !== "ascending";
-  }
-
-  /** Returns a source for the series, or undefined if it has no points in the range. */
-  static of(
-    head: HeadBuffer,
-    window: HeadBufferTimeWindow,
-    part: HeadBufferRowRange & { readonly seriesId: number },
-  ): HeadBufferPointSource | undefined {
-    const rows = head.rowsOf(window, part.seriesId, part);
-    return rows.length === 0 ? undefined : new HeadBufferPointSource(head, rows);
   }
 
   get firstOffset(): number {
@@ -74,11 +177,6 @@ export class HeadBufferPointSource implements PointSource {
   }
 
   column(fieldId: number): Column | undefined {
-    if (this.count <= UNCACHED_POINTS_MAX) return this.#readColumn(fieldId);
-    return getOrCreate((this.#columns ??= new Map()), fieldId, () => this.#readColumn(fieldId));
-  }
-
-  #readColumn(fieldId: number): Column | undefined {
     const head = this.#head;
     const shape = this.#shape;
     if (shape !== undefined) {
@@ -147,14 +245,4 @@ function putValue(
   const value = head.value(number);
   if (value === value) column.setNumber(at, value);
   else column.setBig(at, head.big(number));
-}
-
-function orderOf(offsets: Float64Array): "ascending" | "repeats" | "unordered" {
-  let order: "ascending" | "repeats" = "ascending";
-  for (let i = 1; i < offsets.length; i++) {
-    const step = (offsets[i] as number) - (offsets[i - 1] as number);
-    if (step < 0) return "unordered";
-    if (step === 0) order = "repeats";
-  }
-  return order;
 }

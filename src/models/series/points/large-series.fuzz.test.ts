@@ -157,6 +157,7 @@ const works: Record<string, (world: Awaited<ReturnType<typeof start>>) => Promis
     const sealed = { source, columns: readPointSourceColumns(source) };
     await step((tx) => {
       const edit = new WindowBlockEditor(tx, window);
+      edit.updateNewestPoint(1, sealed, sealed.source.count);
       edit.seal(1, sealed, 0);
       edit.finishSeal(true);
     });

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import { HeadBuffer } from "./head-buffer.ts";
-import { HeadBufferPointSource } from "./head-source.ts";
+import { readHeadSources } from "./head-source.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
 
@@ -14,7 +15,7 @@ function source(sequence: number, points: readonly (readonly [bigint, Fields])[]
   head.append(seriesBatch(points.map(([time, fields]) => ({ seriesId: 1, time, fields }))));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
-  const made = HeadBufferPointSource.of(head, window, { seriesId: 1, end: head.rowCount });
+  const [made] = finishSteps(readHeadSources(head, window, { seriesId: 1, end: head.rowCount }));
   assert.ok(made !== undefined);
   return made;
 }

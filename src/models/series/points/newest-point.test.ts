@@ -8,7 +8,7 @@ import { finishSteps } from "../../../base/steps.ts";
 import { WindowBlockEditor, readPointSourceColumns, readBlocks } from "./block-rows.ts";
 import { BlockPointSource } from "./block.ts";
 import { HeadBuffer } from "./head-buffer.ts";
-import { HeadBufferPointSource } from "./head-source.ts";
+import { readHeadSources } from "./head-source.ts";
 import { POINTS_TO_CACHE_NEWEST_MIN, readNewestPoint } from "./newest-point.ts";
 import { allBlockDurationsMask } from "../catalog/rows.ts";
 import { SeriesStorage } from "./storage.ts";
@@ -33,12 +33,15 @@ function seal(
   head.append(seriesBatch(rows));
   const window = head.window(1, 0);
   assert.ok(window !== undefined);
-  const source = HeadBufferPointSource.of(head, window, { seriesId: 4, end: count });
+  const limits = { times: count, rows: count };
+  const [source] = finishSteps(readHeadSources(head, window, { seriesId: 4, end: count, limits }));
   assert.ok(source !== undefined);
   return shard.run((tx) => {
     const range = mock.method(tx, "range");
     const edit = new WindowBlockEditor(tx, at);
-    edit.seal(4, { source, columns: readPointSourceColumns(source) }, 0);
+    const sealed = { source, columns: readPointSourceColumns(source) };
+    edit.updateNewestPoint(4, sealed, source.count);
+    edit.seal(4, sealed, 0);
     edit.finishSeal(true);
     const reads = range.mock.callCount();
     range.mock.restore();

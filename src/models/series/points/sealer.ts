@@ -8,16 +8,18 @@
  * ends, readers find points both in blocks and in the head. This is harmless, because both copies
  * have the head's sequence number and merge into one point.
  */
+import { must } from "../../../base/assert.ts";
 import { KEY_U48_MAX } from "../../../base/key.ts";
+import { SharedSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import {
-  WindowBlockEditor,
-  readPointSourceColumns,
-  BLOCK_BYTES_PER_OPERATION,
-} from "./block-rows.ts";
+import { BLOCK_POINTS_MAX } from "./block.ts";
+import { WindowBlockEditor, BLOCK_BYTES_PER_OPERATION } from "./block-rows.ts";
+import { HEAD_ROWS_PER_STEP } from "./head-buffer.ts";
 import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
-import { HeadBufferPointSource } from "./head-source.ts";
+import { readHeadSources } from "./head-source.ts";
+import type { HeadBufferPointSource, HeadSourceLimits } from "./head-source.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import type { PointSourceWithColumns } from "./newest-point.ts";
 import {
@@ -26,6 +28,7 @@ import {
   sealedHeadWatermarkKey,
   headSealProgressKey,
 } from "../catalog/rows.ts";
+import type { Column } from "../columns/column.ts";
 import { SeriesByteReader, SeriesByteWriter } from "../columns/series-bytes.ts";
 import { NO_ROW } from "../index/newest-row-by-series.ts";
 
@@ -36,6 +39,12 @@ const SLICE_COST_MAX = 4096;
 const SERIES_COST = 4;
 /** A series with several rows also looks up its stored blocks and its newest point. */
 const LOOKUP_COST = 24;
+/** The cost of one step of reading or sorting a large series. */
+const READ_STEP_COST = 1024;
+/** Rows in full blocks are much cheaper than others, so this many of their values cost 1. */
+const VALUES_PER_COST = 16;
+/** A part fills a block, unless each point was written as very many rows. */
+const partLimits: HeadSourceLimits = { times: BLOCK_POINTS_MAX, rows: 128 * BLOCK_POINTS_MAX };
 const U32_MAX = 0xffffffff;
 const HOUR_MIN = -(2 ** 31);
 const HOUR_MAX = 2 ** 31 - 1;
@@ -46,12 +55,23 @@ export interface DroppedPointsFilter {
   series(head: HeadBuffer, seriesId: number): boolean;
 }
 
-/** A partly sealed series, of which only the earliest `rows` rows are in blocks. */
+/** A partly sealed series, of which only the earliest `rows` distinct times are in blocks. */
 interface PartlySealedSeries {
   readonly seriesId: number;
   readonly rows: number;
-  /** The series' points, which are cached so that each operation need not read them again. */
-  readonly points?: PointSourceWithColumns;
+  /** Reads the part that has the next point. Reading changes no rows, so it is never undone. */
+  readonly part?: SharedSteps<SeriesPart | undefined>;
+}
+
+/** The points of one of a series' sources. */
+interface SeriesPart {
+  readonly sources: readonly HeadBufferPointSource[];
+  /** The number of distinct times in the earlier sources, and in all. */
+  readonly first: number;
+  readonly total: number;
+  readonly points: PointSourceWithColumns;
+  /** The points of the last source. Only the first part has them. */
+  readonly newest: PointSourceWithColumns | undefined;
 }
 
 /** Seals one frozen head, step by step. */
@@ -98,7 +118,7 @@ export class HeadBufferSealer {
         const seriesId = series[done] as number;
         const from = begun?.seriesId === seriesId ? begun : { seriesId, rows: 0 };
         const sealed = this.#sealSeries(edit, at, from);
-        cost += SERIES_COST + sealed.rows + (sealed.rows > 1 ? LOOKUP_COST : 0);
+        cost += SERIES_COST + sealed.cost;
         begun = sealed.begun;
         if (begun === undefined) done++;
       }
@@ -123,32 +143,40 @@ export class HeadBufferSealer {
     return window >= this.#windows.length;
   }
 
-  /** Seals one series. Returns the number of rows read, and `begun` if the series is unfinished. */
+  /** Does the next step of a series. Returns its cost, and `begun` if the series is unfinished. */
   #sealSeries(
     edit: WindowBlockEditor,
     window: HeadBufferTimeWindow,
     from: PartlySealedSeries,
-  ): { readonly rows: number; readonly begun?: PartlySealedSeries } {
+  ): { readonly cost: number; readonly begun?: PartlySealedSeries } {
     const { seriesId } = from;
-    if (this.#dropped.series(this.head, seriesId)) return { rows: 0 };
+    if (this.#dropped.series(this.head, seriesId)) return { cost: 0 };
     const row = this.head.onlyRowOf(window, seriesId, this.head.durableRows);
-    if (row !== NO_ROW && edit.putPoint(seriesId, this.head, row)) return { rows: 1 };
-    const points = from.points ?? this.#pointsOf(window, seriesId);
-    if (points === undefined) return { rows: 0 };
-    const next = edit.seal(seriesId, points, from.rows);
-    const rows = next - from.rows;
-    if (next === points.source.count) return { rows };
-    return { rows, begun: { seriesId, rows: next, points } };
+    if (row !== NO_ROW && edit.putPoint(seriesId, this.head, row)) return { cost: 1 };
+    const reading = from.part ?? new SharedSteps(this.#readSeries(window, from));
+    const step = reading.inSteps().next();
+    if (step.done !== true) return { cost: READ_STEP_COST, begun: { ...from, part: reading } };
+    if (step.value === undefined) return { cost: 0 };
+    const { sources, first, total, points, newest } = step.value;
+    if (from.rows === 0) edit.updateNewestPoint(seriesId, must(newest), total);
+    const rows = first + edit.seal(seriesId, points, from.rows - first);
+    const sealed = rows - from.rows;
+    const cost =
+      sources.length > 1
+        ? LOOKUP_COST + (sealed * points.columns.length) / VALUES_PER_COST
+        : sealed + (sealed > 1 ? LOOKUP_COST : 0);
+    if (rows === total) return { cost };
+    const isPartDone = rows === first + points.source.count;
+    const part = isPartDone ? new SharedSteps(readPart(sources, rows)) : reading;
+    return { cost, begun: { seriesId, rows, part } };
   }
 
-  #pointsOf(window: HeadBufferTimeWindow, seriesId: number): PointSourceWithColumns | undefined {
-    const all = HeadBufferPointSource.of(this.head, window, {
-      seriesId,
-      end: this.head.durableRows,
-    });
-    if (all === undefined) return undefined;
-    const source = all.hasRepeats ? new MergedPointSource([all]) : all;
-    return { source, columns: readPointSourceColumns(source) };
+  *#readSeries(
+    window: HeadBufferTimeWindow,
+    { seriesId, rows }: PartlySealedSeries,
+  ): Steps<SeriesPart | undefined> {
+    const wanted = { seriesId, end: this.head.durableRows, limits: partLimits };
+    return yield* readPart(yield* readHeadSources(this.head, window, wanted), rows);
   }
 
   #seriesOf(window: number): Uint32Array {
@@ -169,7 +197,7 @@ export class HeadBufferSealer {
     writer.integer(policyId);
     writer.integer(startHour);
     writer.integer(at.done === 0 ? -1 : (at.series[at.done - 1] as number));
-    if (at.begun !== undefined) {
+    if (at.begun !== undefined && at.begun.rows > 0) {
       writer.integer(at.begun.seriesId);
       writer.integer(at.begun.rows);
     }
@@ -195,6 +223,44 @@ export class HeadBufferSealer {
       rows: progress.integerInRange(1, U32_MAX),
     };
   }
+}
+
+/** Reads the source that follows the first `rows` distinct times, or contains the next of them. */
+function* readPart(
+  sources: readonly HeadBufferPointSource[],
+  rows: number,
+): Steps<SeriesPart | undefined> {
+  let found: HeadBufferPointSource | undefined;
+  let first = 0;
+  let total = 0;
+  for (const source of sources) {
+    if (total <= rows) {
+      found = source;
+      first = total;
+    }
+    total += source.timeCount;
+  }
+  if (found === undefined) return undefined;
+  const points = yield* readColumns(found);
+  const last = must(sources.at(-1));
+  const newest = rows > 0 ? undefined : last === found ? points : yield* readColumns(last);
+  return { sources, first, total, points, newest };
+}
+
+/** Each column takes a pass over all rows, even if only a few of them have the field. */
+function* readColumns(rows: HeadBufferPointSource): Steps<PointSourceWithColumns> {
+  const source = rows.hasRepeats ? new MergedPointSource([rows]) : rows;
+  const columns: (readonly [number, Column])[] = [];
+  let work = 0;
+  for (const id of source.fieldIds()) {
+    const column = source.column(id);
+    if (column !== undefined) columns.push([id, column]);
+    work += rows.count;
+    if (work < HEAD_ROWS_PER_STEP) continue;
+    work = 0;
+    yield;
+  }
+  return { source, columns };
 }
 
 /** Deletes the chunks of a fully sealed head, and ensures that its number is never reused. */

@@ -2,13 +2,18 @@
  * Sorts the points of a series with a natural merge sort, which suits the long ascending runs that
  * concurrent writers produce.
  */
+import type { Steps } from "../../../base/steps.ts";
+import { HEAD_ROWS_PER_STEP } from "./head-buffer.ts";
 
 /** Sorts both arrays by `offsets`. Equal times keep their order. */
-export function sortByTime(rows: Int32Array, offsets: Float64Array): void {
+export function* sortByTime(rows: Int32Array, offsets: Float64Array): Steps<void> {
+  let work = 0;
   const starts = [0];
   for (let at = 1; at < rows.length; at++) {
     if ((offsets[at] as number) < (offsets[at - 1] as number)) starts.push(at);
+    if (++work % HEAD_ROWS_PER_STEP === 0) yield;
   }
+  if (starts.length === 1) return;
   const leftRows = new Int32Array(rows.length);
   const leftOffsets = new Float64Array(rows.length);
   for (let width = 1; width < starts.length; width *= 2) {
@@ -21,12 +26,15 @@ export function sortByTime(rows: Int32Array, offsets: Float64Array): void {
       while (left > start && (offsets[left - 1] as number) > (offsets[middle] as number)) {
         leftRows[--left] = rows[left] as number;
         leftOffsets[left] = offsets[left] as number;
+        if (++work % HEAD_ROWS_PER_STEP === 0) yield;
       }
       for (let to = left, right = middle; left < middle; to++) {
         const isRight = right < end && (offsets[right] as number) < (leftOffsets[left] as number);
         rows[to] = (isRight ? rows[right] : leftRows[left]) as number;
         offsets[to] = (isRight ? offsets[right++] : leftOffsets[left++]) as number;
+        if (++work % HEAD_ROWS_PER_STEP === 0) yield;
       }
+      if (++work % HEAD_ROWS_PER_STEP === 0) yield;
     }
   }
 }

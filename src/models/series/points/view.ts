@@ -4,7 +4,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
-import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { TimeWindowId } from "../catalog/rows.ts";
 import { sortAndDeduplicateIds } from "../index/series-id-union.ts";
@@ -24,7 +24,7 @@ import {
 import type { Column } from "../columns/column.ts";
 import type { DropMarkerRegistry } from "./drop-markers.ts";
 import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
-import { HeadBufferPointSource } from "./head-source.ts";
+import { readHeadSources } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
 import { emptyBatch, scanPointSources } from "./scan.ts";
@@ -155,7 +155,7 @@ export class SeriesStorageReadView implements SeriesReadView {
       const isNewest = descending && range.takesFew === true && window.hasNewest;
       const near = isNewest ? undefined : window.ahead?.blocksOf(series.seriesId);
       if (near !== undefined) {
-        const heads = headSources(window, series.seriesId, part);
+        const heads = yield* headSources(window, series.seriesId, part);
         yield* scanPointSources([...near.map(({ source }) => source), ...heads], part);
         continue;
       }
@@ -225,7 +225,8 @@ export class SeriesStorageReadView implements SeriesReadView {
     const found: number[] = [];
     for (const seriesId of this.#candidatesIn(ids, window, at)) {
       if (seriesId !== undefined) {
-        if (isWhole || this.#hasPointIn({ ...at, seriesId }, window, part)) found.push(seriesId);
+        if (isWhole || (yield* this.#hasPointIn({ ...at, seriesId }, window, part)))
+          found.push(seriesId);
         if (isWhole) continue;
       }
       yield;
@@ -252,12 +253,19 @@ export class SeriesStorageReadView implements SeriesReadView {
     }
   }
 
-  #hasPointIn(series: SeriesInPolicy, window: WindowParts, part: WindowScanOptions): boolean {
+  *#hasPointIn(
+    series: SeriesInPolicy,
+    window: WindowParts,
+    part: WindowScanOptions,
+  ): Steps<boolean> {
     const near = window.ahead?.blocksOf(series.seriesId)?.map(({ source }) => source);
     const { sources, to } =
       near === undefined
-        ? finishSteps(this.#leadingPart(series, window, part))
-        : { sources: [...near, ...headSources(window, series.seriesId, part)], to: part.to };
+        ? yield* this.#leadingPart(series, window, part)
+        : {
+            sources: [...near, ...(yield* headSources(window, series.seriesId, part))],
+            to: part.to,
+          };
     // A read ends early only before a block that begins within the range.
     if (to < part.to) return true;
     // Merging the sources would not change the answer.
@@ -289,12 +297,14 @@ export class SeriesStorageReadView implements SeriesReadView {
       let hasPoints = cost.blocks > earlierBlocks;
       cost.sealedWindows += hasPoints ? 1 : 0;
       for (const { part, window } of heads) {
-        const whole = { seriesId, end: part.rows, ...range };
-        if (HeadBufferPointSource.of(part.head, window, whole) === undefined) continue;
+        if (part.head.newestOffset(window, seriesId, part.rows) === undefined) continue;
         hasPoints = true;
-        const wanted = { ...whole, ...offsetsIn(startHour, { from, to }) };
-        const source = HeadBufferPointSource.of(part.head, window, wanted);
-        for (const id of fieldIds) cost.cachedValues += valueCount(source?.column(id));
+        const wanted = { seriesId, end: part.rows, ...offsetsIn(startHour, { from, to }) };
+        const sources = yield* readHeadSources(part.head, window, wanted);
+        yield* forEachInSteps(sources, (source) => {
+          for (const id of fieldIds) cost.cachedValues += valueCount(source.column(id));
+          return source.count * fieldIds.length;
+        });
       }
       cost.windows += hasPoints ? 1 : 0;
     }
@@ -327,7 +337,8 @@ export class SeriesStorageReadView implements SeriesReadView {
     const at = { policyId, startHour, seriesId };
     const { from, to } = range;
     const blocks = spans === 0 ? [] : yield* readBlocks(this.#snapshot, at, { from, to, spans });
-    return [...blocks.map(({ source }) => source), ...headSources(window, seriesId, range)];
+    const heads = yield* headSources(window, seriesId, range);
+    return [...blocks.map(({ source }) => source), ...heads];
   }
 
   /** Returns the first few megabytes of the range. */
@@ -348,7 +359,7 @@ export class SeriesStorageReadView implements SeriesReadView {
             { from, to: part.to, spans },
           );
     const to = Math.min(part.to, end - 1);
-    const heads = headSources(window, seriesId, { from, to });
+    const heads = yield* headSources(window, seriesId, { from, to });
     return { from, to, sources: [...blocks.map(({ source }) => source), ...heads] };
   }
 
@@ -367,7 +378,7 @@ export class SeriesStorageReadView implements SeriesReadView {
     const { blocks, start } = few
       ? { blocks: few, start: from }
       : yield* readTrailingBlocks(this.#snapshot, at, range);
-    const heads = headSources(window, seriesId, { from: start, to });
+    const heads = yield* headSources(window, seriesId, { from: start, to });
     return { from: start, to, sources: [...blocks.map(({ source }) => source), ...heads] };
   }
 
@@ -409,7 +420,7 @@ export class SeriesStorageReadView implements SeriesReadView {
     if (known !== undefined && known.lastOffset <= range.to) {
       // Skip the blocks, because none has a later point than the newest-point row.
       from = Math.max(from, known.lastOffset);
-      const last = headSources(window, seriesId, { from, to: range.to });
+      const last = yield* headSources(window, seriesId, { from, to: range.to });
       const sources = known.lastOffset === from ? [known, ...last] : last;
       return { from, to: range.to, sources };
     }
@@ -448,20 +459,15 @@ export class SeriesStorageReadView implements SeriesReadView {
 }
 
 /** Returns the points of a series in each head that covers the window. */
-function headSources(
+function* headSources(
   { heads }: WindowParts,
   seriesId: number,
   { from, to }: { readonly from: number; readonly to: number },
-): readonly PointSource[] {
+): Steps<readonly PointSource[]> {
   const sources: PointSource[] = [];
   for (const { part, window } of heads) {
-    const source = HeadBufferPointSource.of(part.head, window, {
-      seriesId,
-      end: part.rows,
-      from,
-      to,
-    });
-    if (source !== undefined) sources.push(source);
+    const wanted = { seriesId, end: part.rows, from, to };
+    for (const source of yield* readHeadSources(part.head, window, wanted)) sources.push(source);
   }
   return sources;
 }
