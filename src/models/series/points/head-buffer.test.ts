@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { finishSteps } from "../../../base/steps.ts";
+import { NewestRowBySeries } from "../index/newest-row-by-series.ts";
 import { HeadBuffer } from "./head-buffer.ts";
 
 function rowsOf(head: HeadBuffer, seriesId: number, end = head.rowCount): number[] {
@@ -47,4 +48,30 @@ test("HeadBuffer keeps the values of a row in one segment, however many there ar
   const points = [0n, 1n, 2n].map((time): TestPoint => ({ seriesId: 1, time, fields: wide }));
   head.append(seriesBatch(points));
   for (const row of [0, 1, 2]) assert.equal(head.value(head.valueOf(row, 39_999)), 39_999);
+});
+
+test("HeadBuffer.bytes follows the tables of its windows without visiting them", (t) => {
+  const head = new HeadBuffer(1);
+  const batchOf = (policyId: number, count: number) => {
+    const points = Array.from({ length: count }, (_, i): TestPoint => {
+      return { seriesId: i + 1, time: BigInt(i % 3) * 10n ** 16n, fields: { 1: i } };
+    });
+    return seriesBatch(points, { policyId });
+  };
+  const otherBytes = (): number =>
+    [...head.windows()].reduce((rest, { series }) => rest - series.bytes, head.bytes);
+  head.append(batchOf(1, 1));
+  head.durableRows = 1;
+  const expected = otherBytes();
+  for (const policyId of [1, 2]) head.append(batchOf(policyId, 100));
+  assert.equal(otherBytes(), expected);
+  const mark = head.mark();
+  head.append(batchOf(3, 100));
+  head.undoAppend(batchOf(3, 100), mark);
+  assert.equal(otherBytes(), expected);
+  head.dropUndurableRows();
+  assert.equal(otherBytes(), expected);
+  const sizes = t.mock.getter(NewestRowBySeries.prototype, "bytes").mock;
+  assert.ok(head.bytes > expected);
+  assert.equal(sizes.callCount(), 0);
 });

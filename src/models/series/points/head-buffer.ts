@@ -60,6 +60,8 @@ export interface HeadBufferTimeWindow {
 interface MutableWindow extends HeadBufferTimeWindow {
   latest: number;
   lateness: number;
+  /** The size with which `series` is included in the size of the head. */
+  countedBytes: number;
 }
 
 /** Selects the rows before row `end` whose offsets are between `from` and `to`, inclusive. */
@@ -88,6 +90,8 @@ export class HeadBuffer {
   readonly #bigs = new Map<number, bigint>();
   readonly #windows = new Map<string, MutableWindow>();
   #textBytes = 0;
+  /** A running total, because each write asks for the size, and each database has its own windows. */
+  #windowBytes = 0;
   #rowCount = 0;
   #valueCount = 0;
   /** The number of rows that are durable, and thus visible to readers. */
@@ -103,8 +107,7 @@ export class HeadBuffer {
 
   /** The estimated memory usage. */
   get bytes(): number {
-    let bytes = this.#textBytes + this.#bigs.size * BIG_BYTES;
-    for (const { series } of this.#windows.values()) bytes += series.bytes;
+    let bytes = this.#textBytes + this.#bigs.size * BIG_BYTES + this.#windowBytes;
     bytes += this.#rows.length * ROW_SEGMENT_BYTES;
     return bytes + this.#values.length * VALUE_SEGMENT_BYTES;
   }
@@ -129,6 +132,7 @@ export class HeadBuffer {
       const second = seconds[row] as number;
       const start = windowStartHourFromSeconds(second, windowHours);
       if (start !== startHour || window === undefined) {
+        if (window !== undefined) this.#countBytes(window);
         window = this.#window(batch.policyId, start);
         startHour = start;
       }
@@ -147,6 +151,7 @@ export class HeadBuffer {
       segment.values[at] = this.#addValues(batch, row, shape);
       segment.before[at] = window.series.exchange(seriesIds[row] as number, number);
     }
+    if (window !== undefined) this.#countBytes(window);
     return shapes;
   }
 
@@ -174,7 +179,7 @@ export class HeadBuffer {
       window.series.exchange(batch.seriesIds[row] as number, before as number);
     }
     if (this.#windows.size === mark.windows) return;
-    for (const key of [...this.#windows.keys()].slice(mark.windows)) this.#windows.delete(key);
+    for (const key of [...this.#windows.keys()].slice(mark.windows)) this.#deleteWindow(key);
   }
 
   /** Removes the rows that are not durable. Their values keep their memory until the head is sealed. */
@@ -183,7 +188,7 @@ export class HeadBuffer {
     if (this.#rowCount === end) return;
     for (const [key, { series }] of this.#windows) {
       const hasRows = series.replaceRows((row) => this.#newestBefore(row, end));
-      if (!hasRows) this.#windows.delete(key);
+      if (!hasRows) this.#deleteWindow(key);
     }
     this.#rowCount = end;
   }
@@ -333,10 +338,22 @@ export class HeadBuffer {
     const key = windowKey(policyId, startHour);
     let window = this.#windows.get(key);
     if (window === undefined) {
-      window = { policyId, startHour, series: new NewestRowBySeries(), latest: -1, lateness: 0 };
+      const series = new NewestRowBySeries();
+      window = { policyId, startHour, series, latest: -1, lateness: 0, countedBytes: 0 };
       this.#windows.set(key, window);
     }
     return window;
+  }
+
+  #countBytes(window: MutableWindow): void {
+    const { bytes } = window.series;
+    this.#windowBytes += bytes - window.countedBytes;
+    window.countedBytes = bytes;
+  }
+
+  #deleteWindow(key: string): void {
+    this.#windowBytes -= must(this.#windows.get(key)).countedBytes;
+    this.#windows.delete(key);
   }
 
   #segmentFor(row: number): RowSegment {
