@@ -2,10 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture, testQueryResults } from "../../../../test/support/query-fixture.ts";
 import { must } from "../../../base/assert.ts";
-import {
-  beginMeasurementRewrite,
-  measurementsWithPendingRewrites,
-} from "./measurement-rewrites.ts";
+import { beginMeasurementRewrite } from "./measurement-rewrites.ts";
 import { RETENTION_FIRST_CHECK_DELAY_MS, RetentionEnforcer } from "./retention-enforcer.ts";
 import { until } from "../../../../test/support/until.ts";
 
@@ -49,7 +46,7 @@ test("an interrupted change resumes from its stored state, and includes later wr
     await write(line);
     const enforcer = new RetentionEnforcer({ ...fixture, warn: assert.fail });
     await fixture.clock.advance(RETENTION_FIRST_CHECK_DELAY_MS);
-    await until(() => measurementsWithPendingRewrites(models).length === 0);
+    await until(() => catalog.pendingMeasurements.length === 0);
     await enforcer.close();
   }
   const counts = table("time count count_1", "[[0,24001,1]]");

@@ -62,12 +62,6 @@ export function beginMeasurementRewrite(
   if (value !== to) catalog.setPending(tx, measurement, change);
 }
 
-export function measurementsWithPendingRewrites({ catalog }: SeriesModels): Measurement[] {
-  return catalog.databases.flatMap((database) => {
-    return [...catalog.measurements(database)].filter(({ pending }) => pending !== undefined);
-  });
-}
-
 const running = new WeakMap<Measurement, Promise<void>>();
 
 /**

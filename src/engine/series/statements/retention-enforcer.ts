@@ -15,10 +15,7 @@ import { SerialQueue } from "../../../base/serial-queue.ts";
 import { currentPolicyOf, dropStorageWindows } from "./drop-window.ts";
 import type { WindowsToDrop } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import {
-  finishMeasurementRewrite,
-  measurementsWithPendingRewrites,
-} from "./measurement-rewrites.ts";
+import { finishMeasurementRewrite } from "./measurement-rewrites.ts";
 
 /**
  * The interval between checks for expired data. After startup or a policy change,
@@ -73,8 +70,7 @@ export class RetentionEnforcer {
   #arm(delayMs: number): void {
     this.#timer?.cancel();
     if (this.#isClosed) return;
-    if (!this.#hasLimits() && measurementsWithPendingRewrites(this.#options.models).length === 0)
-      return;
+    if (!this.#hasLimits() && this.#options.models.catalog.pendingMeasurements.length === 0) return;
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#arm(RETENTION_CHECK_INTERVAL_MS);
       this.#resumeRewrites();
@@ -109,7 +105,7 @@ export class RetentionEnforcer {
    * and stop with the shard.
    */
   #resumeRewrites(): void {
-    for (const measurement of measurementsWithPendingRewrites(this.#options.models)) {
+    for (const measurement of this.#options.models.catalog.pendingMeasurements) {
       finishMeasurementRewrite(measurement, this.#options).catch((error: unknown) => {
         if (this.#isClosed) return;
         const { message } = toCronosError(error);

@@ -201,3 +201,34 @@ test("Catalog renames measurements and fields, and restores the names on undo", 
   const taken = (tx: Transaction): void => catalog.renameMeasurement(tx, m, "other");
   assert.throws(() => run(taken), /measurement already exists: other/);
 });
+
+test("Catalog.pendingMeasurements follows changes, drops, undone operations and loads", async () => {
+  const { catalog, shard, run } = await openCatalog();
+  const change = { kind: "drop field", fieldIds: [0] } as const;
+  const [a, b] = run((tx) => {
+    const create = (name: string): Measurement =>
+      catalog.ensureMeasurement(tx, catalog.createDatabase(tx, name), name);
+    return [create("a"), create("b")] as const;
+  });
+  const pending = (): string[] => catalog.pendingMeasurements.map(({ name }) => name).toSorted();
+  run((tx) => catalog.setPending(tx, a, change));
+  const cases: readonly (readonly [(tx: Transaction) => unknown, readonly string[]])[] = [
+    [(tx) => catalog.setPending(tx, b, change), ["a", "b"]],
+    [(tx) => catalog.setPending(tx, a, undefined), []],
+    [(tx) => catalog.renameMeasurement(tx, a, "c"), ["c"]],
+    [(tx) => catalog.removeMeasurement(tx, a), []],
+    [(tx) => catalog.dropDatabase(tx, "a"), []],
+    [(tx) => catalog.dropDatabase(tx, "b"), ["a"]],
+  ];
+  for (const [operation, expected] of cases) {
+    const runAndFail = (tx: Transaction): never => {
+      operation(tx);
+      assert.deepEqual(pending(), expected);
+      throw new RangeError("Undone");
+    };
+    assert.throws(() => run(runAndFail), RangeError);
+    assert.deepEqual(pending(), ["a"]);
+  }
+  catalog.load(shard.tip);
+  assert.deepEqual(catalog.pendingMeasurements, [catalog.measurementById(a.id)]);
+});

@@ -136,6 +136,11 @@ export class Catalog implements DerivedState {
     return this.#measurements.of(database.id)?.get(name);
   }
 
+  /** The measurements of all databases that have a pending change. */
+  get pendingMeasurements(): readonly Measurement[] {
+    return this.#measurements.pending;
+  }
+
   measurementById(id: number): Measurement | undefined {
     return this.#measurements.byId(id);
   }
@@ -455,10 +460,8 @@ export class Catalog implements DerivedState {
     change: PendingMeasurementChange | undefined,
   ): void {
     const before = measurement.pending;
-    measurement.pending = change;
-    tx.onUndone(() => {
-      measurement.pending = before;
-    });
+    this.#measurements.setPending(measurement, change);
+    tx.onUndone(() => this.#measurements.setPending(measurement, before));
     putMeasurement(tx, measurement);
     this.#invalidateCachedIds(tx);
   }

@@ -12,7 +12,7 @@ import {
   measurementPrefix,
   parseMeasurementKey,
 } from "./catalog-rows.ts";
-import type { Measurement } from "./measurement.ts";
+import type { Measurement, PendingMeasurementChange } from "./measurement.ts";
 import { MeasurementIdMap } from "./measurement-id-map.ts";
 import type { MeasurementIdRange } from "./measurement-id-map.ts";
 import { readMeasurement, readMeasurements } from "./read-measurements.ts";
@@ -21,6 +21,8 @@ export class MeasurementTable {
   /** The measurements, keyed by database id and then by name. */
   readonly #byName = new Map<number, Map<string, Measurement>>();
   readonly #byId = new MeasurementIdMap<Measurement>();
+  /** The measurements that have a pending change. */
+  readonly #pending = new Set<Measurement>();
   /** The keys of the measurements' own rows that were in lost writes. */
   readonly #lostKeys = new Set<Key>();
   /** The ids of the measurements whose fields were in lost writes. */
@@ -28,6 +30,10 @@ export class MeasurementTable {
 
   get size(): number {
     return this.#byId.size;
+  }
+
+  get pending(): Measurement[] {
+    return [...this.#pending];
   }
 
   /** Returns the measurements of a database by name. */
@@ -45,10 +51,19 @@ export class MeasurementTable {
     if (named === undefined) this.#byName.set(databaseId, (named = new Map()));
     named.set(measurement.name, measurement);
     this.#byId.set(measurement.id, measurement);
+    if (measurement.pending !== undefined) this.#pending.add(measurement);
+  }
+
+  setPending(measurement: Measurement, change: PendingMeasurementChange | undefined): void {
+    measurement.pending = change;
+    const isListed = change !== undefined && this.byId(measurement.id) === measurement;
+    if (isListed) this.#pending.add(measurement);
+    else this.#pending.delete(measurement);
   }
 
   remove(measurement: Measurement): void {
     this.#byName.get(measurement.databaseId)?.delete(measurement.name);
+    this.#pending.delete(this.byId(measurement.id) ?? measurement);
     this.#byId.delete(measurement.id);
   }
 
@@ -57,7 +72,10 @@ export class MeasurementTable {
     const named = this.#byName.get(databaseId);
     this.#byName.delete(databaseId);
     const removed = this.#byId.extract(ids);
+    const pending = this.pending.filter((each) => each.databaseId === databaseId);
+    for (const each of pending) this.#pending.delete(each);
     return () => {
+      for (const each of pending) this.#pending.add(each);
       if (named !== undefined) this.#byName.set(databaseId, named);
       this.#byId.restore(removed);
     };
@@ -66,6 +84,7 @@ export class MeasurementTable {
   /** Replaces all measurements. */
   load(view: ReadView, measurements = finishSteps(readMeasurements(view))): void {
     for (const each of [this.#byName, this.#byId, this.#lostKeys, this.#lostIds]) each.clear();
+    this.#pending.clear();
     for (const measurement of measurements.values()) this.add(measurement);
   }
 
