@@ -143,7 +143,7 @@ export class SeriesTaskOwnerChecker {
   }
 
   #databaseName({ databaseId }: SeriesTaskId): string {
-    return this.#models.catalog.databases.find(({ id }) => id === databaseId)?.name ?? "";
+    return this.#models.catalog.databaseById(databaseId)?.name ?? "";
   }
 }
 

@@ -226,10 +226,7 @@ export class SeriesTaskManager {
   #hasFeedReader(policyId: number): boolean {
     if (this.streams.needFeed) return true;
     const { catalog, continuousQueries, subscriptions } = this.#options.models;
-    const hasIt = ({ policies }: SeriesDatabase): boolean => {
-      return policies.some(({ id }) => id === policyId);
-    };
-    const database = catalog.databases.find(hasIt);
+    const database = catalog.databaseOfPolicy(policyId);
     if (database === undefined) return false;
     const { id, name } = database;
     if (subscriptions.list(id).length + continuousQueries.list(id).length > 0) return true;
@@ -317,7 +314,7 @@ export class SeriesTaskManager {
         if (database !== undefined) checkRoom(database.name);
       },
       check: (binding) => {
-        const database = models.catalog.databases.find(({ id }) => id === binding.databaseId);
+        const database = models.catalog.databaseById(binding.databaseId);
         const { policy } = bindingPlan(binding);
         if (database === undefined) return "database not found";
         const found = models.catalog.policy(database, policy);
@@ -340,14 +337,13 @@ export class SeriesTaskManager {
   }
 
   #displayName({ databaseId, name }: Parameters<SeriesTaskNameFormatter>[0]): string {
-    const { databases } = this.#options.models.catalog;
     // Allow for a missing database: it may be dropped while one of its tasks is still stopping.
-    const database = databases.find(({ id }) => id === databaseId)?.name;
+    const database = this.#options.models.catalog.databaseById(databaseId)?.name;
     return database === undefined ? `"${name}"` : `"${name}" on ${database}`;
   }
 
   #databaseOf(databaseId: number): SeriesDatabase {
-    const found = this.#options.models.catalog.databases.find(({ id }) => id === databaseId);
+    const found = this.#options.models.catalog.databaseById(databaseId);
     if (found === undefined) throw seriesError("NOT_FOUND", "database not found");
     return found;
   }

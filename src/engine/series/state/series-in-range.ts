@@ -29,7 +29,7 @@ export function* findSeriesInTimeRange(
   const ids = yield* findMatchingSeriesIdsPausable(rest, matchContext);
   const { from = POINT_TIME_NS_MIN, to = POINT_TIME_NS_MAX } = range;
   if (range.from === undefined && range.to === undefined) return ids;
-  const database = models.catalog.databases.find(({ id }) => id === measurement.databaseId);
+  const database = models.catalog.databaseById(measurement.databaseId);
   const policies = database?.policies ?? [];
   const span = {
     from: from < POINT_TIME_NS_MIN ? POINT_TIME_NS_MIN : from,

@@ -225,9 +225,7 @@ export class StorageDataSource implements SelectDataSource {
   }
 
   #databaseOf(policyId: number): SeriesDatabase | undefined {
-    return this.#state.models.catalog.databases.find(({ policies }) =>
-      policies.some(({ id }) => id === policyId),
-    );
+    return this.#state.models.catalog.databaseOfPolicy(policyId);
   }
 
   #spanOf(key: string, policyId: number, { from, to }: FieldTypeTimeRange): ShardGroupsInTimeRange {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
+import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import {
   RETENTION_CHECK_INTERVAL_MS,
   RETENTION_FIRST_CHECK_DELAY_MS,
@@ -113,4 +114,16 @@ test("RetentionEnforcer keeps what a shorter policy would delete for a day", asy
   await ask(shorten);
   await pass(HOUR_MS);
   assert.match(await known(), / 0$/);
+});
+
+test("a new database is created, written and read without listing the others", async (t) => {
+  const fixture = await openQueryFixture();
+  const enforcer = new RetentionEnforcer({ ...fixture, warn: assert.fail });
+  t.after(() => enforcer.close());
+  const listings = t.mock.getter(Catalog.prototype, "databases").mock;
+  await fixture.ask("CREATE DATABASE other");
+  enforcer.changed();
+  await fixture.writes.write({ database: "other", lines: Buffer.from("m v=1 0") });
+  assert.match(await fixture.ask("SELECT v FROM other..m"), /\[0,1\]/);
+  assert.equal(listings.callCount(), 0);
 });

@@ -70,7 +70,8 @@ export class RetentionEnforcer {
   #arm(delayMs: number): void {
     this.#timer?.cancel();
     if (this.#isClosed) return;
-    if (!this.#hasLimits() && this.#options.models.catalog.pendingMeasurements.length === 0) return;
+    const { catalog } = this.#options.models;
+    if (!catalog.hasExpiringPolicies && catalog.pendingMeasurements.length === 0) return;
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#arm(RETENTION_CHECK_INTERVAL_MS);
       this.#resumeRewrites();
@@ -80,12 +81,6 @@ export class RetentionEnforcer {
         this.#options.warn(`Retention policies could not be applied: ${message}`);
       });
     });
-  }
-
-  /** Returns true if any policy has a finite duration. Otherwise no timer is needed. */
-  #hasLimits(): boolean {
-    const { databases } = this.#options.models.catalog;
-    return databases.some(({ policies }) => policies.some(({ duration }) => duration > 0n));
   }
 
   async #check(): Promise<void> {

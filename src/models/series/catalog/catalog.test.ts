@@ -232,3 +232,44 @@ test("Catalog.pendingMeasurements follows changes, drops, undone operations and 
   catalog.load(shard.tip);
   assert.deepEqual(catalog.pendingMeasurements, [catalog.measurementById(a.id)]);
 });
+
+test("Catalog finds databases by id and policy after changes and undone operations", async () => {
+  const { catalog, shard, run } = await openCatalog();
+  const check = (): void => {
+    const { databases } = catalog;
+    for (let id = 1; id <= 4; id++) {
+      const owner = databases.find(({ policies }) => policies.some((each) => each.id === id));
+      assert.equal(catalog.databaseOfPolicy(id), owner);
+      assert.equal(
+        catalog.databaseById(id),
+        databases.find((each) => each.id === id),
+      );
+    }
+    const policies = databases.flatMap((each) => each.policies);
+    assert.equal(
+      catalog.hasExpiringPolicies,
+      policies.some(({ duration }) => duration > 0n),
+    );
+  };
+  const operations: readonly ((tx: Transaction) => unknown)[] = [
+    (tx) => catalog.createDatabase(tx, "a"),
+    (tx) => catalog.createPolicy(tx, "a", { name: "day", duration: 24n * hour }),
+    (tx) => catalog.renameDatabase(tx, "a", "b"),
+    (tx) => catalog.alterPolicy(tx, { database: "b", policy: "day" }, { duration: 0n, now: 0n }),
+    (tx) => catalog.dropPolicy(tx, "b", "day"),
+    (tx) => catalog.createDatabase(tx, "a", { duration: hour }),
+    (tx) => catalog.dropDatabase(tx, "a"),
+  ];
+  for (const operation of operations) {
+    const runAndFail = (tx: Transaction): never => {
+      operation(tx);
+      throw new RangeError("Undone");
+    };
+    assert.throws(() => run(runAndFail), RangeError);
+    check();
+    run(operation);
+    check();
+    catalog.load(shard.tip);
+    check();
+  }
+});

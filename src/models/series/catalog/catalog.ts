@@ -11,6 +11,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { DerivedState, Rebuild } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { DatabaseTable } from "./database-table.ts";
 import { deleteMeasurementRows } from "./delete-measurement-rows.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { CatalogIdCounters, DatabaseRow, MeasurementRow } from "./catalog-rows.ts";
@@ -72,10 +73,8 @@ export interface SeriesDatabase {
 
 export class Catalog implements DerivedState {
   readonly rowPrefix = catalogPrefix;
-  readonly #databases = new Map<string, SeriesDatabase>();
+  readonly #databases = new DatabaseTable<SeriesDatabase>();
   readonly #measurements = new MeasurementTable();
-  /** A cache of database names by id, which is rebuilt whenever a lookup misses. */
-  #names = new Map<number, string>();
   #generation = 0;
   #hasGroups = false;
 
@@ -101,10 +100,16 @@ export class Catalog implements DerivedState {
   }
 
   databaseById(id: number): SeriesDatabase | undefined {
-    const known = this.#databases.get(this.#names.get(id) ?? "");
-    if (known?.id === id) return known;
-    this.#names = new Map([...this.#databases.values()].map((each) => [each.id, each.name]));
-    return this.#databases.get(this.#names.get(id) ?? "");
+    return this.#databases.byId(id);
+  }
+
+  databaseOfPolicy(policyId: number): SeriesDatabase | undefined {
+    return this.#databases.byPolicyId(policyId);
+  }
+
+  /** Whether any policy has a finite duration. */
+  get hasExpiringPolicies(): boolean {
+    return this.#databases.hasExpiringPolicies;
   }
 
   /** Returns the named database, or throws "database not found: x". */
@@ -185,7 +190,7 @@ export class Catalog implements DerivedState {
     for (const { id } of database.policies) removePolicyShardGroups(tx, id);
     tx.delete(databaseKey(name));
     this.#databases.delete(name);
-    tx.onUndone(() => this.#databases.set(name, database));
+    tx.onUndone(() => this.#databases.set(database));
     this.#invalidateCachedIds(tx);
     return ids;
   }
@@ -195,12 +200,12 @@ export class Catalog implements DerivedState {
     const database = this.requireDatabase(name);
     checkDatabaseName(newName);
     if (name === newName) return;
-    if (this.#databases.has(newName)) {
+    if (this.#databases.get(newName) !== undefined) {
       throw seriesError("ALREADY_EXISTS", `database already exists: ${newName}`);
     }
     tx.delete(databaseKey(name));
     this.#databases.delete(name);
-    tx.onUndone(() => this.#databases.set(name, database));
+    tx.onUndone(() => this.#databases.set(database));
     this.#putDatabase(tx, { ...database, name: newName });
     this.#invalidateCachedIds(tx);
   }
@@ -262,8 +267,8 @@ export class Catalog implements DerivedState {
     const hasOlderCutoff = (policy: RetentionPolicy): boolean => {
       return policy.id === policyId && (policy.cutBefore ?? cutBefore - 1n) < cutBefore;
     };
-    const database = this.databases.find(({ policies }) => policies.some(hasOlderCutoff));
-    if (database === undefined) return;
+    const database = this.databaseOfPolicy(policyId);
+    if (database === undefined || !database.policies.some(hasOlderCutoff)) return;
     const policies = database.policies.map((each) => {
       return hasOlderCutoff(each) ? { ...each, cutBefore } : each;
     });
@@ -296,10 +301,8 @@ export class Catalog implements DerivedState {
   /** Removes a measurement and its fields. */
   removeMeasurement(tx: Transaction, measurement: Measurement): void {
     const { id, databaseId } = measurement;
-    for (const database of this.#databases.values()) {
-      if (database.id !== databaseId) continue;
-      for (const policy of database.policies) removeGroupFieldIds(tx, policy.id, id);
-    }
+    for (const policy of this.databaseById(databaseId)?.policies ?? [])
+      removeGroupFieldIds(tx, policy.id, id);
     tx.delete(measurementKey(measurement.databaseId, measurement.name));
     deleteFields(tx, [{ first: id, last: id }]);
     this.#measurements.remove(measurement);
@@ -516,7 +519,7 @@ export class Catalog implements DerivedState {
       databases.push({ ...row, policies: row.policies.map(policyOfRow) });
     }
     databases.sort((a, b) => a.id - b.id);
-    for (const database of databases) this.#databases.set(database.name, database);
+    for (const database of databases) this.#databases.set(database);
   }
 
   *prepareRebuild(snapshot: ReadView): Steps<Rebuild> {
@@ -533,10 +536,10 @@ export class Catalog implements DerivedState {
 
   #putDatabase(tx: Transaction, database: SeriesDatabase): void {
     const before = this.#databases.get(database.name);
-    this.#databases.set(database.name, database);
+    this.#databases.set(database);
     tx.onUndone(() => {
       if (before === undefined) this.#databases.delete(database.name);
-      else this.#databases.set(database.name, before);
+      else this.#databases.set(before);
     });
     const row: DatabaseRow = { ...database, policies: database.policies.map(rowOfPolicy) };
     tx.put(databaseKey(database.name), encodeJsonBytes(row));
