@@ -56,3 +56,18 @@ test("MeasurementIdMap extracts exactly the given ranges, and restores them", ()
     assert.deepEqual(entriesOf(map), all);
   }
 });
+
+test("MeasurementIdMap extracts short ranges without a lookup for each id", (t) => {
+  const map = new MeasurementIdMap<number>();
+  const all = idsFrom(1, 4_000);
+  for (const id of all) map.set(id, -id);
+  const ids = all.filter((id) => id % 101 !== 0);
+  const ranges = idRangesOf(ids.map((id) => ({ id })));
+  const lookups = t.mock.method(Map.prototype, "get").mock;
+  const removed = map.extract(ranges);
+  const count = lookups.callCount();
+  lookups.restore();
+  assert.ok(count < ids.length / 10, `${count} lookups`);
+  assert.deepEqual(entriesOf(removed), ids);
+  assert.equal(entriesOf(map).length, all.length - ids.length);
+});

@@ -1,11 +1,20 @@
 /**
  * A map whose keys are measurement ids. Its entries are in pages of consecutive ids, so that the drop
- * of a database, which cannot pause, removes whole pages instead of each measurement.
+ * of a database, which cannot pause, removes whole pages instead of each measurement. A page is an
+ * array, so that it is also cheap to divide one that has the measurements of several databases.
  */
 import { getOrCreate } from "../../../base/maps.ts";
 
-const PAGE_BITS = 8;
+/** Pages are small, because one remaining measurement keeps a whole page in memory. */
+const PAGE_BITS = 6;
 const PAGE_IDS = 2 ** PAGE_BITS;
+const SLOT_MASK = PAGE_IDS - 1;
+const emptySlots: readonly undefined[] = Array.from({ length: PAGE_IDS }, () => undefined);
+
+interface Page<V> {
+  readonly slots: (V | undefined)[];
+  size: number;
+}
 
 /** Consecutive measurement ids. Both ends are included. */
 export interface MeasurementIdRange {
@@ -27,9 +36,9 @@ export function idRangesOf(measurements: Iterable<{ readonly id: number }>): Mea
   return ranges;
 }
 
-export class MeasurementIdMap<V> {
+export class MeasurementIdMap<V extends object | number> {
   /** No page is empty. */
-  readonly #pages = new Map<number, Map<number, V>>();
+  readonly #pages = new Map<number, Page<V>>();
   #size = 0;
 
   get size(): number {
@@ -37,24 +46,20 @@ export class MeasurementIdMap<V> {
   }
 
   get(id: number): V | undefined {
-    return this.#pages.get(id >>> PAGE_BITS)?.get(id);
+    return this.#pages.get(id >>> PAGE_BITS)?.slots[id & SLOT_MASK];
   }
 
   has(id: number): boolean {
-    return this.#pages.get(id >>> PAGE_BITS)?.has(id) === true;
+    return this.get(id) !== undefined;
   }
 
   set(id: number, value: V): void {
-    const page = getOrCreate(this.#pages, id >>> PAGE_BITS, () => new Map<number, V>());
-    if (!page.has(id)) this.#size++;
-    page.set(id, value);
+    this.#put(this.#pageFor(id), id, value);
   }
 
   delete(id: number): void {
     const page = this.#pages.get(id >>> PAGE_BITS);
-    if (page?.delete(id) !== true) return;
-    this.#size--;
-    if (page.size === 0) this.#pages.delete(id >>> PAGE_BITS);
+    if (page !== undefined) this.#take(page, id);
   }
 
   /** Removes the entries in the ranges, and returns them as a map of their own. */
@@ -62,13 +67,9 @@ export class MeasurementIdMap<V> {
     const removed = new MeasurementIdMap<V>();
     for (const { first, last } of ranges) {
       for (let id = first; id <= last;) {
-        const isWholePage = id % PAGE_IDS === 0 && id + PAGE_IDS - 1 <= last;
-        if (isWholePage) this.#movePage(id >>> PAGE_BITS, removed);
-        else if (this.has(id)) {
-          removed.set(id, this.get(id) as V);
-          this.delete(id);
-        }
-        id += isWholePage ? PAGE_IDS : 1;
+        const end = Math.min(last + 1, id - (id & SLOT_MASK) + PAGE_IDS);
+        this.#move(id, end, removed);
+        id = end;
       }
     }
     return removed;
@@ -76,7 +77,8 @@ export class MeasurementIdMap<V> {
 
   /** Undoes extract(), and empties its result. */
   restore(removed: MeasurementIdMap<V>): void {
-    for (const number of removed.#pages.keys()) removed.#movePage(number, this);
+    for (const number of removed.#pages.keys())
+      removed.#move(number * PAGE_IDS, (number + 1) * PAGE_IDS, this);
   }
 
   clear(): void {
@@ -85,16 +87,54 @@ export class MeasurementIdMap<V> {
   }
 
   forEach(visit: (value: V, id: number) => void): void {
-    for (const page of this.#pages.values()) page.forEach(visit);
+    for (const [number, { slots }] of this.#pages) {
+      for (let slot = 0; slot < PAGE_IDS; slot++) {
+        const value = slots[slot];
+        if (value !== undefined) visit(value, number * PAGE_IDS + slot);
+      }
+    }
   }
 
-  #movePage(number: number, to: MeasurementIdMap<V>): void {
+  /** Moves the ids from `start` to `end` (exclusive), which must be in one page. */
+  #move(start: number, end: number, to: MeasurementIdMap<V>): void {
+    const number = start >>> PAGE_BITS;
     const page = this.#pages.get(number);
     if (page === undefined) return;
-    this.#pages.delete(number);
-    this.#size -= page.size;
-    if (to.#pages.has(number)) return page.forEach((value, id) => to.set(id, value));
-    to.#pages.set(number, page);
-    to.#size += page.size;
+    if (end - start === PAGE_IDS && !to.#pages.has(number)) {
+      this.#pages.delete(number);
+      this.#size -= page.size;
+      to.#pages.set(number, page);
+      to.#size += page.size;
+      return;
+    }
+    let target: Page<V> | undefined;
+    for (let id = start; id < end; id++) {
+      const value = this.#take(page, id);
+      if (value !== undefined) to.#put((target ??= to.#pageFor(id)), id, value);
+    }
+  }
+
+  #pageFor(id: number): Page<V> {
+    return getOrCreate(this.#pages, id >>> PAGE_BITS, () => ({
+      slots: emptySlots.slice(),
+      size: 0,
+    }));
+  }
+
+  #put(page: Page<V>, id: number, value: V): void {
+    if (page.slots[id & SLOT_MASK] === undefined) {
+      page.size++;
+      this.#size++;
+    }
+    page.slots[id & SLOT_MASK] = value;
+  }
+
+  #take(page: Page<V>, id: number): V | undefined {
+    const value = page.slots[id & SLOT_MASK];
+    if (value === undefined) return undefined;
+    page.slots[id & SLOT_MASK] = undefined;
+    this.#size--;
+    if (--page.size === 0) this.#pages.delete(id >>> PAGE_BITS);
+    return value;
   }
 }
