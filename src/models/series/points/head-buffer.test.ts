@@ -8,7 +8,9 @@ import { HeadBuffer } from "./head-buffer.ts";
 
 function rowsOf(head: HeadBuffer, seriesId: number, end = head.rowCount): number[] {
   const window = head.window(1, 0);
-  return window === undefined ? [] : [...finishSteps(head.rowsOf(window, seriesId, { end }))];
+  if (window === undefined) return [];
+  const rows = head.rowsOf(window, seriesId, { end });
+  return [...(rows instanceof Int32Array ? rows : finishSteps(rows))];
 }
 
 test("HeadBuffer.rowsOf() returns a series' rows in arrival order, up to a given row", () => {

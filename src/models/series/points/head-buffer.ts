@@ -71,6 +71,13 @@ export interface HeadBufferRowRange {
   readonly to?: number | undefined;
 }
 
+interface SearchedTimes {
+  readonly from: number;
+  readonly to: number;
+  /** The search ends at a row before this offset, because all rows written earlier precede `from`. */
+  readonly past: number;
+}
+
 export interface HeadBufferUndoState {
   readonly values: number;
   readonly texts: number;
@@ -271,33 +278,39 @@ export class HeadBuffer {
     return must(this.#bigs.get(number), "An unsafe integer must be stored separately");
   }
 
-  /** Returns the rows of a series in arrival order. */
-  *rowsOf(
+  /**
+   * Returns the rows of a series in arrival order. If one step does not find all of them, it returns
+   * the remaining steps instead.
+   */
+  rowsOf(
     window: HeadBufferTimeWindow,
     seriesId: number,
     range: HeadBufferRowRange,
-  ): Steps<Int32Array> {
+  ): Int32Array | Steps<Int32Array> {
     const { end, from = 0, to = Number.POSITIVE_INFINITY } = range;
-    // `past` is the time offset at which to stop going back through the series' rows: once a row is
-    // older, all rows written before it precede `from`.
     const times = { from, to, past: from - window.lateness };
-    const parts: Int32Array[] = [];
-    for (let row = this.#newestBefore(window.series.get(seriesId), end); ;) {
-      const rows: number[] = [];
-      row = this.#collectRows(row, times, rows);
-      rows.reverse();
-      parts.unshift(new Int32Array(rows));
-      if (row === NO_ROW) return joinRows(parts);
+    const found: number[] = [];
+    const newest = this.#newestBefore(window.series.get(seriesId), end);
+    const next = this.#collectRows(newest, times, found);
+    found.reverse();
+    const rows = new Int32Array(found);
+    return next === NO_ROW ? rows : this.#addEarlierRows(next, times, rows);
+  }
+
+  *#addEarlierRows(next: number, times: SearchedTimes, later: Int32Array): Steps<Int32Array> {
+    const parts = [later];
+    for (let row = next; row !== NO_ROW;) {
       yield;
+      const found: number[] = [];
+      row = this.#collectRows(row, times, found);
+      found.reverse();
+      parts.unshift(new Int32Array(found));
     }
+    return joinRows(parts);
   }
 
   /** Follows the links from `newest` for one step. Returns the row to continue with, or NO_ROW. */
-  #collectRows(
-    newest: number,
-    { from, to, past }: { readonly from: number; readonly to: number; readonly past: number },
-    into: number[],
-  ): number {
+  #collectRows(newest: number, { from, to, past }: SearchedTimes, into: number[]): number {
     // Follow the links between rows only once: the rows of a series are far apart, so each step is
     // a cache miss.
     let row = newest;
@@ -403,7 +416,6 @@ export class HeadBuffer {
 }
 
 function joinRows(parts: readonly Int32Array[]): Int32Array {
-  if (parts.length === 1) return parts[0] as Int32Array;
   const rows = new Int32Array(parts.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const part of parts) {

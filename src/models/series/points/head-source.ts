@@ -11,7 +11,7 @@ import type { HeadBuffer, HeadBufferRowRange, HeadBufferTimeWindow } from "./hea
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
 import type { RowSchema } from "../lines/row-schema.ts";
-import { sortByTime } from "./sort-by-time.ts";
+import { sortByTime, sortByTimeAtOnce } from "./sort-by-time.ts";
 
 /** A source ends when it reaches either limit, but never between rows with the same time. */
 export interface HeadSourceLimits {
@@ -24,15 +24,50 @@ const queryLimits: HeadSourceLimits = { times: 4096, rows: 4096 };
 /** Fewer rows are merged quickly, even if all have the same time. */
 const OVERWRITTEN_ROWS_KEPT_MAX = 1024;
 
+type HeadSeriesRange = HeadBufferRowRange & {
+  readonly seriesId: number;
+  readonly limits?: HeadSourceLimits;
+};
+
 /** Returns the sources of a series in time order, or none if it has no points in the range. */
 export function* readHeadSources(
   head: HeadBuffer,
   window: HeadBufferTimeWindow,
-  part: HeadBufferRowRange & { readonly seriesId: number; readonly limits?: HeadSourceLimits },
+  part: HeadSeriesRange,
 ): Steps<HeadBufferPointSource[]> {
+  const read = headSourcesOrSteps(head, window, part);
+  return Array.isArray(read) ? read : yield* read;
+}
+
+/**
+ * Works like readHeadSources(), but returns the source of a small series at once. A query can read
+ * very many small series, and generators for each of them would slow it down by over a tenth.
+ */
+export function headSourcesOrSteps(
+  head: HeadBuffer,
+  window: HeadBufferTimeWindow,
+  part: HeadSeriesRange,
+): HeadBufferPointSource[] | Steps<HeadBufferPointSource[]> {
   const { seriesId, limits = queryLimits } = part;
-  const rows = yield* head.rowsOf(window, seriesId, part);
+  const rows = head.rowsOf(window, seriesId, part);
+  const rowsMax = Math.min(OVERWRITTEN_ROWS_KEPT_MAX, limits.times, limits.rows);
+  if (!(rows instanceof Int32Array) || rows.length > rowsMax) return divideRows(head, rows, limits);
   if (rows.length === 0) return [];
+  const offsets = new Float64Array(rows.length);
+  let times = rows.length;
+  if (!head.copyOffsets(rows, offsets, 0)) {
+    sortByTimeAtOnce(rows, offsets);
+    ({ times } = endOfSource(offsets, 0, limits));
+  }
+  return [new HeadBufferPointSource(head, { rows, offsets, times })];
+}
+
+function* divideRows(
+  head: HeadBuffer,
+  found: Int32Array | Steps<Int32Array>,
+  limits: HeadSourceLimits,
+): Steps<HeadBufferPointSource[]> {
+  const rows = found instanceof Int32Array ? found : yield* found;
   const offsets = new Float64Array(rows.length);
   let isAscending = true;
   for (let at = 0; at < rows.length; at += HEAD_ROWS_PER_STEP) {

@@ -11,6 +11,7 @@ import { DropMarkerRegistry } from "./drop-markers.ts";
 import { HEAD_ROWS_PER_STEP } from "./head-buffer.ts";
 import type { HeadBuffer } from "./head-buffer.ts";
 import { HeadBufferManager } from "./head-buffer-manager.ts";
+import { headSourcesOrSteps } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";
 import { HeadBufferSealer } from "./sealer.ts";
 import { sortByTime } from "./sort-by-time.ts";
@@ -109,6 +110,20 @@ for (const [name, timeOf] of Object.entries(timesOfRows)) {
     assert.equal(blocks, Math.ceil(expected.length / BLOCK_POINTS_MAX));
   });
 }
+
+test("headSourcesOrSteps() needs no steps for a small series, in any order", async (t) => {
+  for (const length of [1, 32, 33, 1024, 1025]) {
+    for (const timeOf of [(row: number) => row, ...Object.values(timesOfRows)]) {
+      const points = Array.from({ length }, (_, row) => pointAt(timeOf(row), row));
+      const { head, viewOf } = await openFrozenHead(t, points);
+      const at = head.window(1, 0) ?? assert.fail();
+      const read = headSourcesOrSteps(head, at, { seriesId: 1, end: length });
+      assert.equal(Array.isArray(read), length <= 1024);
+      const scanned = pointsOf(viewOf(head).scan(place, fieldIds, always), fieldIds);
+      assert.deepEqual(scanned, lastWritesOf(points));
+    }
+  }
+});
 
 test("HeadBufferSealer continues in a large series after restarts and undone operations", async (t) => {
   const points = Array.from({ length: 30_000 }, (_, row) => pointAt((row * 7919) % 25_013, row));

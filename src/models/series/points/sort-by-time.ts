@@ -2,8 +2,28 @@
  * Sorts the points of a series with a natural merge sort, which suits the long ascending runs that
  * concurrent writers produce.
  */
+import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { HEAD_ROWS_PER_STEP } from "./head-buffer.ts";
+
+/** Up to this many rows, an insertion sort costs less than a generator and its temporary arrays. */
+const INSERTION_ROWS_MAX = 32;
+
+/** Works like sortByTime(), without a pause. */
+export function sortByTimeAtOnce(rows: Int32Array, offsets: Float64Array): void {
+  if (rows.length > INSERTION_ROWS_MAX) return finishSteps(sortByTime(rows, offsets));
+  for (let at = 1; at < rows.length; at++) {
+    const row = rows[at] as number;
+    const offset = offsets[at] as number;
+    let to = at;
+    for (; to > 0 && (offsets[to - 1] as number) > offset; to--) {
+      rows[to] = rows[to - 1] as number;
+      offsets[to] = offsets[to - 1] as number;
+    }
+    rows[to] = row;
+    offsets[to] = offset;
+  }
+}
 
 /** Sorts both arrays by `offsets`. Equal times keep their order. */
 export function* sortByTime(rows: Int32Array, offsets: Float64Array): Steps<void> {

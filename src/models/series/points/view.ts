@@ -24,7 +24,7 @@ import {
 import type { Column } from "../columns/column.ts";
 import type { DropMarkerRegistry } from "./drop-markers.ts";
 import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
-import { readHeadSources } from "./head-source.ts";
+import { headSourcesOrSteps, readHeadSources } from "./head-source.ts";
 import { readNewestPoint } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
 import { emptyBatch, scanPointSources } from "./scan.ts";
@@ -466,8 +466,8 @@ function* headSources(
 ): Steps<readonly PointSource[]> {
   const sources: PointSource[] = [];
   for (const { part, window } of heads) {
-    const wanted = { seriesId, end: part.rows, from, to };
-    for (const source of yield* readHeadSources(part.head, window, wanted)) sources.push(source);
+    const read = headSourcesOrSteps(part.head, window, { seriesId, end: part.rows, from, to });
+    for (const source of Array.isArray(read) ? read : yield* read) sources.push(source);
   }
   return sources;
 }
