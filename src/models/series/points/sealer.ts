@@ -15,10 +15,14 @@ import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { BLOCK_POINTS_MAX } from "./block.ts";
-import { WindowBlockEditor, BLOCK_BYTES_PER_OPERATION } from "./block-rows.ts";
+import {
+  WindowBlockEditor,
+  readPointSourceColumns,
+  BLOCK_BYTES_PER_OPERATION,
+} from "./block-rows.ts";
 import { HEAD_ROWS_PER_STEP } from "./head-buffer.ts";
 import type { HeadBuffer, HeadBufferTimeWindow } from "./head-buffer.ts";
-import { readHeadSources } from "./head-source.ts";
+import { headSourcesOrSteps } from "./head-source.ts";
 import type { HeadBufferPointSource, HeadSourceLimits } from "./head-source.ts";
 import { MergedPointSource } from "./merged-source.ts";
 import type { PointSourceWithColumns } from "./newest-point.ts";
@@ -60,7 +64,7 @@ interface PartlySealedSeries {
   readonly seriesId: number;
   readonly rows: number;
   /** Reads the part that has the next point. Reading changes no rows, so it is never undone. */
-  readonly part?: SharedSteps<SeriesPart | undefined>;
+  readonly part?: SeriesPart | SharedSteps<SeriesPart | undefined>;
 }
 
 /** The points of one of a series' sources. */
@@ -153,8 +157,9 @@ export class HeadBufferSealer {
     if (this.#dropped.series(this.head, seriesId)) return { cost: 0 };
     const row = this.head.onlyRowOf(window, seriesId, this.head.durableRows);
     if (row !== NO_ROW && edit.putPoint(seriesId, this.head, row)) return { cost: 1 };
-    const reading = from.part ?? new SharedSteps(this.#readSeries(window, from));
-    const step = reading.inSteps().next();
+    const reading = from.part ?? this.#readSeries(window, from);
+    const step =
+      reading instanceof SharedSteps ? reading.inSteps().next() : { done: true, value: reading };
     if (step.done !== true) return { cost: READ_STEP_COST, begun: { ...from, part: reading } };
     if (step.value === undefined) return { cost: 0 };
     const { sources, first, total, points, newest } = step.value;
@@ -171,12 +176,19 @@ export class HeadBufferSealer {
     return { cost, begun: { seriesId, rows, part } };
   }
 
-  *#readSeries(
+  /** Reads a small series at once, because generators would slow down its sealing by over a tenth. */
+  #readSeries(
     window: HeadBufferTimeWindow,
     { seriesId, rows }: PartlySealedSeries,
-  ): Steps<SeriesPart | undefined> {
+  ): SeriesPart | SharedSteps<SeriesPart | undefined> {
     const wanted = { seriesId, end: this.head.durableRows, limits: partLimits };
-    return yield* readPart(yield* readHeadSources(this.head, window, wanted), rows);
+    const read = headSourcesOrSteps(this.head, window, wanted);
+    const only = Array.isArray(read) && read.length === 1 ? read[0] : undefined;
+    if (only === undefined || only.count * only.fieldIds().length >= HEAD_ROWS_PER_STEP)
+      return new SharedSteps(readSourcesAndPart(read, rows));
+    const source = only.hasRepeats ? new MergedPointSource([only]) : only;
+    const points = { source, columns: readPointSourceColumns(source) };
+    return { sources: [only], first: 0, total: only.timeCount, points, newest: points };
   }
 
   #seriesOf(window: number): Uint32Array {
@@ -223,6 +235,13 @@ export class HeadBufferSealer {
       rows: progress.integerInRange(1, U32_MAX),
     };
   }
+}
+
+function* readSourcesAndPart(
+  read: HeadBufferPointSource[] | Steps<HeadBufferPointSource[]>,
+  rows: number,
+): Steps<SeriesPart | undefined> {
+  return yield* readPart(Array.isArray(read) ? read : yield* read, rows);
 }
 
 /** Reads the source that follows the first `rows` distinct times, or contains the next of them. */
