@@ -234,9 +234,13 @@ function eventsStep(
   const { events, runs: runCursor } = moves?.number === lastNumber ? task : atStart;
   const position = { events, runs: runCursor, movesNumber: moves?.number };
   const locations: EventLocation[] = [];
+  const cancelsRuns = action === "cancel" && topic.jobs.hasRunRows === true;
   const take = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
-    return batch.add(bytes.subarray(start, end), bytes) && locations.push(event) > 0;
+    const encoded = bytes.subarray(start, end);
+    // A cancelled run may keep its event, which later steps would otherwise count again.
+    if (cancelsRuns && model.runs.isUndoing(shard.tip, topic, eventIdOf(encoded))) return true;
+    return batch.add(encoded, bytes) && locations.push(event) > 0;
   };
   const isSkipped = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;

@@ -106,3 +106,21 @@ test("a task keeps its place among the runs across a restart, and stops at its l
   assert.deepEqual(await statesOf(sorted.slice(-1)), ["waiting"]);
   await stop();
 });
+
+test("a task counts a rescheduled run once while its worker keeps the event", async (t) => {
+  const { fixture, library, startTask, statesOf } = await setUp(t);
+  const { workflows, events, clock } = library();
+  const slow = defineWorkflow("poll", async (flow) => {
+    const busy = () => new Promise<void>((resolve) => clock.after(10_000, resolve));
+    await flow.step("hold", busy, { undo: () => {} });
+  });
+  const worker = workflows.work(slow, ignoreFailures);
+  for (const id of ids) await workflows.start(slow, id, undefined, { in: 60_000 });
+  const finish = await startTask({ at: fixture.now });
+  const last = ids.slice(-1);
+  await events.reschedule({ topic, ids: last }, fixture.now);
+  const outcome = await finish();
+  for (let steps = 0; steps < 10; steps++) await fixture.advance(1000);
+  await worker.close({ timeoutMs: 0 });
+  assert.deepEqual([outcome, await statesOf(ids)], ["done 20", ["cancelled"]]);
+});

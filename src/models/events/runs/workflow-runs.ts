@@ -318,6 +318,13 @@ export class WorkflowRuns {
       });
   }
 
+  /** Whether the run has stopped and is undoing its steps. A cancel of its event cannot end it. */
+  isUndoing(view: ReadView, topic: Topic, id: string): boolean {
+    if (topic.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return false;
+    const row = readJsonRow<RunRow>(view, runRowKey(topic.id, id));
+    return row?.stop !== undefined && row.hasUndo === true && isRunUnfinished(row);
+  }
+
   /** Moves the start of a run that has not begun, and with it the run's deadline. */
   eventRescheduled(tx: Transaction, { topic, id }: EndedEvent): void {
     if (!isWorkflowTopic(topic)) return;
