@@ -91,3 +91,12 @@ test("the dead letter of a compensated or expired run of 0.2.0 stays dead", asyn
   await db.clock.advance(1);
   assert.deepEqual(await db.workflows.handle(workflow, "a").result(), ["repeated", 1]);
 });
+
+test("the timeout of a retried run of 0.2.0 without steps counts from its import", async (t) => {
+  const { db } = await openWithDocument(t, { state: "failed", steps: [], retentionMs: 60_000 });
+  const timed = defineWorkflow("w", (flow) => flow.sleep("s", 500), { timeoutMs: 1000 });
+  assert.ok(await db.workflows.retry(timed, "a"));
+  db.workflows.work(timed);
+  await db.clock.advance(2000);
+  assert.equal((await db.workflows.get(timed, "a"))?.state, "completed");
+});

@@ -62,14 +62,16 @@ export function setInput({ tx, keys, row }: OpenRun, { input, isParsed, key }: R
 }
 
 /** Fills in the settings that the run lacks, because its starter had no definition. */
-export function applySettings({ row }: OpenRun, settings: RunSettings): void {
+export function applySettings({ row, op }: OpenRun, settings: RunSettings): void {
   row.version = Math.max(row.version, settings.version ?? 0);
   row.retentionMs ??= settings.retentionMs;
   row.runsPerKey ??= settings.runsPerKey;
   // A deployment that adds a timeout must not cancel the runs that have already begun.
   if (row.timeoutMs !== undefined || row.hasBegun === true) return;
   row.timeoutMs = settings.timeoutMs;
-  setDeadline(row, Math.max(row.startAt, row.resumedAt ?? 0));
+  // A document of 0.2.0 does not record when its run was last retried.
+  const resumedAt = row.documentSignals === undefined ? (row.resumedAt ?? 0) : op.now;
+  setDeadline(row, Math.max(row.startAt, resumedAt));
 }
 
 export function setDeadline(row: RunRow, from: number): void {
