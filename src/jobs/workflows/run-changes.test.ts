@@ -282,3 +282,17 @@ test("runs with one id in different namespaces have different idempotency keys",
   });
   assert.deepEqual(await Promise.all(keys), ["order/17/charge", "acme:order/17/charge"]);
 });
+
+test("the timeout of a batch's run that is moved to a past time counts from the move", async (t) => {
+  const { workflows, jobs, events, clock } = await openLibrary(t);
+  const timed = defineWorkflow("w", (flow) => flow.sleep("s", 500), { timeoutMs: 1000 });
+  const join = defineWorkflow("join", async () => {});
+  workflows.work(timed);
+  const delayed = timed.call(undefined, { id: "a", in: 60_000 });
+  // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+  await jobs.batch("b", [delayed], { then: join.call(undefined) });
+  await clock.advance(5000);
+  await events.reschedule({ topic: "workflow.w", ids: ["a"] }, clock.now() - 4000);
+  await clock.advance(1000);
+  assert.equal((await workflows.get(timed, "a"))?.state, "completed");
+});

@@ -2,6 +2,7 @@
 import { unknownDeliveryError } from "../deliveries/delivery-errors.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import {
   cancelRun,
   errorOfRun,
@@ -58,7 +59,10 @@ function startFromEvent(op: RunOperation, event: DecodedEvent, request: ClaimRun
     op.deps.events.settle(op.tx, deliveryId, { error: unknownRunError(event).message });
     return;
   }
-  const run = createRunOfEvent(op, event, { ...request, ...requestOfEvent(event), at: op.now });
+  // An event that was rescheduled to a past time carries that time, but became due later.
+  const stored = findStoredEvent(op.tx, op.topic.partition(event.partition), event.offset);
+  const due = { ...event, at: Math.max(event.at, stored?.due ?? 0) };
+  const run = createRunOfEvent(op, due, { ...request, ...requestOfEvent(event), at: op.now });
   applySettings(run, request);
   run.deliveryId = deliveryId;
   run.row.hasBegun = true;
