@@ -296,3 +296,16 @@ test("the timeout of a batch's run that is moved to a past time counts from the 
   await clock.advance(1000);
   assert.equal((await workflows.get(timed, "a"))?.state, "completed");
 });
+
+test("a reschedule by prefix reaches a waiting run that has begun as a join", async (t) => {
+  const { workflows, jobs, events, clock } = await openLibrary(t);
+  const part = defineWorkflow("part", async () => {});
+  const join = defineWorkflow("join", (flow) => flow.waitFor("paid"));
+  workflows.work(part);
+  workflows.work(join);
+  // oxlint-disable-next-line unicorn/no-thenable -- it is not a function
+  await jobs.batch("b", [part.call(undefined)], { then: join.call(undefined, { id: "j" }) });
+  await workflows.start(join, "other", undefined);
+  await clock.advance(100);
+  assert.equal(await events.reschedule({ topic: "workflow.join", prefix: "" }, clock.now()), 2);
+});

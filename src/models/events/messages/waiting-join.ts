@@ -8,6 +8,7 @@
 import { encodeVarintField } from "../../../base/protobuf.ts";
 import { ProtobufFieldReader } from "./field-reader.ts";
 import { readEventTag } from "./read-event-tag.ts";
+import { RUN_EVENT_TAG, runEventKinds } from "./run-event-tag.ts";
 import { INDEFINITE_DUE_TIME, readScheduleTime } from "./schedule-time.ts";
 
 /** The tag with the batch's id. A join from events.startBatch() has it only if the caller sets it. */
@@ -15,6 +16,7 @@ export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
 const IS_JOIN = 102;
 
 const tagName = Buffer.from(JOIN_JOB_BATCH_ID_TAG);
+const runTagName = Buffer.from(RUN_EVENT_TAG);
 const reader = new ProtobufFieldReader();
 
 export function markAsJoin(event: Uint8Array): Buffer {
@@ -25,5 +27,8 @@ export function isWaitingJoin(bytes: Uint8Array, start: number, end: number): bo
   if (readScheduleTime(bytes, start, end) !== INDEFINITE_DUE_TIME) return false;
   reader.over(bytes, start, end);
   while (reader.next()) if (reader.field === IS_JOIN) return true;
-  return readEventTag(bytes.subarray(start, end), tagName) !== undefined;
+  const event = bytes.subarray(start, end);
+  if (readEventTag(event, tagName) === undefined) return false;
+  // A run that has begun as a join keeps the tag while it waits for something else.
+  return readEventTag(event, runTagName) !== runEventKinds.wake;
 }
