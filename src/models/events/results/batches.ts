@@ -443,11 +443,8 @@ export class BatchCoordinator {
       this.#deps.isRunStored(tx, must(topics.get(topic)), id),
     );
     if (taken !== undefined && !isDecided) throw childIdInUseError(taken);
-    if (isJoin) {
-      list.scanEach([markAsJoin(list.bytes.subarray(list.start[0], list.end[0]))]);
-      // The event was validated above, and the mark must not count toward its size limit.
-      list.error[0] = eventErrorNumber.none;
-    }
+    // The mark is added after the validation, so it does not count toward the event's size limit.
+    if (isJoin) list.scanEach([markAsJoin(list.bytes.subarray(list.start[0], list.end[0]))]);
     const knownIds = isDecided ? "replace" : "refuse";
     const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });
     if (duplicates > 0) throw childIdInUseError(must(events[duplicate.indexOf(1)]));
