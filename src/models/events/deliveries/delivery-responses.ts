@@ -12,7 +12,7 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import { topicIdOfDeliveryId } from "../groups/delivery-id.ts";
 import { deleteDeadLetterOnLateAck } from "../groups/dead-letters.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
-import type { Delivery } from "../groups/group.ts";
+import type { Delivery, GroupMember } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
 import {
   unknownDeliveryError,
@@ -194,23 +194,30 @@ export class DeliveryResponseHandler {
    * a group with limits the recall stands, because another event may have taken its slot.
    */
   #undoRecall(id: string): void {
-    const { open } = this.#dispatcher;
-    const place = open.find(id) === undefined ? open.decodeId(id) : undefined;
-    const members = place && groupOfDelivery(this.#deps, place)?.members.values();
-    const member = Array.from(members ?? []).find(({ recalledIds }) => recalledIds?.has(id));
+    const member = this.#recalledFrom(id);
     if (member === undefined || member.group.isLimited) return;
     const delivery = this.recover(id);
     if (delivery === undefined || delivery.member !== undefined || delivery.isSettling) return;
-    open.rename(delivery, id);
+    this.#dispatcher.open.rename(delivery, id);
     this.#dispatcher.transfer(delivery, member);
+  }
+
+  /** Returns the member whose latest recall took this delivery away. */
+  #recalledFrom(id: string): GroupMember | undefined {
+    const { open } = this.#dispatcher;
+    const place = open.find(id) === undefined ? open.decodeId(id) : undefined;
+    const members = place && groupOfDelivery(this.#deps, place)?.members.values();
+    return Array.from(members ?? []).find(({ recalledIds }) => recalledIds?.has(id));
   }
 
   /**
    * Works like #findOpenOrLeased() for a call that only a running handler makes, and leases the
    * event if it is queued. A crash or a lost connection requeues the events that were not known to
    * be in progress, and the handler's call can arrive before its consumer has resubscribed.
+   * A recall in a group with limits stands, as in #undoRecall().
    */
   #findForHandler(id: string): Delivery | undefined {
+    if (this.#recalledFrom(id)?.group.isLimited === true) return undefined;
     return this.#findOpenOrLeased(id, (queued) => {
       queued.isUnconfirmed = true;
       this.#dispatcher.lease(queued);

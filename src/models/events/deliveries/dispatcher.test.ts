@@ -264,3 +264,18 @@ test("a recall stands in a group with limits, where another event may have its s
   assert.equal(inbox.take(), "b@1");
   assert.throws(() => model.responses.extend(inbox.idOf(2), 5000), { code: "NOT_FOUND" });
 });
+
+test("a progress report does not undo a recall in a group with limits", async (t) => {
+  const { model, shard, inbox, group, resume, ack } = await recalled(t);
+  await shard.execute((tx) => model.groups.setLimits(tx, group, { concurrency: 1 }));
+  model.dispatcher.applyLimits(group);
+  await resume();
+  assert.equal(inbox.take(), "b@1");
+  const report = (nth: number) => {
+    return shard.execute((tx) => model.responses.reportProgress(tx, inbox.idOf(nth), "1"));
+  };
+  await assert.rejects(report(2), { code: "NOT_FOUND" });
+  await ack(inbox.idOf(3));
+  assert.equal(inbox.take(), "c@1");
+  await report(4);
+});
