@@ -45,7 +45,10 @@ export interface UnfinishedSameIdEvent extends EventLocation {
    * The delivery, if a consumer holds the event. Its handler is running or may start at any moment.
    */
   readonly holder: Delivery | undefined;
-  /** Whether a group has made an attempt, which ends the wait that `at` and `since` describe. */
+  /**
+   * Whether every group has made an attempt, which ends the wait that `at` and `since` describe. A new
+   * wait would take the event from a slower group, possibly every time.
+   */
   readonly wasAttempted: boolean;
   readonly isSuccessor: boolean;
   readonly at: number;
@@ -89,7 +92,8 @@ export class SameIdEventReader {
       if (!isUnfinished(states.combinedState(fired))) continue;
       const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
       const [holder] = groups.flatMap((group) => states.holderOf(group, offset) ?? []);
-      const wasAttempted = groups.some((group) => states.stateInGroup(group, fired) !== "ready");
+      const wasAttempted =
+        groups.length > 0 && groups.every((group) => states.stateInGroup(group, fired) !== "ready");
       events.push({ ...predecessorOf(location, stored), holder, wasAttempted });
     }
     return events;
