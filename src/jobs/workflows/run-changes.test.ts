@@ -309,3 +309,17 @@ test("a reschedule by prefix reaches a waiting run that has begun as a join", as
   await clock.advance(100);
   assert.equal(await events.reschedule({ topic: "workflow.join", prefix: "" }, clock.now()), 2);
 });
+
+test("a reschedule by prefix leaves out a waiting join that has received a signal", async (t) => {
+  const db = await openLibrary(t);
+  const flow = defineWorkflow("join", async () => {});
+  db.workflows.work(flow);
+  const children = [{ topic: "part", id: "c", payload: "null" }];
+  const join = { topic: "workflow.join", id: "j", payload: "null" };
+  await db.transact((tx) => tx.events.startBatch({ id: "b", children, join }));
+  await db.workflows.signal(flow, "j", "early", 1);
+  assert.equal(await db.events.reschedule({ topic: join.topic, prefix: "" }, db.clock.now()), 0);
+  db.events.work({ topic: "part" }, () => {});
+  await db.clock.advance(100);
+  assert.equal((await db.workflows.get(flow, "j"))?.state, "completed");
+});

@@ -6,6 +6,7 @@
  * earlier releases lack that field, and are recognized by their tag.
  */
 import { encodeVarintField } from "../../../base/protobuf.ts";
+import type { EventList } from "./event-list.ts";
 import { ProtobufFieldReader } from "./field-reader.ts";
 import { readEventTag } from "./read-event-tag.ts";
 import { RUN_EVENT_TAG, runEventKinds } from "./run-event-tag.ts";
@@ -19,8 +20,10 @@ const tagName = Buffer.from(JOIN_JOB_BATCH_ID_TAG);
 const runTagName = Buffer.from(RUN_EVENT_TAG);
 const reader = new ProtobufFieldReader();
 
-export function markAsJoin(event: Uint8Array): Buffer {
-  return Buffer.concat([event, encodeVarintField(IS_JOIN, 1)]);
+/** Marks the list's only event. It has been validated, so the mark does not count toward its size. */
+export function markListedJoin(list: EventList): void {
+  const event = list.bytes.subarray(list.start[0], list.end[0]);
+  list.scanEach([Buffer.concat([event, encodeVarintField(IS_JOIN, 1)])]);
 }
 
 export function isWaitingJoin(bytes: Uint8Array, start: number, end: number): boolean {

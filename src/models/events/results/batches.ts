@@ -23,7 +23,7 @@ import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import { markAsJoin } from "../messages/waiting-join.ts";
+import { markListedJoin } from "../messages/waiting-join.ts";
 import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import { decodeJsonRowValue, encodeJsonRowValue } from "../topics/rows.ts";
@@ -443,8 +443,7 @@ export class BatchCoordinator {
       this.#deps.isRunStored(tx, must(topics.get(topic)), id),
     );
     if (taken !== undefined && !isDecided) throw childIdInUseError(taken);
-    // The mark is added after the validation, so it does not count toward the event's size limit.
-    if (isJoin) list.scanEach([markAsJoin(list.bytes.subarray(list.start[0], list.end[0]))]);
+    if (isJoin) markListedJoin(list);
     const knownIds = isDecided ? "replace" : "refuse";
     const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });
     if (duplicates > 0) throw childIdInUseError(must(events[duplicate.indexOf(1)]));

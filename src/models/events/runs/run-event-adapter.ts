@@ -7,6 +7,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { isUnfinished } from "../changes/event-state.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { DeliveryResponseHandler } from "../deliveries/delivery-responses.ts";
 import { redriveOrPurgeDeadLetter } from "../groups/dead-letters.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
@@ -14,8 +15,10 @@ import { decodeFailedEvent } from "../groups/retry.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
+import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
+import { isWaitingJoin, markListedJoin } from "../messages/waiting-join.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import type { EventResult, EventResultStore } from "../results/event-results.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
@@ -95,8 +98,11 @@ export class RunEventAdapter implements RunEvents {
     const { id } = event;
     const places = changes.locationsOf(topic, id, tx);
     const report = lastProgressAt(tx, places);
+    const staysJoin = event.at === INDEFINITE_DUE_TIME && hasWaitingJoin(tx, places);
     this.#remove(tx, topic, { id, places });
-    this.publish(tx, topic, event);
+    this.check(event);
+    if (staysJoin) markListedJoin(this.#list);
+    this.#deps.publish(tx, this.#list, { namespaceId: topic.namespaceId, isNewWork: false });
     if (report !== undefined) updateResultRow(tx, must(results.find(tx, topic, id)).place, report);
   }
 
@@ -160,4 +166,11 @@ function outcomeOf({ state, result, error = "" }: EventResult): BatchChildOutcom
   if (isUnfinished(state)) return undefined;
   if (state === "dead") return { state, error };
   return result === undefined ? { state: "done" } : { state: "done", result };
+}
+
+function hasWaitingJoin(view: ReadView, places: readonly EventLocation[]): boolean {
+  return places.some(({ partition, offset }) => {
+    const stored = findStoredEvent(view, partition, offset);
+    return stored !== undefined && isWaitingJoin(stored.bytes, stored.start, stored.end);
+  });
 }
