@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { spyOnAppliedDrafts } from "../../../test/support/applied-drafts.ts";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { busyFor, dayMs, openLibrary } from "../../../test/support/library-database.ts";
+import { WAITING_REPLACEMENT_DUE_TIME } from "../../models/events/topics/successors.ts";
 
 type Database = Awaited<ReturnType<typeof openLibrary>>;
 
@@ -75,4 +76,14 @@ test("a moved replacement keeps its new time after a crash", async (t) => {
   assert.deepEqual(runs, []);
   await fixture.advance(30_000);
   assert.deepEqual(runs, ["new"]);
+});
+
+test("an ordinary event with the due time of a waiting replacement can be moved", async (t) => {
+  const { events, clock } = await openLibrary(t);
+  await events.publish({ ...edit("old"), at: WAITING_REPLACEMENT_DUE_TIME });
+  assert.equal(await events.reschedule({ topic, ids: ["a"] }, clock.now() + 1000), 1);
+  await clock.advance(900);
+  assert.equal(await events.eventState(topic, "a"), "pending");
+  await clock.advance(100);
+  assert.equal(await events.eventState(topic, "a"), "ready");
 });

@@ -322,6 +322,10 @@ export class EventsModel implements DerivedState {
       backlog: this.largeBatches.backlog,
       history: this.history,
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
+      onStillWaiting: (partition, id) => {
+        const topic = this.catalog.byId(partition.topic.id);
+        if (topic !== undefined) this.#successors.check(topic, id);
+      },
       onFired: (partition, spans) => this.#becameFired(partition, spans),
       open: this.dispatcher.open,
       groupsOf: (partition) => {

@@ -23,6 +23,7 @@ import type { BlockChange } from "../topics/edited-block.ts";
 import { editAndStoreBlock } from "../topics/edited-block.ts";
 import { appendFiredLog } from "../topics/fired-log.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
@@ -50,6 +51,8 @@ export interface PendingEventEditorHooks extends EditHook {
    * fire them.
    */
   onScheduled(partition: Partition, due: number): void;
+  /** Called after a reschedule has left an event at the placeholder time of successors. */
+  onStillWaiting(partition: Partition, id: string): void;
   /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
@@ -149,6 +152,7 @@ export class PendingEventEditor {
     } else {
       for (const span of spansOfOffsets(Float64Array.from(waiting), WAITING_REPLACEMENT_DUE_TIME))
         putDueSpan(tx, partition, span);
+      if (waiting.size > 0) tx.onApplied(() => reportStillWaiting(edits, waiting, hooks));
       const moved = waiting.size === 0 ? offsets : offsets.filter((it) => !waiting.has(it));
       const spans = spansOfOffsets(moved, change.due);
       if (this.#isDue) return spans;
@@ -174,6 +178,20 @@ export class PendingEventEditor {
 function changesWithWaiting(change: BlockChange, waiting: ReadonlySet<number>) {
   const ofWaiting = { ...change, due: WAITING_REPLACEMENT_DUE_TIME, withTime: withIntendedTime };
   return (offset: number): BlockChange => (waiting.has(offset) ? ofWaiting : change);
+}
+
+/** A program may have given that time to an ordinary event, which no running event would release. */
+function reportStillWaiting(
+  { partition, blocks }: EditedBlocks,
+  waiting: ReadonlySet<number>,
+  hooks: PendingEventEditorHooks,
+): void {
+  for (const { block, isChanged } of blocks.values()) {
+    for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
+      if (waiting.has(block.firstOffset + k))
+        hooks.onStillWaiting(partition, eventIdOf(block.event(k)));
+    }
+  }
 }
 
 /** Rescheduled events are due at their new time, but not before `dueMin`. */

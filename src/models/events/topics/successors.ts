@@ -17,8 +17,8 @@ export const INTENDED_AT = 101;
 const fieldReader = new ProtobufFieldReader();
 
 /**
- * The placeholder due time of replacement events that wait for a running event with their id. No
- * other event has this time, so looking it up in the index of pending events finds exactly these.
+ * The placeholder due time of replacement events that wait for a running event with their id.
+ * Looking it up in the index of pending events finds all of them.
  */
 export const WAITING_REPLACEMENT_DUE_TIME = INDEFINITE_DUE_TIME + 1;
 
