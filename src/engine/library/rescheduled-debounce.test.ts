@@ -87,3 +87,18 @@ test("an ordinary event with the due time of a waiting replacement can be moved"
   await clock.advance(100);
   assert.equal(await events.eventState(topic, "a"), "ready");
 });
+
+for (const dryRun of [false, true]) {
+  test(`a move task counts only the waiting replacement, with dryRun ${dryRun}`, async (t) => {
+    const fixture = await EngineFixture.start(t);
+    await fixture.engine.events.publish(edit("old"));
+    await fixture.subscribe({ topic, group: "workers" });
+    await fixture.advance(10);
+    const { at } = await fixture.engine.events.publish(edit("new"), safely);
+    await fixture.advance(10);
+    const monitor = fixture.engine.monitors.of("global");
+    const { id } = await monitor.startTask({ action: "move", filter: { topic }, at, dryRun });
+    await fixture.advance(1000);
+    assert.deepEqual((await monitor.task(id)).sample, ["a"]);
+  });
+}

@@ -2,6 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { AwaitedEventFinder } from "../../models/events/changes/awaited-event-finder.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
 import { readOrigin, readScheduleTime } from "../../models/events/messages/schedule-time.ts";
@@ -242,6 +243,9 @@ function eventsStep(
     if (cancelsRuns && model.runs.isUndoing(shard.tip, topic, eventIdOf(encoded))) return true;
     return batch.add(encoded, bytes) && locations.push(event) > 0;
   };
+  const { open } = model.dispatcher;
+  const { catalog, dedup } = model;
+  const awaited = new AwaitedEventFinder(shard.tip, { catalog, dedup: dedup.index, open });
   const isSkipped = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
     if (event.createdAt > newest && !isCopyToCancel(task, event)) return true;
@@ -250,9 +254,8 @@ function eventsStep(
     if (action !== "move") return false;
     // As in reschedule(), only its id makes a join run before its children have ended.
     if (filter.id === undefined && isWaitingJoin(bytes, start, end)) return true;
-    return readScheduleTime(bytes, start, end) === at;
+    return readScheduleTime(bytes, start, end) === at || awaited.isAwaited(event);
   };
-  const { open } = model.dispatcher;
   const change = (tx: Transaction): void => {
     // Allow reserved disk space: cancelling is meant to free space, but its history entry may be
     // larger than a small event.
