@@ -38,6 +38,10 @@ const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 const partitionKeyBytes = Buffer.from("partition_key", "latin1");
 
+/** V8 keeps typed arrays of up to 64 bytes in its heap, where they cost a twentieth to create. */
+const FIRST_CAPACITY = 8;
+const GROWN_CAPACITY_MIN = 128;
+
 /**
  * Returns the 32-bit FNV-1a hash of bytes[start … end), which also selects an event's partition.
  */
@@ -72,22 +76,22 @@ export class EventList {
   allowDuplicate = false;
   replace = false;
   /** For each event, the positions in `bytes` of the whole message, its id and its topic. */
-  start = new Int32Array(128);
-  end = new Int32Array(128);
-  idStart = new Int32Array(128);
-  idEnd = new Int32Array(128);
-  topicStart = new Int32Array(128);
-  topicEnd = new Int32Array(128);
+  start = new Int32Array(FIRST_CAPACITY);
+  end = new Int32Array(FIRST_CAPACITY);
+  idStart = new Int32Array(FIRST_CAPACITY);
+  idEnd = new Int32Array(FIRST_CAPACITY);
+  topicStart = new Int32Array(FIRST_CAPACITY);
+  topicEnd = new Int32Array(FIRST_CAPACITY);
   /**
    * For each event, the schedule time, the id hashes, the partitioning hash and the error number.
    */
-  at = new Float64Array(128);
-  hash1 = new Uint32Array(128);
-  hash2 = new Uint32Array(128);
-  placement = new Uint32Array(128);
-  hasPartitionKey = new Uint8Array(128);
-  priority = new Int8Array(128);
-  error = new Uint8Array(128);
+  at = new Float64Array(FIRST_CAPACITY);
+  hash1 = new Uint32Array(FIRST_CAPACITY);
+  hash2 = new Uint32Array(FIRST_CAPACITY);
+  placement = new Uint32Array(FIRST_CAPACITY);
+  hasPartitionKey = new Uint8Array(FIRST_CAPACITY);
+  priority = new Int8Array(FIRST_CAPACITY);
+  error = new Uint8Array(FIRST_CAPACITY);
 
   readonly #encoder = new EventEncoder();
   readonly #reader = new ProtobufFieldReader();
@@ -365,7 +369,7 @@ export class EventList {
   }
 
   #growArrays(): void {
-    const size = this.start.length * 2;
+    const size = Math.max(this.start.length * 2, GROWN_CAPACITY_MIN);
     const grow = <T extends Int32Array | Float64Array | Uint32Array | Uint8Array | Int8Array>(
       into: T,
       from: T,
