@@ -57,6 +57,26 @@ for (const count of [3, UPDATED_ROWS_MAX + 5]) {
   });
 }
 
+test("RowIdIndex finds unchanged rows without a scan while it is loaded again", async (t) => {
+  const { shard } = await openWithThree();
+  const index = shard.idIndexes.of(table);
+  await index.load();
+  await shard.execute((tx) => tx.put("t:z", bytes("4")));
+  shard.run((tx) => {
+    for (let id = 10; id < 10 + UPDATED_ROWS_MAX; id++) tx.put(`t:n${id}`, bytes(`${id}`));
+    swap(tx);
+  });
+  index.reload();
+  const scans = t.mock.method(shard.tip, "range").mock;
+  assert.equal(index.keyOf(4), "t:z");
+  assert.equal(scans.callCount(), 0);
+  assert.deepEqual(
+    [1, 2, 3].map((id) => index.keyOf(id)),
+    ["t:b", "t:a", undefined],
+  );
+  await shard.close();
+});
+
 test("RowIdIndex follows a record that a follower reports before it is visible", async () => {
   const { shard, clock } = await openWithThree();
   const listeners: WriteListener[] = [];

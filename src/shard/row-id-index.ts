@@ -1,7 +1,7 @@
 /**
  * Finds the row that defines an id, for rows whose key is a name, such as namespaces and buckets.
  * The index is only in memory, and is loaded in steps. A lookup that misses before the last step
- * continues the loading at once.
+ * continues the loading at once, unless the id is still in the row that had it before a reload.
  *
  * Invariant: each id that a row at the tip defines leads to that row. After lost writes, an id that
  * no row defines may still lead to the key of its lost row.
@@ -43,7 +43,9 @@ export class RowIdIndex implements DerivedState {
   readonly #table: IdTable;
   readonly #shard: IndexedShard;
   readonly #clock: Clock;
-  readonly #keys = new Map<number, Key>();
+  #keys = new Map<number, Key>();
+  /** The index from before a reload, until that is complete. Each entry must be checked. */
+  #former: ReadonlyMap<number, Key> | undefined;
   /** The ids that were found in several rows. */
   readonly #ambiguous = new Set<number>();
   /** The rows that were replicated or lost, each with the newest record that has written it. */
@@ -63,6 +65,9 @@ export class RowIdIndex implements DerivedState {
   }
 
   keyOf(id: number): Key | undefined {
+    const former = this.#former?.get(id);
+    if (former !== undefined && tryOrUndefined(() => this.#idsAt(former))?.includes(id) === true)
+      return former;
     while (this.#loadFrom !== undefined && !this.#keys.has(id)) this.#loadStep(this.#loadFrom);
     return this.#keys.get(id);
   }
@@ -95,7 +100,8 @@ export class RowIdIndex implements DerivedState {
   }
 
   reload(): void {
-    this.#keys.clear();
+    this.#former ??= this.#keys;
+    this.#keys = new Map();
     this.#ambiguous.clear();
     this.#loadFrom = this.rowPrefix;
     void this.load();
@@ -166,5 +172,6 @@ export class RowIdIndex implements DerivedState {
       count++;
     }
     if (count < limit) this.#loadFrom = scan.next;
+    if (this.#loadFrom === undefined) this.#former = undefined;
   }
 }
