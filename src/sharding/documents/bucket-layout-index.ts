@@ -12,13 +12,14 @@ import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { readField } from "../../bson/read.ts";
-import type { Binary, BsonDocument } from "../../bson/types.ts";
+import type { Binary } from "../../bson/types.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
-import { decodePlacement, placementOf } from "../../models/documents/placement.ts";
+import { placementOf } from "../../models/documents/placement.ts";
 import { bucketDefinitionRange, parseBucketDefinitionKey } from "../../models/documents/rows.ts";
 import type { DerivedState } from "../../shard/shard-options.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { readStoredPlacement } from "./stored-placement.ts";
 
 export const LOADED_DEFINITIONS_PER_STEP = 128;
 
@@ -160,8 +161,8 @@ export class BucketLayoutIndex implements DerivedState {
   }
 
   #add({ namespaceId, name }: BucketName, row: Buffer): void {
-    const stored = readField(row, "placement") as BsonDocument | undefined;
-    const { shards, key, move } = placementOf({ placement: stored && decodePlacement(stored) });
+    const stored = readStoredPlacement(row);
+    const { shards, key, move } = placementOf({ placement: stored });
     const own = {
       shards,
       isDivided: key !== undefined,

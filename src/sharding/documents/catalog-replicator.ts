@@ -7,9 +7,7 @@
  * delays its document calls until it has. For the same reason, a large catalog can be sent and stored
  * in slices: no call sees it half updated.
  */
-import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
-import { readField } from "../../bson/read.ts";
 import { SHARD_RESTART_WAIT_MS_MAX, shardDownError } from "../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, mergeMultikeyAndLongKeyFlags } from "../../models/documents/bucket.ts";
@@ -21,6 +19,7 @@ import type { HistoryPlacement } from "../../models/documents/namespace-historie
 import { namespaceOfScope } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isBlockedByMove, isOnlyOnShard, placementOf } from "../../models/documents/placement.ts";
+import type { BucketPlacement } from "../../models/documents/placement.ts";
 import { isSameBucketDefinition } from "../../models/documents/query-views.ts";
 import {
   bucketDefinitionRange,
@@ -38,6 +37,7 @@ import { BucketLayoutIndex } from "./bucket-layout-index.ts";
 import type { BucketLayout } from "./bucket-layout-index.ts";
 import { DefinitionInbox } from "./definition-inbox.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
+import { readStoredPlacement } from "./stored-placement.ts";
 import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
 import type { WorkflowBucketChanges } from "./workflow-bucket-list.ts";
 import type { BucketTrafficTracker } from "./bucket-traffic.ts";
@@ -258,9 +258,10 @@ export class CatalogReplicator {
    * because any process then runs parts of its calls.
    */
   #shardsOf(rows: Rows): Set<number> | undefined {
-    const layouts = [...rows]
-      .flatMap(([key, row]) => [decodeRow(key, this.#rows.get(key)), decodeRow(key, row)])
-      .flatMap((bucket) => [bucket?.placement, bucket?.placement?.move]);
+    const placements = new Set<BucketPlacement | undefined>();
+    for (const [key, row] of rows)
+      placements.add(readStoredPlacement(this.#rows.get(key))).add(readStoredPlacement(row));
+    const layouts = [...placements].flatMap((placement) => [placement, placement?.move]);
     if (layouts.some((layout) => layout?.key !== undefined)) return undefined;
     return new Set(layouts.flatMap((layout) => layout?.shards ?? []));
   }
@@ -269,12 +270,11 @@ export class CatalogReplicator {
   #leaseHoldersOf(rows: Rows): Set<number> {
     const holders = new Set<number>();
     for (const [key, row] of rows) {
-      const old = decodeRow(key, this.#rows.get(key));
-      const holder = old && leaseHolderOf(placementOf(old));
+      const old = readStoredPlacement(this.#rows.get(key));
+      const holder = old && leaseHolderOf(old);
       if (old === undefined || holder === undefined) continue;
-      const next = decodeRow(key, row);
       // A move need not wait, because its source confirms each phase.
-      const isMove = next && next.placement?.move?.phase !== old.placement?.move?.phase;
+      const isMove = row && readStoredPlacement(row)?.move?.phase !== old.move?.phase;
       if (isMove !== true) holders.add(holder);
     }
     return holders;
@@ -284,7 +284,7 @@ export class CatalogReplicator {
     const { gate } = this.#host.traffic;
     if (isAll || part === "first") gate.release("bucket");
     for (const [key, row] of rows) {
-      if (isBlockedByMove(decodeRow(key, row) ?? {})) gate.hold("bucket", key);
+      if (isBlockedByMove({ placement: readStoredPlacement(row) })) gate.hold("bucket", key);
       else gate.release("bucket", key);
     }
   }
@@ -378,13 +378,8 @@ function leaseHolderOf({ shards }: Pick<BucketLayout, "shards">): number | undef
   return other === undefined && shard !== META_SHARD ? shard : undefined;
 }
 
-function decodeRow(key: Key, row: Uint8Array | undefined): Bucket | undefined {
-  const { namespaceId, name } = parseBucketDefinitionKey(key);
-  return row && decodeBucket(asBuffer(row), namespaceId, name);
-}
-
 function isPlaced(row: Uint8Array | undefined): boolean {
-  return row !== undefined && readField(asBuffer(row), "placement") !== undefined;
+  return readStoredPlacement(row) !== undefined;
 }
 
 /**
