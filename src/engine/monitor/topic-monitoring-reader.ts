@@ -13,6 +13,7 @@ import type { TimedEventHistoryEntry } from "../../models/events/topics/history-
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { mapAsyncInSlices } from "../../ports/map-in-slices.ts";
+import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import type { Schedule } from "../events/events-api.ts";
 import { TimeBudget, IncrementalCountRunner } from "./budget.ts";
 import { matchingGroups } from "./filter.ts";
@@ -202,8 +203,15 @@ export class LocalTopicMonitoringReader implements TopicMonitoringReader {
 
   /** Runs one step of a task that is stored on another shard. */
   async step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> {
-    const { shard } = this.#deps;
+    const { shard, model } = this.#deps;
     await shard.backpressure();
+    try {
+      const { topicId, dryRun = false } = task;
+      if (topicId !== undefined && !dryRun) model.changes.requireUnlocked(topicId);
+    } catch (error) {
+      if (!(error instanceof RowsLockedError)) throw error;
+      return error.rerun(() => this.step(task));
+    }
     const { row, count, change } = planNextTaskStep(this.#deps, task);
     if (count === 0 || task.dryRun === true) return { row, count };
     shard.run((tx) => {

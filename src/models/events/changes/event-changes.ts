@@ -68,6 +68,7 @@ interface ChangeRun extends ChangeSearch {
   readonly pause: EventLoopYield;
   /** The numbers of events, by former state, that the operations completed so far have handled. */
   readonly counts: EventCountsByState;
+  readonly holdsLocks: boolean;
 }
 
 type Hooks = Omit<StepHooks, "onCancelled" | "onEdited">;
@@ -104,6 +105,11 @@ export interface CancelRescheduleOptions
 
 export class CancelRescheduleService {
   readonly preparer: ChangePreparer;
+  /**
+   * Throws RowsLockedError while a cross-shard transaction is prepared on the topic. Its commit can
+   * no longer fail, so it would acknowledge an event that was cancelled or moved meanwhile.
+   */
+  requireUnlocked: (topicId: number) => void = () => {};
   readonly #shard: Shard;
   readonly #reads: LongReadRunner;
   readonly #catalog: TopicCatalog;
@@ -214,10 +220,14 @@ export class CancelRescheduleService {
     return true;
   }
 
-  /** Changes the selected events, using as many operations as necessary. */
+  /**
+   * Changes the selected events, using as many operations as necessary. `holdsLocks` is for a
+   * prepared transaction, which must not wait for itself.
+   */
   async changeAll(
     selector: WithTopicRef<EventSelectorInput>,
     change: EventChange,
+    { holdsLocks = false } = {},
   ): Promise<EventCountsByState> {
     // The search must find the events of the client's earlier publishes, which may be waiting.
     const backpressure = this.#shard.backpressure();
@@ -239,7 +249,7 @@ export class CancelRescheduleService {
         const pause = () => yieldThread().then(() => tracked.checkValid());
         const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
         const how = { wanted, view, tracked, dedup: this.#dedup };
-        return this.#changeFound(search, { ...how, change, pause, counts });
+        return this.#changeFound(search, { ...how, change, pause, counts, holdsLocks });
       }),
     );
     await changing
@@ -524,6 +534,7 @@ export class CancelRescheduleService {
         // The topic may have been deleted meanwhile, and its rows with it.
         if (current === undefined) return undefined;
         if (current !== topic) throw topicMovedError(topic.name);
+        if (!how.holdsLocks) this.requireUnlocked(topic.id);
         // Allow the use of reserved disk space. Cancelling must work on a full disk, but the
         // history entry that it writes may be larger than the event that it removes.
         if (how.change.kind === "cancel") tx.useReserve();

@@ -2,7 +2,8 @@
  * Defines the lock names under which prepared transactions lock events (locks/row-locks.ts).
  * Transactions wait for each other only if they use the same event id. Other calls wait for every
  * transaction that is prepared on their topic, because their clients may already have seen its
- * effects on another shard.
+ * effects on another shard. A cancel or reschedule waits before each of its operations, because a
+ * transaction may have been prepared since the previous one.
  */
 import { encodeKeyText, encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -22,7 +23,7 @@ export function eventLockName(topicId: number, id: string): Key {
 
 /**
  * Returns the name of the lock that reserves a topic's next event offsets. It lies outside of
- * topicLockRange(), whose locks delay only new calls, because it must also block publishes by
+ * topicLockRange(), whose locks do not stop publishes, because it must also block those by
  * schedules and by calls that have already begun.
  */
 export function offsetsLockName(topicId: number): Key {
@@ -72,6 +73,11 @@ export class TopicLocks {
     const footprint = new DocumentReadWriteSet();
     footprint.reads.put(offsetsLockName(topicId));
     this.#held.require(footprint);
+  }
+
+  /** Throws RowsLockedError if a prepared transaction has locked an event of the topic. */
+  requireFree(topicId: number): void {
+    if (!this.#held.isEmpty) this.#held.require(readWriteSetOf([topicId]));
   }
 
   /**

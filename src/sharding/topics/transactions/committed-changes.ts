@@ -50,6 +50,7 @@ export class CommittedChangeApplier {
     deps.model.onPublishing = ({ id }) => {
       if (!this.#changing.has(id)) deps.heldTopics?.requireOffsets(id);
     };
+    deps.model.changes.requireUnlocked = (topicId) => deps.heldTopics?.requireFree(topicId);
   }
 
   /** Applies the changes and returns their results. If it throws, the caller must retry later. */
@@ -148,7 +149,8 @@ export class CommittedChangeApplier {
     const how = change.kind === "cancel" ? change : createRescheduleChange(change.at, shard.now);
     this.#changing.add(topic.id);
     try {
-      const counts = await model.changes.changeAll({ ...change.selector, topic: topic.ref }, how);
+      const selector = { ...change.selector, topic: topic.ref };
+      const counts = await model.changes.changeAll(selector, how, { holdsLocks: true });
       return { count: counts.changed };
     } finally {
       this.#changing.delete(topic.id);
