@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { dayMs, ignoreFailures, openLibrary } from "../../../test/support/library-database.ts";
+import {
+  busyFor,
+  dayMs,
+  ignoreFailures,
+  openLibrary,
+} from "../../../test/support/library-database.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
 import { defineJob } from "../define-job.ts";
 import { defineWorkflow } from "./define-workflow.ts";
@@ -70,6 +75,43 @@ for (const kind of ["job", "job of a child"] as const) {
     assert.deepEqual(log, ["charge", "ship"]);
     await settled(db.workflows.retry("order", "1", { force: true }));
     assert.deepEqual(log, ["charge", "ship", "ship"]);
+  });
+}
+
+for (const isAwaited of [true, false]) {
+  test(`a retry continues a redriven job that the undo has cancelled, awaited: ${isAwaited}`, async (t) => {
+    const db = await openLibrary(t);
+    const { jobs, workflows, events, clock } = db;
+    const job = defineJob("ship");
+    let isBroken = true;
+    let shipped = 0;
+    const order = defineWorkflow("order", async (flow) => {
+      await flow.step("charge", () => 1, { undo: () => {} });
+      const shipment = flow.job("ship", job, 1);
+      if (!isAwaited) await flow.step("mail", () => mail(), { attempts: 1 });
+      return shipment;
+    });
+    const mail = () => busyFor(db, 2500).then(() => assert.ok(!isBroken));
+    workflows.work(order, ignoreFailures);
+    const settled = (change: Promise<unknown>) => change.then(() => clock.advance(1000));
+    await settled(workflows.start(order, "1", undefined));
+    await events.pauseTopic("workflow.order", true);
+    jobs.work(job, ignoreFailures, () => {
+      if (isBroken) throw new PermanentError("Down");
+      shipped++;
+    });
+    await settled(Promise.resolve());
+    await events.pauseTopic("ship", true);
+    assert.equal(await events.redriveDeadLetters({ topic: "ship" }), 1);
+    await settled(events.pauseTopic("workflow.order", false));
+    assert.equal((await workflows.get(order, "1"))?.state, "failed");
+    isBroken = false;
+    await settled(events.pauseTopic("ship", false));
+    assert.equal(shipped, 0);
+    await workflows.retry(order, "1");
+    await clock.advance(5000);
+    assert.equal((await workflows.get(order, "1"))?.state, "completed");
+    assert.equal(shipped, 1);
   });
 }
 

@@ -12,7 +12,7 @@ import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
 import { wakeRun } from "./run-scheduling.ts";
-import { findStep, stepNamesIn } from "./run-steps.ts";
+import { findStep, putStep, stepNamesIn } from "./run-steps.ts";
 import type { RunWithSteps } from "./run-steps.ts";
 import type { RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
 
@@ -80,6 +80,23 @@ function recordDeadChild(run: OpenRun, link: StepLink, child: StartedChild): voi
   if (row.stop === undefined || (row.stop.state === "failed" && row.hasUndo !== true)) return;
   // The child has failed before its cancellation reached it.
   op.send(child, { kind: "disownChild", link, stop: stopOfChildren(row.stop), isLate: true });
+}
+
+/**
+ * Records that the run itself has cancelled its failed job after a redrive. A cancelled event leaves
+ * no trace, so a retry would otherwise take the job for one that has succeeded and expired.
+ */
+export function receiveRedriveCancelled(run: OpenRun, link: StepLink): void {
+  const { row, keys, tx } = run;
+  const step = link.historyId === row.historyId ? findStep(tx, keys, link.step) : undefined;
+  if (step === undefined) return;
+  // A retry may have overtaken the message. That is harmless until it starts the job again.
+  const retriesSince = (row.retries ?? 0) - (link.retries ?? 0);
+  if (retriesSince > (step.state === "running" ? 1 : 0)) return;
+  const endKey = keys.named("childEnd", link.step);
+  const end = run.read<ChildEnd>(endKey);
+  if (end?.state === "dead") run.write(endKey, { ...end, state: "cancelled" } satisfies ChildEnd);
+  if (step.hasChildDied === true) putStep(run, { ...step, hasChildDied: undefined });
 }
 
 export function stopOfChildren({ state, skipsUndo, isResumable = state === "failed" }: RunStop) {

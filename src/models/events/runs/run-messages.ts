@@ -23,6 +23,7 @@ import {
   cancelChildren,
   eventOfRequest,
   receiveChildEnd,
+  receiveRedriveCancelled,
   repeatChildCancellation,
 } from "./run-children.ts";
 import type { RunAction, RunMessage } from "../results/run-message.ts";
@@ -47,6 +48,8 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       return cancelChild(op, id, action);
     case "disownChild":
       return disownChild(op, id, action);
+    case "redriveCancelled":
+      return run && receiveRedriveCancelled(run, action.link);
     case "resumeChild":
       return resumeChild(op, id, action);
     case "childResumed":
@@ -162,7 +165,7 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
   }
   if (known === undefined && hasDied) {
     const fact =
-      "The job is no longer a dead letter and its result has expired, so it may have succeeded";
+      "The job is no longer a dead letter, and was cancelled or has expired since, so it may have succeeded";
     return reply(op, link, { state: "dead", error: `${fact}: retry with force to run it again` });
   }
   if (known?.end?.state === "dead" && isRetry)
@@ -198,7 +201,10 @@ function disownChild(op: RunOperation, id: string, action: Action<"disownChild">
   if (run === undefined) {
     const job = deps.events.find(tx, topic, id);
     if (job?.end?.state === "dead") deps.events.purgeDeadLetter(tx, topic, job.position);
-    else if (job !== undefined && job.end === undefined) deps.events.cancel(tx, topic, id);
+    else if (job !== undefined && job.end === undefined) {
+      deps.events.cancel(tx, topic, id);
+      if (stop.isResumable === true) op.send(link, { kind: "redriveCancelled", link });
+    }
   } else if (isChildOf(run, link)) {
     // The cancellation did reach this child. Its dead letter repeats only the failed undo.
     if (isLate === true && run.row.stop?.state === "cancelled") return;
