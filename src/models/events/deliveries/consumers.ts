@@ -246,7 +246,7 @@ export class ConsumerManager {
         if (known !== undefined) this.#seek(tx, { group, at: known, target });
         else this.#options.groups.ensurePosition(tx, group, { partition: each, target });
       }
-      this.#options.results.recheckTopic(tx, group.topic);
+      this.#options.results.groupMoved(tx, group);
     });
     this.#dispatcher.requestPump(group);
   }
@@ -355,7 +355,7 @@ export class ConsumerManager {
       if (known === undefined) groups.ensurePosition(tx, group, seekRequest);
       else if (request.replay) this.#seek(tx, { group, at: known, target: request.from });
     }
-    if (request.replay) this.#options.results.recheckTopic(tx, group.topic);
+    if (request.replay) this.#options.results.groupMoved(tx, group);
     return group;
   }
 

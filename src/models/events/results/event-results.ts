@@ -75,6 +75,7 @@ interface RunHooks {
   receive(tx: Transaction, message: RunMessage): void;
   eventEnded(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): boolean;
   eventRescheduled(tx: Transaction, event: EndedEvent): void;
+  groupMoved(tx: Transaction, topic: Topic): void;
 }
 
 export interface EventResultStoreDependencies extends Omit<
@@ -241,6 +242,12 @@ export class EventResultStore {
   recheckTopic(tx: Transaction, topic: Topic, isRemoved = false): boolean {
     tx.onApplied(() => this.waiters.wakeTopics([topic]));
     return this.batches.maintenance.recheck(tx, topic, isRemoved);
+  }
+
+  /** Works like recheckTopic() after a seek, and includes the topic's runs. */
+  groupMoved(tx: Transaction, group: Group): void {
+    if (this.#determinesResult(group)) this.#deps.runs().groupMoved(tx, group.topic);
+    this.recheckTopic(tx, group.topic);
   }
 
   progressed(tx: Transaction, location: EventLocation, progress: string): void {

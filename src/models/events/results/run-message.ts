@@ -29,6 +29,8 @@ export type RunAction =
   /** Frees the slot that a cancelled run has held, unless its topic was deleted since. */
   | { kind: "freeSlot"; key: string; topicId: number }
   | { kind: "timeOut" }
+  /** Cancels a run whose event a seek has skipped. */
+  | { kind: "eventSkipped" }
   /** Asks a parent whether it has ended. If so, it replies with "parentEnded". */
   | { kind: "checkParent"; historyId: number; child: RunAddress }
   | { kind: "parentEnded"; at: number };

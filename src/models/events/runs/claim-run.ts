@@ -189,8 +189,14 @@ export function eventOfRunEnded(run: OpenRun, event: EventPosition, end: BatchCh
     if (row.hasUndo === true) row.undoError = "No step was undone";
     row.deadLetter = event;
     markFinished(run);
-  } else if (row.stop === undefined) cancelRun(run, stopOfCancelledEvent(row), true);
+  } else eventOfRunCancelled(run);
+  return true;
+}
+
+/** Stops an unfinished run that has lost its event. One that is undoing its steps gets a new event. */
+export function eventOfRunCancelled(run: OpenRun): void {
+  const { row, op } = run;
+  if (row.stop === undefined) cancelRun(run, stopOfCancelledEvent(row), true);
   else if (mayNeedUndo(run) && row.stop.skipsUndo !== true) scheduleRun(run, op.now);
   else finishRun(run);
-  return true;
 }

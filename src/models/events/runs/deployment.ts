@@ -12,7 +12,10 @@ import type { DeployWorkflowRequest } from "../run-data/run-requests.ts";
 import type { OpenRun, RunCounts, RunOperation } from "./open-run.ts";
 import { topicPartPrefix } from "./run-keys.ts";
 
-/** The id of the timer that applies a changed limit to the unfinished runs. No run has this id. */
+/**
+ * The id of the timers that visit all unfinished runs. The one at time 0 applies a changed limit, and
+ * the others look for skipped runs. No run has this id.
+ */
 export const DEPLOYMENT_TIMER_ID = "";
 
 export interface Deployment {

@@ -3,10 +3,10 @@ import { must } from "../../../base/assert.ts";
 import { encodeKeyText, encodeKeyU48, readKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
-import { decodeJsonRowValue, encodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
+import { decodeJsonRowValue, encodeJsonRowValue } from "../topics/rows.ts";
 import { DEPLOYMENT_TIMER_ID, readDeployment, writeDeployment } from "./deployment.ts";
 import type { OpenRun, RunOperation } from "./open-run.ts";
-import { rowsUnder, stateIndexPrefix, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
+import { rowsUnder, TIME_KEY_BYTES, topicPartPrefix, unfinishedRunPositions } from "./run-keys.ts";
 import { scheduleRun, wakeRun } from "./run-scheduling.ts";
 import type { Deployment } from "./deployment.ts";
 
@@ -107,21 +107,12 @@ export function freeSlot(op: RunOperation, key: string): void {
   else op.tx.put(slotsKey, encodeJsonRowValue(slots));
 }
 
-/**
- * Applies a changed limit to a page of the unfinished runs, oldest first. It merges the indexes of
- * both states, because a run moves between them and could otherwise be missed.
- */
+/** Applies a changed limit to a page of the unfinished runs, oldest first. */
 export function applyDeployedLimit(op: RunOperation, runsMax: number): void {
   const { tx, topic } = op;
   const deployment = must(readDeployment(op));
-  const positionsIn = (prefix: Key): Key[] => {
-    const start = prefix + must(deployment.applyFrom);
-    const rows = tx.range(start, prefixUpperBound(prefix), { limit: runsMax + 1 });
-    return Array.from(rows, ([key]) => key.slice(prefix.length));
-  };
-  const positions = [stateIndexPrefix(topic.id, "running"), stateIndexPrefix(topic.id, "waiting")]
-    .flatMap(positionsIn)
-    .toSorted();
+  const page = { from: must(deployment.applyFrom), limit: runsMax + 1 };
+  const positions = unfinishedRunPositions(tx, topic.id, page);
   const applyFrom = positions.find((position, at) => {
     if (at > 0 && op.openRunCount >= runsMax) return true;
     const run = must(op.find(readKeyText(position, TIME_KEY_BYTES).text));

@@ -18,6 +18,7 @@ const topicParts = {
   keySlots: 6,
   keyQueue: 7,
   deployment: 8,
+  skipCheck: 9,
 } as const;
 
 /** A restart deletes the parts from `step` to `readSignal`, and `deadChild`. */
@@ -66,6 +67,23 @@ export function isRunStored(view: ReadView, topic: Topic, id: string): boolean {
 
 export function stateIndexPrefix(topicId: number, state: RunState): Key {
   return topicPartPrefix(topicId, "byState") + encodeKeyU8(runStates.indexOf(state));
+}
+
+/**
+ * Returns the timeAndId() of unfinished runs, oldest first. It merges the indexes of both states,
+ * because a run moves between them and could otherwise be missed by a reader of several pages.
+ */
+export function unfinishedRunPositions(
+  view: ReadView,
+  topicId: number,
+  { from, limit }: { readonly from: Key; readonly limit: number },
+): Key[] {
+  const positionsIn = (state: RunState): Key[] => {
+    const prefix = stateIndexPrefix(topicId, state);
+    const rows = view.range(prefix + from, prefixUpperBound(prefix), { limit });
+    return Array.from(rows, ([key]) => key.slice(prefix.length));
+  };
+  return [...positionsIn("running"), ...positionsIn("waiting")].toSorted();
 }
 
 export function tagIndexPrefix(topicId: number, tag: string, value: string): Key {

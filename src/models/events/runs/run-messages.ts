@@ -31,6 +31,7 @@ import { needsForceError } from "./run-errors.ts";
 import { nextEventOfRun, scheduleRun } from "./run-scheduling.ts";
 import { acceptsCancel, isRunUnfinished } from "../run-data/run-types.ts";
 import type { StepLink } from "../run-data/run-types.ts";
+import { cancelIfSkipped } from "./skipped-runs.ts";
 import { createRun, firstDueTime } from "./start-run.ts";
 
 type Action<Kind> = Extract<RunAction, { kind: Kind }>;
@@ -68,6 +69,8 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       if (run.row.stop !== undefined || run.row.deadline !== undefined) return;
       return timeOutRun(run);
     }
+    case "eventSkipped":
+      return run && cancelIfSkipped(run);
     case "checkParent": {
       const parent = run?.row.historyId === action.historyId ? run : undefined;
       if (parent !== undefined && (isRunUnfinished(parent.row) || isRedriven(parent))) return;

@@ -1,6 +1,6 @@
 /**
  * Does the background work of runs when their timer rows are due: timeouts, expiry, and the rest of
- * a large fork, cancellation, retry or change of a limit.
+ * a large fork, cancellation, retry, change of a limit or seek.
  */
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { readKeyText, readKeyU48 } from "../../../base/key.ts";
@@ -23,6 +23,7 @@ import { rowsUnder, TIME_KEY_BYTES, topicPartPrefix } from "./run-keys.ts";
 import { isRunUnfinished } from "../run-data/run-types.ts";
 import { DEPLOYMENT_TIMER_ID } from "./deployment.ts";
 import { applyDeployedLimit, RUNS_PER_OPERATION } from "./key-slots.ts";
+import { checkForSkippedRuns } from "./skipped-runs.ts";
 import { dueTimeLimit } from "../topics/delayed-changes.ts";
 
 const TIMERS_PER_OPERATION = 64;
@@ -118,11 +119,12 @@ export class RunTimers {
         if (run?.row.copying === undefined) tx.useReserve();
         if (run !== undefined && timerOfRun(run.row) === at) return continueRun(run);
         tx.delete(op.timerKey(id, at));
-        if (id === DEPLOYMENT_TIMER_ID) applyDeployedLimit(op, runsMax);
+        if (id === DEPLOYMENT_TIMER_ID && at === 0) applyDeployedLimit(op, runsMax);
+        else if (id === DEPLOYMENT_TIMER_ID) checkForSkippedRuns(op, runsMax);
         else if (run === undefined) checkJobOutput(op, id);
       });
-      // A page of a fork, a cancellation, a retry or a changed limit fills an operation.
-      if (at === 0) return;
+      // A page of a fork, a cancellation, a retry, a changed limit or a seek fills an operation.
+      if (at === 0 || id === DEPLOYMENT_TIMER_ID) return;
     }
   }
 }

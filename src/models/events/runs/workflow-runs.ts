@@ -60,6 +60,8 @@ import {
   WORKFLOW_TOPIC_PREFIX,
 } from "../run-data/run-types.ts";
 import type { RunRow } from "../run-data/run-types.ts";
+import { checkForSkippedRuns } from "./skipped-runs.ts";
+import { RUNS_PER_OPERATION } from "./key-slots.ts";
 import { saveRun } from "./save-run.ts";
 import {
   canMoveStart,
@@ -329,6 +331,12 @@ export class WorkflowRuns {
   eventRescheduled(tx: Transaction, { topic, id }: EndedEvent): void {
     if (!isWorkflowTopic(topic)) return;
     this.#operate(tx, topic, (op) => moveStart(op, id));
+  }
+
+  /** Cancels the runs whose events a seek has skipped. All but the first follow in the background. */
+  groupMoved(tx: Transaction, topic: Topic): void {
+    if (topic.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return;
+    this.#operate(tx, topic, (op) => checkForSkippedRuns(op, RUNS_PER_OPERATION, ""));
   }
 
   /** Whether a change that has selected an earlier event of the run applies to its current one. */
