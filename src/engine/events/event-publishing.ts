@@ -301,7 +301,9 @@ export function publishListInTransaction(
   checkPublishOptions({ ...options, allowDuplicate: false });
   if (drafted !== "all") return publishList(tx, model, { ...how, drafted, unindexed: [] }).outcome;
   addTrace(model.list, options);
-  return model.publish(tx, model.list, { namespaceId, knownIds: "moved" });
+  const outcome = model.publish(tx, model.list, { namespaceId, knownIds: "moved" });
+  model.runs.afterReplacing(tx, { list: model.list, namespaceId }, outcome);
+  return outcome;
 }
 
 function addTrace(list: EventList, options: TracedPublishOptions): void {

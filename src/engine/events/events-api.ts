@@ -92,7 +92,10 @@ export interface PublishReceipt {
   readonly offset: number;
   /** Due time of the event, or of the original event if this one is a duplicate. */
   readonly at: number;
-  /** True if the id was already published, so nothing was stored. */
+  /**
+   * True if the id was already published, so nothing was stored. With `replace`, true if the id
+   * belongs to a workflow run that has begun or ended, and so ignores the payload.
+   */
   readonly duplicate: boolean;
   /** The previous state of the replaced event. Omitted if no unfinished event was replaced. */
   readonly replaced?: EventState;

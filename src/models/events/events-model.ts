@@ -571,7 +571,11 @@ export class EventsModel implements DerivedState {
   /** Publishes the events, replacing any unfinished events that have the same ids. */
   publishReplacing(tx: Transaction, events: ReplacementRequest): ReplacementResult {
     this.largeBatches.beforePublish(tx, events.list, events.namespaceId);
-    return this.runs.whileReplacing(() => publishReplacingSameIds(tx, this.#replacement, events));
+    const result = this.runs.whileReplacing(() =>
+      publishReplacingSameIds(tx, this.#replacement, events),
+    );
+    this.runs.afterReplacing(tx, events, result.outcome);
+    return result;
   }
 
   /**

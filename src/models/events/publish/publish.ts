@@ -102,6 +102,14 @@ export class PublishOutcome {
     this.published = this.duplicates = this.errors = this.pending = this.bytes = 0;
     this.firstOffset = this.lastOffset = -1;
   }
+
+  /** Reports an event that was stored, and is due at `at`, as a duplicate. */
+  markDuplicate(item: number, at: number): void {
+    this.duplicate[item] = 1;
+    this.storedAt[item] = at;
+    this.published--;
+    this.duplicates++;
+  }
 }
 
 /** V8 creates typed arrays of up to 64 bytes much faster, and a list may have a partition for each event. */

@@ -161,6 +161,8 @@ export interface RunRow {
   priority?: number | undefined;
   isParsed?: boolean | undefined;
   key?: string | undefined;
+  /** Whether the input was replaced. The next claim drops the key, so that the worker derives it. */
+  isKeyOutdated?: true | undefined;
   runsPerKey?: number | undefined;
   /** "held" while the run counts toward `runsPerKey`; a number is its position in the queue. */
   slot?: "held" | number | undefined;

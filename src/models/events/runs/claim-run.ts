@@ -29,7 +29,7 @@ import {
   versionOfStartEvent,
 } from "./start-run.ts";
 import { mayNeedUndo, readDeployment, requireNewestCode } from "./deployment.ts";
-import { takeKeySlot } from "./key-slots.ts";
+import { releaseKeySlot, takeKeySlot } from "./key-slots.ts";
 
 const CLAIMS_MAX = 20;
 const settled = { status: "settled" } as const;
@@ -100,6 +100,10 @@ function settleLateEvent(run: OpenRun, event: EventPosition): void {
 function mayExecute(run: OpenRun, request: ClaimRunRequest): boolean {
   const { row, op } = run;
   row.awaited = undefined;
+  if (row.isKeyOutdated === true) {
+    releaseKeySlot(run);
+    row.key = row.isKeyOutdated = undefined;
+  }
   // Older code would execute the run without the key that the newest code limits.
   if (row.key === undefined && readDeployment(op)?.runsPerKey !== undefined) requireNewestCode(run);
   const isSkipped = request.skipsImported === true && row.documentSignals !== undefined;

@@ -22,7 +22,8 @@ export function forkRun(op: RunOperation, request: ForkRunRequest): boolean {
   if (first.index > 0 && source.row.stop !== undefined && isRunUnfinished(source.row))
     throw forkDuringUndoError(request);
   const input = must(readTextRow(op.tx, source.keys.part("input")));
-  const run = createRun(op, { ...source.row, topic, id, input });
+  const key = source.row.isKeyOutdated === true ? undefined : source.row.key;
+  const run = createRun(op, { ...source.row, topic, id, input, key });
   run.row.version = Math.max(run.row.version, request.version ?? 0);
   run.row.forkOf = source.id;
   if (first.index > 0) {

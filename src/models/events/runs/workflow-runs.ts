@@ -62,6 +62,12 @@ import {
 import type { RunRow } from "../run-data/run-types.ts";
 import { checkForSkippedRuns } from "./skipped-runs.ts";
 import { RUNS_PER_OPERATION } from "./key-slots.ts";
+import { replaceStart } from "./replace-start.ts";
+import { eventErrorNumber } from "../messages/event-error.ts";
+import type { EventList } from "../messages/event-list.ts";
+import { decodeEvent } from "../messages/stored-event.ts";
+import { sameTopic, topicName } from "../publish/publish.ts";
+import type { PublishOutcome } from "../publish/publish.ts";
 import { saveRun } from "./save-run.ts";
 import {
   canMoveStart,
@@ -369,6 +375,26 @@ export class WorkflowRuns {
       return replace();
     } finally {
       this.#isReplacing = false;
+    }
+  }
+
+  /** Must follow a replacing publish. Events whose payload no run will get become duplicates. */
+  afterReplacing(
+    tx: Transaction,
+    { list, namespaceId }: { readonly list: EventList; readonly namespaceId: number },
+    outcome: PublishOutcome,
+  ): void {
+    let topic: Topic | undefined;
+    for (let i = 0, named = -1; i < list.count; i++) {
+      if (list.error[i] !== eventErrorNumber.none) continue;
+      if (named < 0 || !sameTopic(list, named, i))
+        topic = this.#catalog.find(topicRef(namespaceId, topicName(list, (named = i))));
+      if (topic?.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) continue;
+      const bytes = list.bytes.subarray(list.start[i], list.end[i]);
+      // The list has the debounced time.
+      const at = list.at[i] as number;
+      const event = { ...decodeEvent({ bytes, partition: 0, offset: 0, createdAt: 0 }), at };
+      if (!this.#operate(tx, topic, (op) => replaceStart(op, event))) outcome.markDuplicate(i, at);
     }
   }
 
