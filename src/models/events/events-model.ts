@@ -587,9 +587,10 @@ export class EventsModel implements DerivedState {
   }
 
   get #replacement(): ReplacementDependencies {
-    const { catalog, changes } = this;
+    const { catalog, changes, groups } = this;
+    const { open } = this.dispatcher;
     const publish = this.publish.bind(this);
-    return { catalog, changes, publish, successors: this.#successors, open: this.dispatcher.open };
+    return { catalog, changes, groups, publish, successors: this.#successors, open };
   }
 
   /**

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dayMs, ignoreFailures, openLibrary } from "../../../../test/support/library-database.ts";
+import {
+  busyFor,
+  dayMs,
+  ignoreFailures,
+  openLibrary,
+} from "../../../../test/support/library-database.ts";
 
 const cases = [
   [{}, ["9 at 11500"]],
@@ -84,40 +89,52 @@ test("each event of a debounced list keeps the time of its own pending predecess
 });
 
 for (const [options, expected] of cases) {
-  test(`an event that waits for a retry does not hasten edits with ${JSON.stringify(options)}`, async (t) => {
-    const { events, clock } = await openLibrary(t);
-    await events.configureTopic("t", { retryBackoffMs: 60_000, maxAttempts: 2 });
-    const start = clock.now();
-    const runs: string[] = [];
-    events.work({ topic: "t", ...ignoreFailures }, ({ payload }) => {
-      runs.push(`${payload} at ${clock.now() - start}`);
-      throw new Error("No");
+  for (const cause of ["a retry", "an idle group", "a paused group"]) {
+    test(`an event that waits for ${cause} does not hasten edits with ${JSON.stringify(options)}`, async (t) => {
+      const { events, clock } = await openLibrary(t);
+      await events.configureTopic("t", { retryBackoffMs: 60_000, maxAttempts: 2 });
+      if (cause !== "a retry") await events.createGroup("other", "t");
+      if (cause === "a paused group") {
+        await events.pauseGroup("other", "t", true);
+        events.work({ topic: "t", group: "other" }, () => {});
+      }
+      const start = clock.now();
+      const runs: string[] = [];
+      events.work({ topic: "t", ...ignoreFailures }, ({ payload }) => {
+        runs.push(`${payload} at ${clock.now() - start}`);
+        if (cause === "a retry") throw new Error("No");
+      });
+      for (let payload = 0; payload < 10; payload++) {
+        const event = { topic: "t", id: "a", in: 2500, payload };
+        await events.publish(event, { replace: "unless-running", ...options });
+        await clock.advance(1000);
+      }
+      await clock.advance(10_000);
+      assert.deepEqual(runs, expected);
     });
-    for (let payload = 0; payload < 10; payload++) {
-      const event = { topic: "t", id: "a", in: 2500, payload };
-      await events.publish(event, { replace: "unless-running", ...options });
-      await clock.advance(1000);
-    }
-    await clock.advance(10_000);
-    assert.deepEqual(runs, expected);
-  });
+  }
 }
 
 for (const options of [{ maxWaitMs: 3000 }, { keepTime: true }]) {
   test(`an edit with ${JSON.stringify(options)} starts no new wait for a slower group`, async (t) => {
-    const { events, clock } = await openLibrary(t);
-    await events.createGroup("slow", "t");
+    const db = await openLibrary(t);
+    const { events, clock } = db;
+    const runs: string[] = [];
     events.work({ topic: "t", group: "fast" }, () => {});
+    events.work({ topic: "t", group: "slow", concurrency: 1 }, async ({ payload }) => {
+      runs.push(String(payload));
+      await busyFor(db, 3200);
+    });
     const edit = (payload: string) => {
       const event = { topic: "t", id: "a", in: 2500, payload };
       return events.publish(event, { replace: "unless-running", ...options });
     };
+    await events.publish({ topic: "t", id: "b", payload: "long" });
     await edit("old");
     await clock.advance(3000);
     await edit("new");
-    const runs: string[] = [];
-    events.work({ topic: "t", group: "slow" }, ({ payload }) => runs.push(String(payload)));
-    await clock.advance(100);
-    assert.deepEqual(runs, ["new"]);
+    await clock.advance(300);
+    assert.deepEqual(runs, ["long", "new"]);
+    await clock.advance(3200);
   });
 }

@@ -46,8 +46,8 @@ export interface UnfinishedSameIdEvent extends EventLocation {
    */
   readonly holder: Delivery | undefined;
   /**
-   * Whether every group has made an attempt, which ends the wait that `at` and `since` describe. A new
-   * wait would take the event from a slower group, possibly every time.
+   * Whether the groups have made an attempt, which ends the wait that `at` and `since` describe. All
+   * that are consuming must have, because a new wait would take the event from a slower one.
    */
   readonly wasAttempted: boolean;
   readonly isSuccessor: boolean;
@@ -71,9 +71,15 @@ export class SameIdEventReader {
   readonly #blocks = new RecentBlocks();
   /** Events that were published together usually share a span, which saves a search for each. */
   readonly #lastSpans = new Map<Partition, DueSpan>();
+  readonly #isConsuming: (topicId: number, groupId: number) => boolean;
 
-  constructor(view: ReadView, open: Iterable<Delivery>) {
+  constructor(
+    view: ReadView,
+    open: Iterable<Delivery>,
+    isConsuming: (topicId: number, groupId: number) => boolean = () => true,
+  ) {
     this.#view = view;
+    this.#isConsuming = isConsuming;
     this.#states = new FiredEventStateReader(view, open);
   }
 
@@ -92,8 +98,10 @@ export class SameIdEventReader {
       if (!isUnfinished(states.combinedState(fired))) continue;
       const groups = [...partition.positions].filter(({ ephemeral }) => !ephemeral);
       const [holder] = groups.flatMap((group) => states.holderOf(group, offset) ?? []);
+      const behind = groups.filter((group) => states.stateInGroup(group, fired) === "ready");
       const wasAttempted =
-        groups.length > 0 && groups.every((group) => states.stateInGroup(group, fired) !== "ready");
+        behind.length < groups.length &&
+        !behind.some(({ groupId }) => this.#isConsuming(partition.topic.id, groupId));
       events.push({ ...predecessorOf(location, stored), holder, wasAttempted });
     }
     return events;

@@ -4,8 +4,11 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
+import { getOrCreate } from "../../../base/maps.ts";
+import { must } from "../../../base/assert.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery } from "../groups/group.ts";
+import type { GroupRegistry } from "../groups/groups.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
@@ -36,6 +39,7 @@ const none: readonly never[] = [];
 export interface ReplacementDependencies {
   readonly catalog: TopicCatalog;
   readonly changes: CancelRescheduleService;
+  readonly groups: GroupRegistry;
   readonly successors: WaitingReplacementTracker;
   readonly open: Iterable<Delivery>;
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
@@ -143,7 +147,10 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
   const { list, listed, debounce = {} } = events;
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
-  const reader = new SameIdEventReader(tx, deps.open);
+  const consuming = new Map<number, ReadonlySet<number>>();
+  const reader = new SameIdEventReader(tx, deps.open, (topicId, groupId) =>
+    getOrCreate(consuming, topicId, () => findConsumingGroupIds(deps, topicId)).has(groupId),
+  );
   const options = { ...debounce, now: tx.now };
   const times = Array.from<DebouncedTimes | undefined>({ length: list.count });
   for (const { topic: ref, id, items, drafted, found } of listed) {
@@ -173,6 +180,17 @@ function withDebounce(tx: Transaction, deps: ReplacementDependencies, events: Lo
       throw stored.refusal(item);
   }
   return { stored, spared };
+}
+
+/** A consumer that polls is a member only during its polls, so its deliveries count too. */
+function findConsumingGroupIds(
+  { catalog, groups, open }: ReplacementDependencies,
+  topicId: number,
+): Set<number> {
+  const topic = must(catalog.byId(topicId));
+  const found = new Set([...groups.of(topic).values()].filter((group) => group.isInUse));
+  for (const { group } of open) if (group.topic === topic) found.add(group);
+  return new Set([...found].filter((group) => !group.isPaused).map(({ id }) => id));
 }
 
 function locationKey({ partition, offset }: EventLocation): Key {
