@@ -3,6 +3,7 @@ import type { Key } from "../../base/key.ts";
 import { throwPartlyApplied } from "../../base/outcome.ts";
 import { mapInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
+import { DebouncedRedrives } from "../../models/events/changes/debounced-redrives.ts";
 import type {
   DeadLetterFilter,
   DeadLetterChange,
@@ -116,9 +117,13 @@ export class DeadLetterAdmin {
     do {
       const position = { after, isContinued: count > 0 };
       const step = this.#shard.execute((tx) => {
-        const { history, results } = this.#model;
+        const { history, results, changes } = this.#model;
         const work = { filter, ...position, groups: this.#groups(topic), history, results };
-        return redriveOrPurgeDeadLetters(tx, work, change());
+        const how = change();
+        if (how.kind === "purged") return redriveOrPurgeDeadLetters(tx, work, how);
+        const debounced = new DebouncedRedrives(tx, changes.locator(tx));
+        const admit = debounced.admit.bind(debounced);
+        return redriveOrPurgeDeadLetters(tx, { ...work, admit }, how);
       });
       const { letters, next } = await (count > 0 ? step.catch(throwPartlyApplied) : step);
       count += letters.length;

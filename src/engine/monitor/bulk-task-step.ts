@@ -5,6 +5,7 @@ import type { Key } from "../../base/key.ts";
 import { AwaitedEventFinder } from "../../models/events/changes/awaited-event-finder.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
+import { DebouncedRedrives } from "../../models/events/changes/debounced-redrives.ts";
 import { readOrigin, readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { isWaitingJoin } from "../../models/events/messages/waiting-join.ts";
@@ -300,7 +301,9 @@ function lettersStep(
   requireDeadLettersIndexed(groups);
   const to = Math.min(filter.to ?? Infinity, cutoffOf(task) + 1);
   const letters: DeadLetterMatch[] = [];
+  const debounced = new DebouncedRedrives(shard.tip, model.changes.locator(shard.tip));
   const take = (letter: DeadLetterMatch): boolean => {
+    if (action === "retry" && !debounced.admit(letter.group, letter)) return true;
     const { event } = letter.failed;
     return batch.add(event, event) && letters.push(letter) > 0;
   };

@@ -162,6 +162,8 @@ export interface DeadLetterChangeRequest extends DeadLetterHooks {
   readonly isContinued?: boolean;
   /** The topic's groups. */
   readonly groups: readonly Group[];
+  /** Returns false for a dead letter that must stay. It is called before any is changed. */
+  readonly admit?: (group: Group, letter: LocatedDeadLetter) => boolean;
 }
 
 /**
@@ -171,10 +173,10 @@ export type DeadLetterChange =
   | { readonly kind: "redriven"; readonly at: number }
   | { readonly kind: "purged" };
 
-/** Redrives or purges one batch of dead letters, and returns that batch. */
+/** Redrives or purges one batch of dead letters, and returns those that it has changed. */
 export function redriveOrPurgeDeadLetters(
   tx: Transaction,
-  { filter, after, isContinued = false, groups, ...hooks }: DeadLetterChangeRequest,
+  { filter, after, isContinued = false, groups, admit, ...hooks }: DeadLetterChangeRequest,
   change: DeadLetterChange,
 ): DeadLetterBatch {
   const next = skipUnselectedRows(tx, filter, after);
@@ -182,12 +184,16 @@ export function redriveOrPurgeDeadLetters(
   const part = readPart(tx, filter, { after, isContinued });
   const byId = new Map(groups.map((group) => [group.id, group]));
   const blocks = new RecentBlocks();
-  for (const letter of part.letters) {
+  const letters = part.letters.filter((letter) => {
+    const group = byId.get(letter.groupId);
+    return group === undefined || admit?.(group, letter) !== false;
+  });
+  for (const letter of letters) {
     const group = byId.get(letter.groupId);
     if (group === undefined) tx.delete(letter.key);
     else redriveOrPurgeDeadLetter(tx, { group, letter, blocks, ...hooks }, change);
   }
-  return part;
+  return { letters, next: part.next };
 }
 
 function readPart(

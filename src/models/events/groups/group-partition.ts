@@ -418,6 +418,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     if (!this.#isBeforeStart(event)) this.#leftOut.add(tx, offset);
   }
 
+  /** Returns whether the event is the rescheduled copy of one that this group had finished. */
+  isLeftOut(offset: number): boolean {
+    return this.#leftOut.has(offset);
+  }
+
   /**
    * Returns whether to skip the event: it was removed, or it is the rescheduled copy of an event
    * that this group had already finished.

@@ -30,6 +30,13 @@ export function staysSuccessor({ topic }: Partition, due: number): boolean {
   return due === WAITING_REPLACEMENT_DUE_TIME && !topic.name.startsWith(WORKFLOW_TOPIC_PREFIX);
 }
 
+/** Returns whether an event was published with a debounce option. Each such event has INTENDED_AT. */
+export function wasDebounced(event: Uint8Array): boolean {
+  const reader = fieldReader.over(event, 0, event.length);
+  while (reader.next()) if (reader.field === INTENDED_AT && reader.wireType === 0) return true;
+  return false;
+}
+
 export function hasSuccessors(view: ReadView, topic: Topic): boolean {
   return topic.partitions.some((partition) => {
     if (partition.pending === 0) return false;

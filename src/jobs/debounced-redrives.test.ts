@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { EngineFixture } from "../../test/support/engine-fixture.ts";
+import { busyFor, ignoreFailures, openLibrary } from "../../test/support/library-database.ts";
+import { PermanentError } from "../base/permanent-error.ts";
+import { defineJob } from "./define-job.ts";
+
+const topic = "t";
+const job = defineJob<number>(topic);
+const debounced = { id: "k", replace: "unless-running" } as const;
+
+/** Makes a dead letter for each id, with its index as data. Later jobs succeed after a second. */
+async function withDeadLetters(t: TestContext, ids: readonly string[]) {
+  const db = await openLibrary(t);
+  const started: number[] = [];
+  let isDown = true;
+  db.jobs.work(job, { ...ignoreFailures, concurrency: 8 }, async (data) => {
+    if (isDown) throw new PermanentError("Down");
+    started.push(data);
+    await busyFor(db, 1000);
+  });
+  for (const [index, id] of ids.entries()) {
+    await db.jobs.add(job, index, { ...debounced, id });
+    await db.clock.advance(1);
+  }
+  isDown = false;
+  const redrive = async (): Promise<number> => {
+    const count = await db.events.redriveDeadLetters({ topic });
+    await db.clock.advance(1);
+    return count;
+  };
+  const kept = async () => (await db.events.listDeadLetters({ topic, limit: 10_000 })).items.length;
+  return { db, started, redrive, kept };
+}
+
+for (const delay of [0, 500]) {
+  test(`a redrive waits for a newer job that is due in ${delay} ms`, async (t) => {
+    const { db, started, redrive, kept } = await withDeadLetters(t, ["k"]);
+    await db.jobs.add(job, 1, { ...debounced, in: delay });
+    await db.clock.advance(1);
+    assert.deepEqual([await redrive(), await kept()], [0, 1]);
+    await db.clock.advance(2000);
+    assert.deepEqual([await redrive(), await kept(), started], [1, 0, [1, 0]]);
+  });
+}
+
+for (const count of [3, 100]) {
+  test(`a redrive runs the newest of ${count} dead letters, and keeps the others`, async (t) => {
+    const ids = [...Array.from({ length: count }, () => "k"), "other"];
+    const { db, started, redrive, kept } = await withDeadLetters(t, ids);
+    assert.deepEqual([await redrive(), await redrive(), await kept()], [2, 0, count - 1]);
+    assert.deepEqual(new Set(started), new Set([count - 1, count]));
+    assert.equal(await db.events.purgeDeadLetters({ topic }), count - 1);
+  });
+}
+
+test("a group that has yet to handle the newer job does not hold back a redrive", async (t) => {
+  const { db, redrive } = await withDeadLetters(t, ["k"]);
+  await db.events.createGroup("audit", topic);
+  await db.jobs.add(job, 1, debounced);
+  await db.clock.advance(2000);
+  assert.equal(await redrive(), 1);
+});
+
+test("dead letters with one id are all redriven if they are not debounced", async (t) => {
+  const db = await openLibrary(t);
+  db.jobs.work(job, ignoreFailures, () => Promise.reject(new PermanentError("Down")));
+  for (const data of [0, 1]) {
+    await db.jobs.add(job, data, { id: "k", replace: true });
+    await db.clock.advance(1);
+  }
+  assert.equal(await db.events.redriveDeadLetters({ topic }), 2);
+});
+
+for (const way of ["call", "task"]) {
+  test(`a ${way} passes more skipped dead letters than fit in a step`, async (t) => {
+    const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
+    const { events, monitors } = db.engine;
+    const publish = (count: number, delay: number) =>
+      events.publishBatch(
+        Array.from({ length: count }, (_, n) => ({ topic, id: `e${n}`, payload: "x", in: delay })),
+        { replace: "unless-running" },
+      );
+    const worker = events.work({ topic, concurrency: 500, ...ignoreFailures }, (it) => it.nack());
+    await publish(1110, 0);
+    await db.advance(100);
+    await worker.close();
+    await publish(1100, 60_000);
+    if (way === "call") assert.equal(await events.redriveDeadLetters({ topic }), 10);
+    for (const dryRun of way === "task" ? [true, false] : []) {
+      const monitor = monitors.of("global");
+      const started = await monitor.startTask({ action: "retry", filter: { topic }, dryRun });
+      await db.advance(1000);
+      const { state, matched } = dryRun ? started : await monitor.task(started.id);
+      assert.deepEqual([state, matched], ["done", 10]);
+    }
+    assert.equal((await events.listDeadLetters({ topic, limit: 10_000 })).items.length, 1100);
+  });
+}

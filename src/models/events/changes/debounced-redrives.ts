@@ -1,0 +1,79 @@
+/**
+ * Keeps a redrive from running two debounced jobs with one id at a time. A debounced dead letter
+ * stays where it is while its group has an unfinished event or a newer dead letter with that id.
+ * Workflows are left out, because a run has one worker at a time whichever event continues it.
+ */
+import { getOrCreate } from "../../../base/maps.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import { FiredEventStateReader, isPending } from "./fired-states.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
+import { wasEventStoredBefore } from "../dedup/known-id.ts";
+import type { EventCreationOrder } from "../dedup/known-id.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
+import { deadLetterKey } from "../topics/rows.ts";
+import { wasDebounced } from "../topics/successors.ts";
+import type { Topic } from "../topics/topic.ts";
+import type { LocatedDeadLetter } from "../groups/dead-index.ts";
+import type { Group } from "../groups/group.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
+
+type LocateEvents = (topic: Topic, id: string) => readonly EventLocation[];
+
+/** What a group has of one id. */
+interface SameIdEvents {
+  readonly unfinished: EventLocation[];
+  readonly letters: EventCreationOrder[];
+  /** Whether the running operation redrives a dead letter with the id. */
+  isRedriven: boolean;
+}
+
+/** It serves one operation, which must choose all of its dead letters before it redrives any. */
+export class DebouncedRedrives {
+  readonly #view: ReadView;
+  readonly #locate: LocateEvents;
+  readonly #states: FiredEventStateReader;
+  readonly #ids = new Map<string, SameIdEvents>();
+
+  constructor(view: ReadView, locate: LocateEvents) {
+    this.#view = view;
+    this.#locate = locate;
+    this.#states = new FiredEventStateReader(view, []);
+  }
+
+  /** Returns whether the dead letter may be redriven. If so, no further one with its id may. */
+  admit(group: Group, { partition, offset, failed }: LocatedDeadLetter): boolean {
+    if (!wasDebounced(failed.event) || group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX))
+      return true;
+    const id = eventIdOf(failed.event);
+    const same = getOrCreate(this.#ids, `${group.id} ${id}`, () => this.#read(group, id));
+    const own = [failed.createdAt, partition, offset] as const;
+    // A seek may have queued the dead letter's own event again.
+    const isOther = (it: EventLocation) =>
+      it.partition.number !== partition || it.offset !== offset;
+    if (same.isRedriven || same.unfinished.some(isOther)) return false;
+    if (same.letters.some((other) => wasEventStoredBefore(own, other))) return false;
+    same.isRedriven = true;
+    return true;
+  }
+
+  #read(group: Group, id: string): SameIdEvents {
+    const same: SameIdEvents = { unfinished: [], letters: [], isRedriven: false };
+    for (const location of this.#locate(group.topic, id)) {
+      const { offset } = location;
+      const partition = location.partition.number;
+      if (this.#isUnfinished(group, location)) same.unfinished.push(location);
+      const row = this.#view.get(deadLetterKey(group.topic.id, group.id, { partition, offset }));
+      if (row) same.letters.push([decodeFailedEvent(row).createdAt, partition, offset]);
+    }
+    return same;
+  }
+
+  #isUnfinished(group: Group, location: EventLocation): boolean {
+    const at = group.partitions.get(location.partition.number);
+    if (at?.isLeftOut(location.offset) === true) return false;
+    if (at === undefined || isPending(this.#view, location)) return true;
+    const state = at.whereIs(this.#view, this.#states.find(location));
+    return state !== "acknowledged" && state !== "dead";
+  }
+}
