@@ -14,6 +14,7 @@ import type {
   Page,
   SeekPosition,
 } from "../engine/events/events-api.ts";
+import type { JobSelector } from "../engine/events/job-selector.ts";
 import { plainDataEventOperations } from "../engine/operations/event-operations.ts";
 import { checkGroupLimits } from "../models/events/groups/group-limits.ts";
 import {
@@ -304,12 +305,13 @@ function eventRequest(topic: string, id: string): GetEventRequest {
   return { topic, message_id: id };
 }
 
-function selectorRequest({ topic, ids, prefix, meta }: EventSelector): CancelRequest {
+function selectorRequest({ topic, ids, prefix, meta, unlessEnded }: JobSelector): CancelRequest {
   return {
     topic,
     message_ids: ids ?? [],
     meta: stringifyNumberValues(meta ?? {}),
     ...(prefix === undefined ? {} : { prefix }),
+    ...(unlessEnded === true ? { unless_ended: true } : {}),
   };
 }
 

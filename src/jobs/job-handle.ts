@@ -1,5 +1,6 @@
 /** The handle through which a producer awaits or cancels a job. Every call reads the database. */
 import { checkShape } from "../engine/common/shape.ts";
+import type { JobSelector } from "../engine/events/job-selector.ts";
 import type { Handle, Json, OutputChunk, OutputStreamOptions } from "../engine/library/jobs-api.ts";
 import { isUnfinished } from "../models/events/changes/event-state.ts";
 import type { EventResult } from "../models/events/results/event-results.ts";
@@ -49,7 +50,8 @@ export class JobHandle<Out> implements Handle<Out> {
   }
 
   async cancel(): Promise<boolean> {
-    return (await this.#store.data().events.cancel({ topic: this.#topic, ids: [this.id] })) > 0;
+    const selector: JobSelector = { topic: this.#topic, ids: [this.id], unlessEnded: true };
+    return (await this.#store.data().events.cancel(selector)) > 0;
   }
 
   protected wait(

@@ -31,6 +31,15 @@ export const jobScenarios: Readonly<Record<string, (db: Database) => Promise<voi
     assert.equal(String(await db.keys.get("added")), "5");
   },
 
+  "a handle does not cancel a job that only an observer has not finished": async (db) => {
+    const job = defineJob<number, number>("observed");
+    await db.events.createGroup("audit", job.topic);
+    db.jobs.work(job, {}, (n) => n);
+    const handle = await db.jobs.add(job, 1);
+    assert.equal(await handle.result(), 1);
+    assert.deepEqual([await handle.cancel(), await handle.result()], [false, 1]);
+  },
+
   "points are written with their transaction, once or not at all": async (db) => {
     const meter = db.series("meter");
     await meter.createDatabase();

@@ -49,7 +49,16 @@ test("jobs and workflows over connect(), and through kill -9", async (t) => {
 test("jobs and workflows with several processes", async (t) => {
   const server = await shardedServers(t).start(["--processes", "2"]);
   const db = await connect(String(server.ready.grpc));
-  const topics = ["export", "uncharged", "reindex", "usage", "ordered", "workflow.sum", "http"];
+  const topics = [
+    "export",
+    "observed",
+    "uncharged",
+    "reindex",
+    "usage",
+    "ordered",
+    "workflow.sum",
+    "http",
+  ];
   for (const topic of topics) {
     await db.events.configureTopic(topic, {});
     const move = ["cluster", "move", "--shard", "1", "--topic", topic];

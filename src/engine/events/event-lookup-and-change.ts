@@ -23,6 +23,7 @@ import type {
   PendingQuery,
   StoredEvent,
 } from "./events-api.ts";
+import type { JobSelector } from "./job-selector.ts";
 import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 
 /** A page token's bytes: due u48, partition u16, offset u48, big-endian. */
@@ -45,8 +46,9 @@ export class EventLookupAndChangeService {
     this.#clock = options.clock;
   }
 
-  async cancel(selector: WithTopicRef<EventSelector>): Promise<ChangedEvents> {
-    const counts = await this.#model.changes.changeAll(selector, { kind: "cancel" });
+  async cancel(selector: WithTopicRef<JobSelector>): Promise<ChangedEvents> {
+    const change = { kind: "cancel", unlessEnded: selector.unlessEnded === true } as const;
+    const counts = await this.#model.changes.changeAll(selector, change);
     return toChangedEventCounts(counts);
   }
 

@@ -119,12 +119,15 @@ export const workOptionsShape = objectWithFields<WorkOptions>({
 });
 
 const meta = recordOf(textOrNumberShape);
-export const eventSelectorShape = objectWithFields<EventSelector>({
+const selectorFields = {
   topic: textShape,
   ids: optional(listOf(textShape)),
   prefix: optional(textShape),
   meta: optional(meta),
-});
+};
+export const eventSelectorShape = objectWithFields<EventSelector>(selectorFields);
+/** It also accepts a JobSelector, whose field error messages do not offer. */
+export const cancelSelectorShape = objectWithFields<EventSelector>(selectorFields, ["unlessEnded"]);
 export const deadLetterSelectorShape = objectWithFields<DeadLetterSelector>({
   topic: textShape,
   group: optional(textShape),

@@ -81,6 +81,7 @@ const subscribe = {
 const publishOptions = optional(shapes.publishOptionsShape);
 const published = defineCallSignature({ event: anyValueShape, options: publishOptions });
 const ofSelector = defineCallSignature({ selector: shapes.eventSelectorShape });
+const cancelled = defineCallSignature({ selector: shapes.cancelSelectorShape });
 const moved = defineCallSignature({ selector: shapes.eventSelectorShape, at: integerShape });
 const ofSomeTopic = defineCallSignature({ topic: optional(textShape) });
 const ofEvent = defineCallSignature({ topic: textShape, id: textShape });
@@ -136,10 +137,10 @@ const events = {
     includes: seeking,
   }),
   replay: defineEventOperation(replay, extractRequestTopic, { ...custom, takes: ofReplay }),
-  cancel: defineEventOperation(cancel, extractRequestTopic, { ...custom, takes: ofSelector }),
+  cancel: defineEventOperation(cancel, extractRequestTopic, { ...custom, takes: cancelled }),
   cancelEvents: defineEventOperation(cancel, extractRequestTopic, {
     ...atTopic,
-    takes: ofSelector,
+    takes: cancelled,
     audit: defineAuditCallback<"cancelEvents">(([selector], { changed }, actor) => {
       return eventsAuditEntry({ selector, count: changed }, actor);
     }),

@@ -338,6 +338,7 @@ export class EventsModel implements DerivedState {
           this.onUnchecked?.(tx, topicRefNamespaceId(events[0].partition.topic.ref), false);
         return this.results.changing(tx, events, change);
       },
+      hasEnded: (tx, event) => this.results.hasEnded(tx, event),
       reportCancelCount: (tx, count) => tx.onDurable(() => listener.cancelled(count)),
       publish: (tx, { topic, number: partition }, events) => {
         const how = { partition, knownIds: "moved", isRescheduled: true } as const;

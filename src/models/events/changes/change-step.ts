@@ -36,6 +36,8 @@ export interface StepHooks
    * that it returns is called after the change, and may change other events.
    */
   onChanging(tx: Transaction, events: readonly ChangedEvent[], change: EventChange): () => void;
+  /** See EventResultStore.hasEnded(). */
+  hasEnded(tx: Transaction, event: EventLocation): boolean;
 }
 
 export class ChangeStep {
@@ -89,6 +91,8 @@ export class ChangeStep {
 
   #addIfUnfinished(location: EventLocation): boolean {
     if (this.#fired.has(location)) return true;
+    const sparesEnded = this.#change.kind === "cancel" && this.#change.unlessEnded === true;
+    if (sparesEnded && this.#hooks.hasEnded(this.#tx, location)) return false;
     if (!this.#fired.isKnownAsFired(location) && this.addIfPending(location)) return true;
     this.#events += LOOKUP_EVENTS;
     if (this.#change.kind === "cancel" && this.#addIfKept(location)) return true;

@@ -34,7 +34,11 @@ import { PendingEventSet, spansOfOffsets, spansWithout } from "./pending-event-s
 import type { BlockEdit, PartitionEdits } from "./pending-event-set.ts";
 
 export type EventChange =
-  | { readonly kind: "cancel" }
+  | {
+      readonly kind: "cancel";
+      /** Whether an event counts as finished once its job has ended. Drafts do not support it. */
+      readonly unlessEnded?: boolean;
+    }
   | {
       readonly kind: "reschedule";
       readonly at: number;

@@ -286,6 +286,17 @@ export class EventResultStore {
     return { place, value: { ...value, state: "dead", ...this.#errorAt(tip, topic, place) } };
   }
 
+  /** Returns whether the group "workers" has finished the event, whatever other groups have done. */
+  hasEnded(tip: ReadView, location: EventLocation): boolean {
+    const topic = this.#deps.catalog.byId(location.partition.topic.id);
+    const group = topic && this.#deps.groups.of(topic).get(WORKER_GROUP_NAME_DEFAULT);
+    const at = group?.partitions.get(location.partition.number);
+    if (at === undefined) return false;
+    if (isPending(tip, location)) return at.isLeftOut(location.offset);
+    const states = new FiredEventStateReader(tip, this.#deps.open);
+    return !states.isUnfinishedIn(at, states.find(location));
+  }
+
   /** Ends events without reporting that to batches and runs. A run outlives its events. */
   withoutReports(end: () => void): void {
     const before = this.#isReporting;

@@ -99,6 +99,7 @@ export interface CancelRequest {
   readonly message_ids: readonly string[];
   readonly prefix?: string;
   readonly meta: Readonly<Record<string, string>>;
+  readonly unless_ended?: boolean;
 }
 
 export interface CancelResponse {

@@ -4,11 +4,8 @@
  */
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
-import type {
-  DeadLetterSelector,
-  EventSelector,
-  EventsApi,
-} from "../../../engine/events/events-api.ts";
+import type { DeadLetterSelector, EventsApi } from "../../../engine/events/events-api.ts";
+import type { JobSelector } from "../../../engine/events/job-selector.ts";
 import { ackHandler } from "./ack.ts";
 import {
   changedEventsToCounts,
@@ -147,13 +144,14 @@ function deadLetterHandlers(events: EventsApi): UntypedServiceImplementation {
 }
 
 /** Returns a request's event selector, without the fields that are not set. */
-function eventSelector(request: CancelRequest): EventSelector {
+function eventSelector(request: CancelRequest): JobSelector {
   const { topic, message_ids: ids, prefix, meta } = request;
   return {
     topic,
     ...(ids.length === 0 ? {} : { ids }),
     ...(prefix === undefined ? {} : { prefix }),
     ...(Object.keys(meta).length === 0 ? {} : { meta }),
+    ...(request.unless_ended === true ? { unlessEnded: true } : {}),
   };
 }
 
