@@ -98,3 +98,21 @@ for (const way of ["call", "task"]) {
     assert.equal((await events.listDeadLetters({ topic, limit: 10_000 })).items.length, 1100);
   });
 }
+
+test("a redrive does not wait for a newer job that its dead letter blocks", async (t) => {
+  const db = await openLibrary(t);
+  const started: string[] = [];
+  await db.events.createGroup("workers", topic);
+  await db.events.limitGroup("workers", topic, { perKey: { tag: "user", ordered: true } });
+  db.events.work({ topic, ...ignoreFailures }, ({ payload }) => {
+    if (started.push(String(payload)) === 1) throw new PermanentError("Down");
+  });
+  for (const payload of ["old", "new"]) {
+    const event = { topic, id: "k", payload, meta: { user: "ann" } };
+    await db.events.publish(event, { replace: "unless-running" });
+    await db.clock.advance(100);
+  }
+  assert.equal(await db.events.redriveDeadLetters({ topic }), 1);
+  await db.clock.advance(100);
+  assert.deepEqual(started, ["old", "old", "new"]);
+});

@@ -1,6 +1,7 @@
 /**
  * Keeps a redrive from running two debounced jobs with one id at a time. A debounced dead letter
  * stays where it is while its group has an unfinished event or a newer dead letter with that id.
+ * One that blocks its key is always redriven, because the newer events wait for it.
  * Workflows are left out, because a run has one worker at a time whichever event continues it.
  */
 import { getOrCreate } from "../../../base/maps.ts";
@@ -11,7 +12,7 @@ import { wasEventStoredBefore } from "../dedup/known-id.ts";
 import type { EventCreationOrder } from "../dedup/known-id.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
-import { deadLetterKey } from "../topics/rows.ts";
+import { deadLetterKey, deadLetterKeyToBlockerKey } from "../topics/rows.ts";
 import { wasDebounced } from "../topics/successors.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { LocatedDeadLetter } from "../groups/dead-index.ts";
@@ -45,6 +46,8 @@ export class DebouncedRedrives {
   admit(group: Group, { partition, offset, failed }: LocatedDeadLetter): boolean {
     if (!wasDebounced(failed.event) || group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX))
       return true;
+    const key = deadLetterKey(group.topic.id, group.id, { partition, offset });
+    if (this.#view.get(deadLetterKeyToBlockerKey(key)) !== undefined) return true;
     const id = eventIdOf(failed.event);
     const same = getOrCreate(this.#ids, `${group.id} ${id}`, () => this.#read(group, id));
     const own = [failed.createdAt, partition, offset] as const;
