@@ -88,3 +88,14 @@ test("a replacement is a duplicate if its run has begun, and has not expired by 
   await db.clock.advance(9 * dayMs);
   assert.deepEqual(sent, ["first", "expired"]);
 });
+
+test("a replacement with keepTime leaves a queued run waiting only for its slot", async (t) => {
+  const { db, sent, mail } = await openMailer(t);
+  db.workflows.work(mail);
+  await db.workflows.start(mail, "a", "ann");
+  await db.workflows.start(mail, "b", "ann");
+  await db.clock.advance(100);
+  await db.events.publish(eventOf("b", "bob"), { replace: true, keepTime: true });
+  await db.clock.advance(11_000);
+  assert.deepEqual(sent, ["ann", "bob"]);
+});

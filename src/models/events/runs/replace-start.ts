@@ -3,6 +3,7 @@
  * must be given the new input, or the publisher must learn that it was not.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
+import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import { isRunUnfinished, RUN_EVENT_TAG } from "../run-data/run-types.ts";
 import type { RunOperation } from "./open-run.ts";
@@ -23,6 +24,7 @@ export function replaceStart(op: RunOperation, event: DecodedEvent): boolean {
   if (!canMoveStart(row) || row.steps > 0 || row.copying !== undefined) return false;
   setInput(run, { input: asBuffer(event.payload).toString() });
   if (row.key !== undefined) row.isKeyOutdated = true;
-  setStart(run, event.at);
+  // `keepTime` keeps the time of a held event, for example while the run waits for its key's slot.
+  if (event.at < INDEFINITE_DUE_TIME) setStart(run, event.at);
   return true;
 }
