@@ -4,8 +4,9 @@ import type { FunctionOutcome, WorkflowExecution } from "./execution.ts";
 import { encodeInput } from "./run-inputs.ts";
 import type { SaveOptions } from "./run-session.ts";
 import { encodeResult } from "./step-attempt.ts";
+import type { StepAttempt } from "./step-attempt.ts";
 import { StepError } from "./step-error.ts";
-import { undoRun } from "./undo-run.ts";
+import { undoRun, waitForLostSteps } from "./undo-run.ts";
 import { describeFailure, failIfCompensated } from "./run-failure.ts";
 import { findUnreceivedWaits } from "./unused-signals.ts";
 
@@ -13,7 +14,11 @@ import { findUnreceivedWaits } from "./unused-signals.ts";
 export async function executeDelivery(execution: WorkflowExecution): Promise<void> {
   const { session, runner } = execution;
   const { signal } = session.event;
-  const abandon = (): void => runner.abandon(signal.reason);
+  let lost: readonly StepAttempt[] = [];
+  const abandon = (): void => {
+    lost = [...runner.active.values()];
+    runner.abandon(signal.reason);
+  };
   signal.addEventListener("abort", abandon);
   try {
     if (!(await runForward(execution)) && !(await undoRun(execution))) return;
@@ -24,7 +29,8 @@ export async function executeDelivery(execution: WorkflowExecution): Promise<voi
       : new Error(session.stop.error);
   } finally {
     signal.removeEventListener("abort", abandon);
-    abandon();
+    runner.abandon(signal.reason);
+    if (lost.length > 0) await waitForLostSteps(execution, lost);
   }
 }
 

@@ -52,6 +52,8 @@ export class StepAttempt {
   readonly plan: FunctionPlan;
   /** Whether the attempt has failed while its function was still running. */
   isAbandoned = false;
+  /** Settles with the function, even if the attempt was abandoned. */
+  call: Promise<unknown> | undefined;
   readonly #session: RunSession;
   readonly #number: number;
   /** Node creates the signal on first use, which is costly. */
@@ -79,7 +81,8 @@ export class StepAttempt {
       const context = tx === undefined ? this.#stepRun() : this.#transaction(tx);
       const value = await new Promise((resolve, reject) => {
         this.#reject = reject;
-        Promise.resolve(run(context as never)).then(resolve, reject);
+        this.call = Promise.resolve(run(context as never));
+        this.call.then(resolve, reject);
       });
       const result = encodeResult(`Result of step "${name}"`, value, options.keepTypes);
       return { ...changeOf(this.plan, "done"), result };

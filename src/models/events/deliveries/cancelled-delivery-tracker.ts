@@ -12,6 +12,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import type { EventTags } from "../messages/stored-event.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import { leasesPrefix } from "../topics/rows.ts";
@@ -87,6 +88,15 @@ export class CancelledDeliveryTracker {
 
   has(id: string): boolean {
     return this.#byId.has(id);
+  }
+
+  /** Whether a handler still processes a stored event that has this id. */
+  hasEvent(of: Group, eventId: string): boolean {
+    for (const { group, events } of this.#all.keys()) {
+      if (group !== of) continue;
+      if (events.some(({ bytes }) => bytes.length > 0 && eventIdOf(bytes) === eventId)) return true;
+    }
+    return false;
   }
 
   /** Extends the lease of a tracked delivery. Other deliveries are ignored. */

@@ -12,7 +12,7 @@ import type { TopicCatalog } from "../topics/catalog.ts";
 import { topicIdOfDeliveryId } from "../groups/delivery-id.ts";
 import { deleteDeadLetterOnLateAck } from "../groups/dead-letters.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
-import type { Delivery, GroupMember } from "../groups/group.ts";
+import type { Delivery, Group, GroupMember } from "../groups/group.ts";
 import type { GroupRegistry } from "../groups/groups.ts";
 import {
   unknownDeliveryError,
@@ -145,6 +145,11 @@ export class DeliveryResponseHandler {
   inProgress(id: string): Delivery | undefined {
     const delivery = this.#findForHandler(id);
     return delivery?.isOpen === true && !delivery.isSettling ? delivery : undefined;
+  }
+
+  /** Whether a handler that has lost an event with this id has not responded yet. */
+  isStillHandled(group: Group, eventId: string): boolean {
+    return this.#dispatcher.cancelledWork.hasEvent(group, eventId);
   }
 
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */

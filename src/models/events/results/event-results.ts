@@ -246,7 +246,8 @@ export class EventResultStore {
 
   /** Works like recheckTopic() after a seek, and includes the topic's runs. */
   groupMoved(tx: Transaction, group: Group): void {
-    if (this.#determinesResult(group)) this.#deps.runs().groupMoved(tx, group.topic);
+    // Without that group, a run only waits for its first worker, whatever other groups do.
+    if (group.name === WORKER_GROUP_NAME_DEFAULT) this.#deps.runs().groupMoved(tx, group.topic);
     this.recheckTopic(tx, group.topic);
   }
 

@@ -32,6 +32,7 @@ import { mayNeedUndo, readDeployment, requireNewestCode } from "./deployment.ts"
 import { releaseKeySlot, takeKeySlot } from "./key-slots.ts";
 
 const CLAIMS_MAX = 20;
+const LOST_STEP_CHECK_MS = 1000;
 const settled = { status: "settled" } as const;
 
 export function claimRun(op: RunOperation, request: ClaimRunRequest): ClaimRunReply {
@@ -113,6 +114,13 @@ function mayExecute(run: OpenRun, request: ClaimRunRequest): boolean {
     return false;
   }
   row.refusals = undefined;
+  // Otherwise a step would be repeated and undone while its first execution may still take effect.
+  const mustUndo = row.stop !== undefined && row.hasUndo === true;
+  if (mustUndo && op.deps.events.isStillHandled(op.topic, run.id)) {
+    scheduleRun(run, op.now + LOST_STEP_CHECK_MS);
+    row.state = "running";
+    return false;
+  }
   // An operator, or a batch that has ended, may have made the event due early.
   row.startAt = Math.min(row.startAt, op.now);
   applySettings(run, request);

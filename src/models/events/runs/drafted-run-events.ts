@@ -75,6 +75,7 @@ export class DraftedRunEvents {
       publishAll: refuse,
       settle: refuse,
       delivered: refuse,
+      isStillHandled: refuse,
       purgeDeadLetter: refuse,
       wakeReaders: refuse,
     };

@@ -20,6 +20,7 @@ import { decodeEvent } from "../messages/stored-event.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import { isWaitingJoin, markListedJoin } from "../messages/waiting-join.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import { WORKER_GROUP_NAME_DEFAULT } from "../results/event-results.ts";
 import type { EventResult, EventResultStore } from "../results/event-results.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
@@ -132,6 +133,11 @@ export class RunEventAdapter implements RunEvents {
     const { events } = delivery;
     if (events.length === 1) return decodeEvent(must(events[0]));
     throw new CronosError("INVALID_ARGUMENT", `Delivery must have one event: got ${events.length}`);
+  }
+
+  isStillHandled(topic: Topic, id: string): boolean {
+    const group = this.#deps.groups.of(topic).get(WORKER_GROUP_NAME_DEFAULT);
+    return group !== undefined && this.#deps.responses.isStillHandled(group, id);
   }
 
   find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined {
