@@ -35,6 +35,20 @@ class WorkerTest(ServerTest):
             self.redis.execute_command("EVENT.PUBLISH", "work", id, "IN", 0, payload)
             self.assertRaisesRegex(JobError, message, work.handle(str(id)).get, PATIENCE)
 
+    def test_a_handle_leaves_a_job_that_only_an_observer_has_not_finished(self) -> None:
+        @self.app.task
+        def observed() -> int:
+            return 1
+
+        job = observed.delay()
+        self.assertTrue(self.redis.execute_command("EVENT.TAKE", "observed", "GROUP", "audit"))
+        self.start_worker()
+        self.assertEqual(job.get(PATIENCE), 1)
+        self.assertFalse(job.cancel())
+        self.app.transact(lambda tx: tx.cancel(job))
+        self.assertEqual(job.get(PATIENCE), 1)
+        self.assertEqual(self.redis.execute_command("EVENT.CANCEL", "observed", job.id), 1)
+
     def test_no_exception_ends_the_worker(self) -> None:
         class Unprintable(Exception):
             def __str__(self) -> str:

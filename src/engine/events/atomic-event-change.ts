@@ -14,15 +14,15 @@ import type { CommitPreparation } from "../../shard/commit-preparation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { tryToApply } from "../../shard/try-to-apply.ts";
 import { createRescheduleChange } from "./event-lookup-and-change.ts";
-import type { EventSelector } from "./events-api.ts";
 import { createTransactionEventsApi } from "./events-scope.ts";
+import type { JobSelector } from "./job-selector.ts";
 
 /** If more events were published since the draft, the change may consist mostly of those. */
 const UNDRAFTED_EVENTS_MAX = 5000;
 
 export interface AtomicEventChangeRequest {
   readonly namespaceId: number;
-  readonly selector: EventSelector;
+  readonly selector: JobSelector;
   /** The new time of the events. If it is undefined, they are cancelled. */
   readonly at?: number | undefined;
   /** Whether a publish follows that replaces the cancelled events. */
@@ -49,8 +49,9 @@ export class AtomicEventChange implements CommitPreparation {
     this.#now = now;
   }
 
-  /** An invalid request is not prepared, and apply() reports its error. */
+  /** An invalid request is not prepared, and apply() reports its error. Neither is a handle's cancel. */
   get isNeeded(): boolean {
+    if (this.#request.selector.unlessEnded === true) return false;
     return tryOrUndefined(() => this.#model.changes.preparer.isLarge(this.#selector)) === true;
   }
 

@@ -23,6 +23,7 @@ import type {
   PendingQuery,
   StoredEvent,
 } from "./events-api.ts";
+import { createCancelChange } from "./job-selector.ts";
 import type { JobSelector } from "./job-selector.ts";
 import { resolvePageLimit, throwInvalidPageToken } from "../common/page.ts";
 
@@ -47,8 +48,7 @@ export class EventLookupAndChangeService {
   }
 
   async cancel(selector: WithTopicRef<JobSelector>): Promise<ChangedEvents> {
-    const change = { kind: "cancel", unlessEnded: selector.unlessEnded === true } as const;
-    const counts = await this.#model.changes.changeAll(selector, change);
+    const counts = await this.#model.changes.changeAll(selector, createCancelChange(selector));
     return toChangedEventCounts(counts);
   }
 

@@ -11,6 +11,7 @@ import { checkBatchEventCount } from "./batch-splitting.ts";
 import { checkIdFormat } from "./batch-queries.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
+import { createCancelChange } from "./job-selector.ts";
 import { publishInTransaction } from "./event-publishing.ts";
 import { toChangedEventCounts, createRescheduleChange } from "./event-lookup-and-change.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
@@ -57,7 +58,7 @@ function scopeOf(
     return { ...selector, topic };
   };
   const cancelEvents = (selector: EventSelector): ChangedEvents => {
-    const change = { kind: "cancel" } as const;
+    const change = createCancelChange(selector);
     return tx.savepoint(() =>
       toChangedEventCounts(model.changes.change(tx, within(selector), change)),
     );

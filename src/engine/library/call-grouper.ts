@@ -69,6 +69,7 @@ export function groupedCallOf(
   namespaceId: number,
   operation: DeferredEventOperation,
 ): GroupedCall | undefined {
+  if (operation.kind === "cancel" && operation.selector.unlessEnded === true) return undefined;
   if ("selector" in operation) {
     const { kind } = operation;
     const { topic, ids, prefix, meta } = operation.selector;

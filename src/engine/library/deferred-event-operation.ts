@@ -2,6 +2,7 @@
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { AnyEventInput, EventSelector, PublishOptions } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
+import type { JobSelector } from "../events/job-selector.ts";
 import type { BatchInput } from "../events/results-api.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import type { RunCommand } from "../../models/events/run-data/run-requests.ts";
@@ -11,7 +12,7 @@ export type DeferredEventOperation =
   | { readonly kind: "publish"; readonly event: AnyEventInput; readonly options: PublishOptions }
   | { readonly kind: "batch"; readonly batch: BatchInput }
   | { readonly kind: "run"; readonly command: RunCommand }
-  | { readonly kind: "cancel"; readonly selector: EventSelector }
+  | { readonly kind: "cancel"; readonly selector: JobSelector }
   | { readonly kind: "reschedule"; readonly selector: EventSelector; readonly at: number }
   | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: DeliveryOutcome };
 

@@ -81,7 +81,10 @@ class Handle(Generic[R_co]):
             yield report
 
     def _cancel_command(self) -> Command:
-        return "EVENT.CANCEL", self._topic, self.id
+        # Before another argument, this id would be read as a keyword.
+        if self.id.upper() == "PREFIX":
+            return "EVENT.CANCEL", self._topic, self.id
+        return "EVENT.CANCEL", self._topic, self.id, "UNLESS-ENDED"
 
     async def _state(self) -> str | None:
         state = await self._client.call("EVENT.STATE", self._topic, self.id)

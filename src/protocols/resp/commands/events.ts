@@ -4,7 +4,7 @@
  *
  *   EVENT.PUBLISH topic id AT ms|IN ms payload [PRIORITY n]
  *                 [REPLACE [UNLESS-RUNNING] [MAXWAIT ms] [KEEPTIME]] [META key value …]
- *   EVENT.CANCEL topic (id … | PREFIX text | META key value …)
+ *   EVENT.CANCEL topic (id … | id UNLESS-ENDED | PREFIX text | META key value …)
  *   EVENT.RESCHEDULE topic AT ms|IN ms (id … | PREFIX text | META key value …)
  *   EVENT.PENDING topic [FROM ms] [TO ms] [LIMIT n] [AFTER token]
  *   EVENT.GET topic id            EVENT.STATE topic id
@@ -22,6 +22,7 @@ import {
   DuplicatePredictor,
 } from "../../../engine/events/duplicate-prediction.ts";
 import type { DuplicatePrediction } from "../../../engine/events/duplicate-prediction.ts";
+import type { JobSelector } from "../../../engine/events/job-selector.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
 import { checkPublishOptions, hasReplaceOption } from "../../../engine/events/publish-options.ts";
 import { withEventPermissionChecks } from "../../../engine/operations/guarded-events.ts";
@@ -40,6 +41,7 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ArgumentReader } from "../argument-reader.ts";
 import { keepDueWorkWaiting } from "../delayed-event-commands.ts";
+import { isKeyword } from "./arguments.ts";
 import { EventChangeCommand } from "./event-change-command.ts";
 import { writeIntegerMapEntry, writeEventReply } from "../write-event.ts";
 
@@ -189,7 +191,16 @@ function expectedOf(
 
 export function parseCancelArguments(args: readonly Buffer[]) {
   const words = new ArgumentReader(args);
-  return { kind: "cancel", selector: selectorOf(words.text(), words) } as const;
+  const topic = words.text();
+  const selector: JobSelector = cancelsUnlessEnded(args)
+    ? { topic, ids: [words.text()], unlessEnded: true }
+    : selectorOf(topic, words);
+  return { kind: "cancel", selector } as const;
+}
+
+/** Whether EVENT.CANCEL has the form `topic id UNLESS-ENDED`, which a job's handle uses. */
+export function cancelsUnlessEnded(args: readonly Buffer[]): boolean {
+  return args.length === 3 && isKeyword(args[2], "UNLESS-ENDED") && !isKeyword(args[1], "PREFIX");
 }
 
 export function parseRescheduleArguments(client: RespClient, args: readonly Buffer[]) {

@@ -11,6 +11,7 @@ import { isRemoteTopic } from "../../../sharding/topics/routing/topic-location-d
 import type { CrossShardCoordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { CommandSpec, RespClient, ParsedCommand } from "../command.ts";
 import { isKeyword } from "../commands/arguments.ts";
+import { cancelsUnlessEnded } from "../commands/events.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../../models/events/run-data/run-types.ts";
 
 /** The fields of the routing context (routing-context.ts) that this file uses. */
@@ -63,7 +64,8 @@ export function isLocalConsumerCommand(
 
 /** Whether the command may change several events, which is recorded in the audit log. */
 function mayBeAudited({ spec: { name }, args }: Omit<ParsedCommand, "name">): boolean {
-  return args.length > (name === "EVENT.CANCEL" ? 2 : name === "EVENT.RESCHEDULE" ? 4 : Infinity);
+  if (name === "EVENT.CANCEL") return args.length > 2 && !cancelsUnlessEnded(args);
+  return name === "EVENT.RESCHEDULE" && args.length > 4;
 }
 
 /** Whether the command changes events and can be part of a transaction. */

@@ -10,6 +10,7 @@ import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { encodeKeyText, encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { createRescheduleChange } from "../../../engine/events/event-lookup-and-change.ts";
+import { createCancelChange } from "../../../engine/events/job-selector.ts";
 import { ackOrNackInTransaction } from "../../../models/events/deliveries/ack-in-transaction.ts";
 import {
   committedTxStepRowPrefix,
@@ -146,7 +147,10 @@ export class CommittedChangeApplier {
     const { model, shard } = this.#deps;
     const topic = model.catalog.byId(change.topicId ?? 0);
     if (!("selector" in change) || !topic || change.tried?.error) return undefined;
-    const how = change.kind === "cancel" ? change : createRescheduleChange(change.at, shard.now);
+    const how =
+      change.kind === "cancel"
+        ? createCancelChange(change.selector)
+        : createRescheduleChange(change.at, shard.now);
     this.#changing.add(topic.id);
     try {
       const selector = { ...change.selector, topic: topic.ref };
