@@ -64,6 +64,19 @@ test("a seek cancels many runs in pages, and keeps those that are not due", asyn
   );
 });
 
+test("a new group that starts at the end cancels the runs that it skips", async (t) => {
+  const { db, order, stateOf } = await openShop(t);
+  await db.events.deleteGroup("workers", topic);
+  await db.workflows.start(order, "a", "a");
+  const raw = db.events.work({ topic, from: "latest" }, () => {});
+  await db.clock.advance(100);
+  await raw.close();
+  db.workflows.work(order);
+  await db.workflows.start(order, "b", "b");
+  await db.clock.advance(10_000);
+  assert.deepEqual([await stateOf("a"), await stateOf("b")], ["cancelled", "completed"]);
+});
+
 test("a seek backwards, or of another group, cancels no run", async (t) => {
   const { db, log, order, skip, stateOf } = await openShop(t);
   await db.events.createGroup("audit", topic);

@@ -355,7 +355,8 @@ export class ConsumerManager {
       if (known === undefined) groups.ensurePosition(tx, group, seekRequest);
       else if (request.replay) this.#seek(tx, { group, at: known, target: request.from });
     }
-    if (request.replay) this.#options.results.groupMoved(tx, group);
+    const maySkip = request.replay || (isNew && request.from !== "earliest");
+    if (maySkip) this.#options.results.groupMoved(tx, group);
     return group;
   }
 

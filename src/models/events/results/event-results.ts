@@ -244,8 +244,9 @@ export class EventResultStore {
     return this.batches.maintenance.recheck(tx, topic, isRemoved);
   }
 
-  /** Works like recheckTopic() after a seek, and includes the topic's runs. */
+  /** Works like recheckTopic() if the group may have skipped events, and includes the topic's runs. */
   groupMoved(tx: Transaction, group: Group): void {
+    if (!this.#determinesResult(group)) return;
     // Without that group, a run only waits for its first worker, whatever other groups do.
     if (group.name === WORKER_GROUP_NAME_DEFAULT) this.#deps.runs().groupMoved(tx, group.topic);
     this.recheckTopic(tx, group.topic);
