@@ -116,3 +116,24 @@ test("a redrive does not wait for a newer job that its dead letter blocks", asyn
   await db.clock.advance(100);
   assert.deepEqual(started, ["old", "old", "new"]);
 });
+
+for (const meta of [{ user: "bob" }, {}] as Record<string, string>[]) {
+  test(`a redrive skips a blocking letter whose newer job has the tags ${JSON.stringify(meta)}`, async (t) => {
+    const db = await openLibrary(t);
+    await db.events.createGroup("workers", topic);
+    await db.events.limitGroup("workers", topic, { perKey: { tag: "user", ordered: true } });
+    let calls = 0;
+    db.events.work({ topic, concurrency: 4, ...ignoreFailures }, async () => {
+      if (++calls === 1) throw new PermanentError("Down");
+      await busyFor(db, 1000);
+    });
+    for (const tags of [{ user: "ann" }, meta]) {
+      const event = { topic, id: "k", payload: "x", meta: tags };
+      await db.events.publish(event, { replace: "unless-running" });
+      await db.clock.advance(100);
+    }
+    assert.equal(await db.events.redriveDeadLetters({ topic }), 0);
+    await db.clock.advance(1000);
+    assert.equal(await db.events.redriveDeadLetters({ topic }), 1);
+  });
+}

@@ -1,7 +1,7 @@
 /**
  * Keeps a redrive from running two debounced jobs with one id at a time. A debounced dead letter
  * stays where it is while its group has an unfinished event or a newer dead letter with that id.
- * One that blocks its key is always redriven, because the newer events wait for it.
+ * Events that wait for the dead letter, because it blocks their ordered key, do not count.
  * Workflows are left out, because a run has one worker at a time whichever event continues it.
  */
 import { getOrCreate } from "../../../base/maps.ts";
@@ -12,6 +12,7 @@ import { wasEventStoredBefore } from "../dedup/known-id.ts";
 import type { EventCreationOrder } from "../dedup/known-id.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import { deadLetterKey, deadLetterKeyToBlockerKey } from "../topics/rows.ts";
 import { wasDebounced } from "../topics/successors.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -43,21 +44,36 @@ export class DebouncedRedrives {
   }
 
   /** Returns whether the dead letter may be redriven. If so, no further one with its id may. */
-  admit(group: Group, { partition, offset, failed }: LocatedDeadLetter): boolean {
+  admit(group: Group, letter: LocatedDeadLetter): boolean {
+    const { partition, offset, failed } = letter;
     if (!wasDebounced(failed.event) || group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX))
       return true;
-    const key = deadLetterKey(group.topic.id, group.id, { partition, offset });
-    if (this.#view.get(deadLetterKeyToBlockerKey(key)) !== undefined) return true;
     const id = eventIdOf(failed.event);
     const same = getOrCreate(this.#ids, `${group.id} ${id}`, () => this.#read(group, id));
     const own = [failed.createdAt, partition, offset] as const;
     // A seek may have queued the dead letter's own event again.
     const isOther = (it: EventLocation) =>
       it.partition.number !== partition || it.offset !== offset;
-    if (same.isRedriven || same.unfinished.some(isOther)) return false;
-    if (same.letters.some((other) => wasEventStoredBefore(own, other))) return false;
+    const others = same.unfinished.filter(isOther);
+    if (same.isRedriven || others.some((it) => !this.#blocks(group, letter, it))) return false;
+    const hasNewer = same.letters.some((other) => wasEventStoredBefore(own, other));
+    // A newer dead letter stays while a blocked event is unfinished, so this one must go first.
+    if (hasNewer && others.length === 0) return false;
     same.isRedriven = true;
     return true;
+  }
+
+  #blocks(group: Group, letter: LocatedDeadLetter, { partition, offset }: EventLocation): boolean {
+    const { topic, id, limiter } = group;
+    const blocker = deadLetterKeyToBlockerKey(deadLetterKey(topic.id, id, letter));
+    if (limiter === undefined || this.#view.get(blocker) === undefined) return false;
+    const stored = findStoredEvent(this.#view, partition, offset);
+    // Retention may have removed the stored copy of an event that waits for its key.
+    if (stored === undefined || stored.isRemoved) return true;
+    return (
+      limiter.keyOf(stored.bytes.subarray(stored.start, stored.end)) ===
+      limiter.keyOf(letter.failed.event)
+    );
   }
 
   #read(group: Group, id: string): SameIdEvents {
