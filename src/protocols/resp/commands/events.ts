@@ -195,6 +195,9 @@ export function parseCancelArguments(args: readonly Buffer[]) {
   const selector: JobSelector = cancelsUnlessEnded(args)
     ? { topic, ids: [words.text()], unlessEnded: true }
     : selectorOf(topic, words);
+  // Read as one more id, the keyword would not protect the jobs that have ended.
+  if (args.length > 3 && selector.ids !== undefined && isKeyword(args.at(-1), "UNLESS-ENDED"))
+    throw new ReplyError(`ERR UNLESS-ENDED takes one id: got ${args.length - 2}`);
   return { kind: "cancel", selector } as const;
 }
 

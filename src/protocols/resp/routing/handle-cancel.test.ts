@@ -28,6 +28,8 @@ for (const shard of [0, 2]) {
       for (const command of commands(`SET ${all.keyOn(1)} x`))
         await world.done(client.call(command));
       assert.equal(await world.done(events.get(topic, "t-1")), undefined);
+      const several = await world.done(client.call("EVENT.CANCEL t t-0 t-1 UNLESS-ENDED"));
+      assert.match(String(several), /UNLESS-ENDED takes one id: got 2/);
       assert.equal(await world.done(client.call("EVENT.CANCEL t t-0")), "1");
     });
   }
