@@ -1,12 +1,13 @@
 /** Drives an execution from a claim until the run ends, or has only waiting steps left. */
 import { formatRunLabel } from "../../models/events/runs/run-errors.ts";
 import type { FunctionOutcome, WorkflowExecution } from "./execution.ts";
+import { waitForLostSteps } from "./lost-steps.ts";
 import { encodeInput } from "./run-inputs.ts";
 import type { SaveOptions } from "./run-session.ts";
 import { encodeResult } from "./step-attempt.ts";
 import type { StepAttempt } from "./step-attempt.ts";
 import { StepError } from "./step-error.ts";
-import { undoRun, waitForLostSteps } from "./undo-run.ts";
+import { undoRun } from "./undo-run.ts";
 import { describeFailure, failIfCompensated } from "./run-failure.ts";
 import { findUnreceivedWaits } from "./unused-signals.ts";
 
@@ -30,7 +31,7 @@ export async function executeDelivery(execution: WorkflowExecution): Promise<voi
   } finally {
     signal.removeEventListener("abort", abandon);
     runner.abandon(signal.reason);
-    if (lost.length > 0) await waitForLostSteps(execution, lost);
+    if (lost.length > 0) await waitForLostSteps(session, lost);
   }
 }
 

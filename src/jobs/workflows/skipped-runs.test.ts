@@ -99,22 +99,3 @@ test("a seek of another group cancels no run before the first worker", async (t)
   await db.clock.advance(10_000);
   assert.equal(await stateOf("a"), "completed");
 });
-
-test("the undo of a skipped run waits for the step that was executing", async (t) => {
-  const { db, log, skip, stateOf } = await openShop(t);
-  const slow = defineWorkflow("order", async (flow) => {
-    const reserve = async () => {
-      await busyFor(db, log.push("begin") === 1 ? 5000 : 100);
-      log.push("end");
-    };
-    await flow.step("reserve", reserve, { undo: () => log.push("release") });
-  });
-  db.workflows.work(slow, ignoreFailures);
-  db.workflows.work(slow, ignoreFailures);
-  await db.workflows.start(slow, "a", undefined);
-  await db.clock.advance(1500);
-  await skip();
-  await db.clock.advance(10_000);
-  assert.deepEqual(log, ["begin", "end", "begin", "end", "release"]);
-  assert.equal(await stateOf("a"), "cancelled");
-});

@@ -9,14 +9,13 @@ import type { WorkflowExecution } from "./execution.ts";
 import type { FunctionPlan } from "./flow.ts";
 import type { KnownStep } from "./run-history.ts";
 import { undoStepName } from "./run-names.ts";
-import type { StepAttempt } from "./step-attempt.ts";
 import { truncated } from "./step-error.ts";
 import { decodeValue } from "./stored-values.ts";
 import { hasBegunWithUndo } from "./run-history.ts";
 import { replayUpTo } from "./dry-replay.ts";
 
 /** How long a running step may take to return after its signal was aborted. */
-const RUNNING_STEP_MS_MAX = 60_000;
+export const RUNNING_STEP_MS_MAX = 60_000;
 /** How long the function may await other promises before it reaches a step that must be undone. */
 const REPLAY_MS_MAX = 5000;
 
@@ -46,25 +45,6 @@ export async function undoRun(execution: WorkflowExecution): Promise<boolean> {
   await session.save({ end: { undoError } });
   if (undoError !== undefined) throw new Error(undoError);
   return true;
-}
-
-/**
- * Waits for the functions of abandoned steps that can be undone. The server starts the undo of a
- * lost run when this worker responds, and their effects must not follow it.
- */
-export async function waitForLostSteps(
-  { session: { worker } }: WorkflowExecution,
-  lost: readonly StepAttempt[],
-): Promise<void> {
-  const calls = lost.flatMap(({ plan, call }) => (plan.options.undo && call ? [call] : []));
-  if (calls.length === 0 || worker.isClosing()) return;
-  await new Promise<void>((resolve) => {
-    const timer = worker.after(RUNNING_STEP_MS_MAX, resolve);
-    void Promise.allSettled(calls).then(() => {
-      timer.cancel();
-      resolve();
-    });
-  });
 }
 
 /**

@@ -23,6 +23,8 @@ interface CancelledWork {
   readonly timeout: AlarmTarget;
   /** The event's tags. A lease that an earlier release has stored has only the key. */
   readonly tags: EventTags | undefined;
+  /** The monotonic time at which the tracking began. */
+  readonly since: number;
 }
 
 export class CancelledDeliveryTracker {
@@ -61,7 +63,8 @@ export class CancelledDeliveryTracker {
    * the limiter's counts.
    */
   keep(delivery: Delivery, ms: number, tags: EventTags | undefined): void {
-    this.#all.set(delivery, { timeout: { wake: () => this.end(delivery) }, tags });
+    const since = this.#clock.monotonic();
+    this.#all.set(delivery, { timeout: { wake: () => this.end(delivery) }, tags, since });
     if (delivery.knownId !== undefined) this.#byId.set(delivery.knownId, delivery);
     this.extend(delivery, ms);
   }
@@ -90,13 +93,14 @@ export class CancelledDeliveryTracker {
     return this.#byId.has(id);
   }
 
-  /** Whether a handler still processes a stored event that has this id. */
-  hasEvent(of: Group, eventId: string): boolean {
-    for (const { group, events } of this.#all.keys()) {
+  /** If a handler still processes an event with this id, returns how many ms ago it lost the event. */
+  msSinceLost(of: Group, eventId: string): number | undefined {
+    for (const [{ group, events }, { since }] of this.#all) {
       if (group !== of) continue;
-      if (events.some(({ bytes }) => bytes.length > 0 && eventIdOf(bytes) === eventId)) return true;
+      if (events.some(({ bytes }) => bytes.length > 0 && eventIdOf(bytes) === eventId))
+        return this.#clock.monotonic() - since;
     }
-    return false;
+    return undefined;
   }
 
   /** Extends the lease of a tracked delivery. Other deliveries are ignored. */

@@ -147,9 +147,9 @@ export class DeliveryResponseHandler {
     return delivery?.isOpen === true && !delivery.isSettling ? delivery : undefined;
   }
 
-  /** Whether a handler that has lost an event with this id has not responded yet. */
-  isStillHandled(group: Group, eventId: string): boolean {
-    return this.#dispatcher.cancelledWork.hasEvent(group, eventId);
+  /** See CancelledDeliveryTracker.msSinceLost(). */
+  msSinceLost(group: Group, eventId: string): number | undefined {
+    return this.#dispatcher.cancelledWork.msSinceLost(group, eventId);
   }
 
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */

@@ -32,7 +32,8 @@ import { mayNeedUndo, readDeployment, requireNewestCode } from "./deployment.ts"
 import { releaseKeySlot, takeKeySlot } from "./key-slots.ts";
 
 const CLAIMS_MAX = 20;
-const LOST_STEP_CHECK_MS = 1000;
+/** The pause before a run checks again whether the worker that has lost it is still busy. */
+const LOST_STEP_CHECK_MS = { min: 20, max: 10_000 };
 const settled = { status: "settled" } as const;
 
 export function claimRun(op: RunOperation, request: ClaimRunRequest): ClaimRunReply {
@@ -115,9 +116,11 @@ function mayExecute(run: OpenRun, request: ClaimRunRequest): boolean {
   }
   row.refusals = undefined;
   // Otherwise a step would be repeated and undone while its first execution may still take effect.
-  const mustUndo = row.stop !== undefined && row.hasUndo === true;
-  if (mustUndo && op.deps.events.isStillHandled(op.topic, run.id)) {
-    scheduleRun(run, op.now + LOST_STEP_CHECK_MS);
+  const mayUndo = row.hasUndo === true && row.stop?.skipsUndo !== true;
+  const lostMs = mayUndo ? op.deps.events.msSinceLost(op.topic, run.id) : undefined;
+  if (lostMs !== undefined) {
+    const { min, max } = LOST_STEP_CHECK_MS;
+    scheduleRun(run, op.now + Math.min(max, Math.max(min, Math.ceil(lostMs / 2))));
     row.state = "running";
     return false;
   }

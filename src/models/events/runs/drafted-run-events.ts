@@ -75,7 +75,7 @@ export class DraftedRunEvents {
       publishAll: refuse,
       settle: refuse,
       delivered: refuse,
-      isStillHandled: refuse,
+      msSinceLost: refuse,
       purgeDeadLetter: refuse,
       wakeReaders: refuse,
     };

@@ -259,7 +259,7 @@ function recordingEvents(onPublished: (event: EventFields) => void): RunEvents {
     publishAll: unexpected,
     settle: unexpected,
     delivered: unexpected,
-    isStillHandled: unexpected,
+    msSinceLost: unexpected,
     find: unexpected,
     purgeDeadLetter: unexpected,
     wakeReaders: unexpected,

@@ -41,8 +41,8 @@ export interface RunEvents {
   settle(tx: Transaction, deliveryId: string, outcome: RunDeliveryOutcome): boolean;
   /** Returns the event of a delivery that is in progress. */
   delivered(topic: Topic, deliveryId: string): DecodedEvent | undefined;
-  /** Whether a worker that has lost an event with this id, for example to a seek, is still busy with it. */
-  isStillHandled(topic: Topic, id: string): boolean;
+  /** Defined while a worker that has lost an event with this id, such as to a seek, is still busy with it. */
+  msSinceLost(topic: Topic, id: string): number | undefined;
   find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined;
   purgeDeadLetter(tx: Transaction, topic: Topic, position: EventPosition): void;
   wakeReaders(tx: Transaction, topic: Topic, position: EventPosition): void;

@@ -135,9 +135,9 @@ export class RunEventAdapter implements RunEvents {
     throw new CronosError("INVALID_ARGUMENT", `Delivery must have one event: got ${events.length}`);
   }
 
-  isStillHandled(topic: Topic, id: string): boolean {
+  msSinceLost(topic: Topic, id: string): number | undefined {
     const group = this.#deps.groups.of(topic).get(WORKER_GROUP_NAME_DEFAULT);
-    return group !== undefined && this.#deps.responses.isStillHandled(group, id);
+    return group && this.#deps.responses.msSinceLost(group, id);
   }
 
   find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined {
