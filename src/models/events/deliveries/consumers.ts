@@ -16,6 +16,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { WORKER_GROUP_NAME_DEFAULT } from "../results/event-results.ts";
 import type { EventResultStore } from "../results/event-results.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { DeliveryDispatcher } from "./dispatcher.ts";
@@ -355,8 +356,10 @@ export class ConsumerManager {
       if (known === undefined) groups.ensurePosition(tx, group, seekRequest);
       else if (request.replay) this.#seek(tx, { group, at: known, target: request.from });
     }
-    const maySkip = request.replay || (isNew && request.from !== "earliest");
-    if (maySkip) this.#options.results.groupMoved(tx, group);
+    // Any other new group may be an observer, and the first worker still gets the events that it skips.
+    const isFirstWorker = isNew && name === WORKER_GROUP_NAME_DEFAULT;
+    if (request.replay || (isFirstWorker && request.from !== "earliest"))
+      this.#options.results.groupMoved(tx, group);
     return group;
   }
 
