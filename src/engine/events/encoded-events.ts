@@ -5,7 +5,6 @@
  * An event is a cronos_db.Event message. A delivered or replayed event is the published bytes
  * followed by the fields that the server sets; in protobuf, the last value of a scalar field wins.
  */
-import type { CronosError } from "../../base/errors.ts";
 import type { MemberStateForTopicMove } from "../../models/events/groups/group.ts";
 import type { EventCounts } from "./event-counts.ts";
 import type {
@@ -36,12 +35,6 @@ export interface EncodedDelivery {
   readonly events: readonly EncodedEvent[];
 }
 
-export interface SubscriptionEnd {
-  readonly isPassing: boolean;
-  /** The error for the client, if it must not subscribe again. It is not sent between shards. */
-  readonly error?: CronosError;
-}
-
 export interface EncodedEventSubscriber {
   /** The consumer's protocol and address, which are shown to operators. */
   readonly origin?: { readonly protocol: string; readonly address: string } | undefined;
@@ -52,9 +45,9 @@ export interface EncodedEventSubscriber {
   deliver(delivery: EncodedDelivery): boolean;
   /**
    * Called when the subscription ends without close(): it was replaced by one with the same id, its
-   * topic was deleted, its namespace was moved or removed, or the database is shutting down.
+   * topic was deleted, or the database is shutting down.
    */
-  ended(reason: string, how?: SubscriptionEnd): void;
+  ended(reason: string, how?: { readonly isPassing: boolean }): void;
   /**
    * Called when the topic moves to another shard. See Subscriber, which also describes dropped().
    */

@@ -72,7 +72,7 @@ test("events move with their namespace and are deleted when it is purged", async
   await assert.rejects(db.namespace("a.b").events.listTopics(), { code: "NOT_FOUND" });
   const subscription = assert.rejects(
     moved.subscribe({ topic: "t" })[Symbol.asyncIterator]().next(),
-    { code: "NOT_FOUND", message: "Namespace 'c.b' is being removed" },
+    /Topic t was deleted/,
   );
   await moved.get("t", "1");
   await db.namespaces.remove("c");
@@ -103,6 +103,8 @@ test("remote db.namespace(name).events operates on that namespace", async (t) =>
   await assert.rejects(missing.publish({ ...event, at: 1 }), { code: "NOT_FOUND" });
 });
 
+const endlessPoll = { topic: "t", group: "g", count: 1, waitMs: Infinity };
+
 const displacements: Record<string, (namespaces: NamespacesApi) => Promise<unknown>> = {
   moved: (namespaces) => namespaces.move("a", "c"),
   removed: (namespaces) => namespaces.remove("a"),
@@ -110,50 +112,36 @@ const displacements: Record<string, (namespaces: NamespacesApi) => Promise<unkno
 };
 
 for (const [change, displace] of Object.entries(displacements)) {
-  test(`workers, subscriptions and polls end when their namespace is ${change}`, async (t) => {
-    const { remote, database } = await serveDatabase(t);
-    for (const path of ["a.b", "other"]) await database.namespaces.create(path);
-    const events = database.eventsOf("a.b");
-    const consumers = [
-      events.work({ topic: "t" }, () => {}).done,
-      remote.namespace("a.b").events.work({ topic: "t" }, () => {}).done,
-      events.subscribe({ topic: "t" })[Symbol.asyncIterator]().next(),
-      events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: Infinity }).taken,
-    ];
-    const codes: unknown[] = [];
-    for (const each of consumers) each.catch((error: { code: string }) => codes.push(error.code));
-    const other = database.eventsOf("other");
-    let isHandled = false;
-    other.work({ topic: "t" }, () => void (isHandled = true));
-    await until(async () => (await events.getGroup("workers"))[0]?.memberOffsets.size === 2);
-    await displace(database.namespaces);
-    await until(() => codes.length === consumers.length);
-    assert.deepEqual(new Set(codes), new Set(["NOT_FOUND"]));
-    await other.publish(event);
-    await until(() => isHandled);
+  test(`a poll ends when its namespace is ${change}`, async (t) => {
+    const db = await EngineFixture.start(t);
+    const codes: string[] = [];
+    for (const path of ["a.b", "other"]) {
+      await db.engine.namespaces.create(path);
+      const { taken } = db.engine.eventsOf(path).takeEncoded(endlessPoll);
+      taken.catch(({ code }) => codes.push(`${path} ${code}`));
+    }
+    await db.waitForIdle();
+    await displace(db.engine.namespaces);
+    await db.advance(100);
+    assert.deepEqual(codes, ["a.b NOT_FOUND"]);
   });
 }
 
-test("a worker starts no buffered event after a move, and the events keep their attempts", async (t) => {
-  const db = await open(":memory:");
-  t.after(() => db.close());
-  await db.namespaces.create("a");
-  const { events } = db.namespace("a");
-  await events.publishBatch(Array.from({ length: 50 }, (_, n) => ({ ...event, id: `e${n}` })));
-  let started = 0;
-  const ended = events
-    .work({ topic: "t" }, async () => {
-      if (++started === 20) await db.namespaces.move("a", "b");
-    })
-    .done.catch((error: { code: string }) => error.code);
-  await until(() => started >= 20);
-  await db.clock.advance(0);
-  assert.equal(started, 20);
-  assert.equal(await ended, "NOT_FOUND");
-  const attempts: number[] = [];
-  db.namespace("b").events.work({ topic: "t" }, ({ attempt }) => void attempts.push(attempt));
-  await until(() => attempts.length === 30);
-  assert.deepEqual(new Set(attempts), new Set([1]));
+test("workers stay with a namespace that is moved, and outlive its removal", async (t) => {
+  const { remote, database } = await serveDatabase(t);
+  await database.namespaces.create("a");
+  const seen: string[] = [];
+  const scopes = { local: database.eventsOf("a"), remote: remote.namespace("a").events };
+  const workers = Object.entries(scopes).map(([group, events]) =>
+    events.work({ topic: "t", group }, () => void seen.push(group)),
+  );
+  await scopes.local.publish(event);
+  await until(() => seen.length === 2);
+  await database.namespaces.move("a", "b");
+  await database.eventsOf("b").publish({ ...event, id: "2" });
+  await until(() => seen.length === 4);
+  await database.namespaces.remove("b");
+  await Promise.all(workers.flatMap((worker) => [worker.close(), worker.done]));
 });
 
 test("schedules continue after a move, and stop after a removal, also across a restart", async () => {
@@ -211,31 +199,16 @@ test("a worker continues if the move of its namespace is lost", async (t) => {
   assert.deepEqual(seen, ["1"]);
 });
 
-test("a poll gets a retryable error if the move of its namespace is lost", async (t) => {
+test("a poll continues if the move of its namespace is lost", async (t) => {
   const db = await EngineFixture.start(t);
   await db.engine.namespaces.create("a");
-  const options = { topic: "t", group: "g", count: 1, waitMs: Infinity };
-  const ended = db.engine
-    .eventsOf("a")
-    .takeEncoded(options)
-    .taken.catch((error: { code: string }) => error.code);
+  const events = db.engine.eventsOf("a");
+  const { taken } = events.takeEncoded(endlessPoll);
   await db.waitForIdle();
   db.failAppend();
   await assert.rejects(db.engine.namespaces.move("a", "b"));
   await db.advance(2000);
-  assert.equal(await ended, "UNAVAILABLE");
-});
-
-test("many removals at once resolve the path of other consumers once", async (t) => {
-  const db = await EngineFixture.start(t);
-  const { namespaces } = db.engine;
-  const paths = Array.from({ length: 20 }, (_, n) => `old${n}`);
-  for (const path of paths) await namespaces.create(path);
-  const resolve = t.mock.fn(() => 0);
-  const events = db.events.inNamespace(resolve, "other");
-  for (let n = 0; n < 20; n++) events.work({ topic: "t" }, () => {});
-  await db.waitForIdle();
-  resolve.mock.resetCalls();
-  await Promise.all(paths.map((path) => namespaces.remove(path)));
-  assert.equal(resolve.mock.callCount(), 1);
+  await events.publish(event);
+  await db.advance(100);
+  assert.equal((await taken).length, 1);
 });

@@ -83,13 +83,13 @@ import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-subscription.ts";
 import { SharedEventServices } from "./shared-event-services.ts";
 import type { EventsServiceOptions } from "./shared-event-services.ts";
-import type { ConsumerScope } from "./namespace-consumers.ts";
+import type { WaitScope } from "./namespace-waits.ts";
 import { RunsService } from "./runs-service.ts";
 import { aheadOfDueWork } from "./timely-changes.ts";
 import type { EventCall } from "./timely-changes.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
-export interface NamespaceEventsOptions extends ConsumerScope {
+export interface NamespaceEventsOptions extends WaitScope {
   readonly parts: SharedEventServices;
   readonly isVisible?: TopicVisibilityFilter | undefined;
 }
@@ -106,7 +106,7 @@ export interface NamespaceEventsApi
   readonly scope: NamespaceEventsOptions;
   /**
    * Returns the service for another namespace. `namespaceId` runs on every call and may throw. If it
-   * resolves a `path`, consumers end when their namespace is no longer at that path.
+   * resolves a `path`, polls and waits end when their namespace is no longer at that path.
    */
   inNamespace(namespaceId: () => number, path?: string): NamespaceEventsApi;
   withTopics(isVisible: TopicVisibilityFilter): NamespaceEventsApi;
@@ -230,7 +230,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
 
   #wait<T>(options: ResultOptions, run: (options: ResultOptions) => Promise<T>): Promise<T> {
     const scope = { path: this.scope.path, namespaceId: this.#namespaceId };
-    return this.#parts.namespaceConsumers.wait(scope, options, run);
+    return this.#parts.namespaceWaits.wait(scope, options, run);
   }
 
   async reportProgress(deliveryId: string, progress: string): Promise<void> {
@@ -278,7 +278,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   #subscribe(options: SubscribeOptions, gate: CallGate | undefined): LocalSubscription {
     const warning = this.#parts.topics.typoWarning(this.#topic(options.topic));
     if (warning !== undefined) this.#parts.options.warn(warning);
-    return this.#parts.localConsumers.subscribe(this.#within(options), this.scope, gate);
+    return this.#parts.localConsumers.subscribe(this.#within(options), gate);
   }
 
   async subscribeEncoded(
@@ -289,11 +289,9 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     checkPositiveIntegerUpTo("Subscription handlers", handlers, SUBSCRIPTION_CREDITS_MAX);
     const request = toEncodedSubscribeRequest(this.#model, this.#within(options), handlers);
     const warning = this.#parts.topics.typoWarning(request.topic, this.#isVisible);
-    return this.#parts.namespaceConsumers.subscribe(this.scope, subscriber, async (receiver) => {
-      const member = await this.#model.consumers.subscribe(request, receiver);
-      if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
-      return createEncodedSubscription(this.#model, member, warning);
-    });
+    const member = await this.#model.consumers.subscribe(request, subscriber);
+    if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
+    return createEncodedSubscription(this.#model, member, warning);
   }
 
   takeEncoded({ topic, group, count, waitMs }: EventPollOptions): EventPollHandle {
@@ -305,7 +303,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     // the topic and remove it again.
     if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return emptyPoll;
     const poll = new EventPoll(this.#model, { clock: this.#clock, request, count, waitMs });
-    return this.#parts.namespaceConsumers.poll(this.scope, poll);
+    return this.#parts.namespaceWaits.poll(this.scope, poll);
   }
 
   async listDeadLetters(query: DeadLetterQuery): Promise<Page<DeadLetter>> {

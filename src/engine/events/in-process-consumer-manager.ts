@@ -10,7 +10,6 @@ import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { HandlerStartQueue } from "./handler-start-queue.ts";
 import { toSubscribeRequest } from "./subscribe-request.ts";
-import type { ConsumerScope, NamespaceConsumers } from "./namespace-consumers.ts";
 import { LocalSubscription } from "./subscription.ts";
 import { Worker } from "./worker.ts";
 import type { WorkerDependencies } from "./worker.ts";
@@ -28,15 +27,13 @@ interface ConsumerManagerDependencies {
 
 export class InProcessConsumerManager {
   readonly #parts: ConsumerManagerDependencies;
-  readonly #namespaceConsumers: NamespaceConsumers;
   readonly #startQueue: HandlerStartQueue;
   readonly #subscriptions = new Set<LocalSubscription>();
   readonly #workers = new Set<Worker>();
   /** While closing, running handlers may still use the database, but no new handlers start. */
   #isClosing = false;
 
-  constructor(parts: ConsumerManagerDependencies, namespaceConsumers: NamespaceConsumers) {
-    this.#namespaceConsumers = namespaceConsumers;
+  constructor(parts: ConsumerManagerDependencies) {
     this.#parts = parts;
     this.#startQueue = new HandlerStartQueue(parts.clock);
   }
@@ -60,24 +57,16 @@ export class InProcessConsumerManager {
     return worker;
   }
 
-  subscribe(
-    options: WithTopicRef<SubscribeOptions>,
-    scope: ConsumerScope,
-    gate?: CallGate,
-  ): LocalSubscription {
+  subscribe(options: WithTopicRef<SubscribeOptions>, gate?: CallGate): LocalSubscription {
     const credits = options.credits ?? CREDITS_DEFAULT;
     const request = toSubscribeRequest({ ...options, credits, batchSize: 1 });
-    const remove = this.#namespaceConsumers.add(scope, (_, error) => subscription.fail(error));
     const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {
       clock: this.#parts.clock,
       shard: this.#parts.shard,
       turns: this.#startQueue,
       request,
       gate,
-      onClosed: () => {
-        remove();
-        this.#subscriptions.delete(subscription);
-      },
+      onClosed: () => this.#subscriptions.delete(subscription),
     });
     this.#subscriptions.add(subscription);
     return subscription;

@@ -13,7 +13,7 @@ import { EventPublishService } from "./event-publishing.ts";
 import { EventLookupAndChangeService } from "./event-lookup-and-change.ts";
 import { EventReplayService } from "./event-replay-service.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { NamespaceConsumers } from "./namespace-consumers.ts";
+import { NamespaceWaits } from "./namespace-waits.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { InProcessConsumerManager } from "./in-process-consumer-manager.ts";
@@ -43,13 +43,14 @@ export class SharedEventServices {
   readonly replays: EventReplayService;
   readonly results: EventResultsService;
   readonly localConsumers: InProcessConsumerManager;
-  readonly namespaceConsumers = new NamespaceConsumers();
+  readonly namespaceWaits: NamespaceWaits;
   isClosed = false;
   readonly options: EventsServiceOptions;
 
   constructor(options: EventsServiceOptions) {
     this.options = options;
-    this.localConsumers = new InProcessConsumerManager(options, this.namespaceConsumers);
+    this.localConsumers = new InProcessConsumerManager(options);
+    this.namespaceWaits = new NamespaceWaits(options.clock);
     this.schedules = new SchedulesService(options);
     this.topics = new TopicAdmin(options);
     this.groups = new GroupAdmin(options);

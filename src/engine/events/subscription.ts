@@ -50,8 +50,6 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   /** True if a wake-up of a waiting caller is already queued. */
   #isWakeQueued = false;
   #ended: CronosError | undefined;
-  /** Unlike `#ended`, it is thrown before buffered events are taken, and also after close(). */
-  #failure: Promise<CronosError> | undefined;
   #closed = false;
   /** The number of requested events that have not arrived yet. */
   #requested = 0;
@@ -107,12 +105,6 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     this.#end(new CronosError("CLOSED", `Subscription ended: ${reason}`));
   }
 
-  /** Leaves the group at once like close(), so that buffered events keep their attempts. */
-  fail(error: Promise<CronosError>): void {
-    this.#failure = error;
-    this.close().catch(() => {});
-  }
-
   /** Ends the subscription without an error, for example when the database closes. */
   finish(): void {
     this.#closed = true;
@@ -143,7 +135,6 @@ export class LocalSubscription implements PullSubscription, Subscriber {
 
   async take(): Promise<InProgressDelivery | undefined> {
     for (;;) {
-      if (this.#failure !== undefined) throw await this.#failure;
       const event = this.#next();
       if (event !== undefined) return event;
       const isEmpty = this.#queue.size === 0;
@@ -174,7 +165,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
    */
   #next(done?: Delivery): LocalEventDelivery | undefined {
     // After a long pause of this process, another leader may have delivered the buffered events.
-    if (!this.#shard.isCurrent || this.#failure !== undefined) return undefined;
+    if (!this.#shard.isCurrent) return undefined;
     while (!this.#startQueue.isStarting) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;

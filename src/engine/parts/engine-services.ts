@@ -109,7 +109,6 @@ export class EngineServices {
   readonly #model: EventsModel;
   readonly #warnings: WarningThrottle;
   /** One check of the consumers' paths covers all changes until it runs. */
-  #isPathCheckQueued = false;
   readonly queryMemory: QueryMemoryBudget;
 
   constructor(deps: EngineDependencies, running: StartedShard, host: EngineMembers) {
@@ -301,19 +300,10 @@ export class EngineServices {
       onPurge: purge,
       onMoved: () => tracking.allChanged(),
       onPathsChanged: () => {
-        if (this.#isPathCheckQueued) return;
-        this.#isPathCheckQueued = true;
-        // Waiting for the next tick would let handlers fail under the old path meanwhile.
-        void Promise.resolve().then(() => this.#endDisplacedConsumers());
+        this.webhooks.followNamespaces();
+        this.events.scope.parts.namespaceWaits.endDisplaced(() => this.keysShard.tipDurable());
       },
     });
-  }
-
-  #endDisplacedConsumers(): void {
-    this.#isPathCheckQueued = false;
-    // Webhooks close their workers first, because they continue under the new path.
-    this.webhooks.followNamespaces();
-    this.events.scope.parts.namespaceConsumers.endDisplaced(() => this.keysShard.tipDurable());
   }
 
   #openSeriesTasks(

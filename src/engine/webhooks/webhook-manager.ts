@@ -139,7 +139,7 @@ export class WebhookManager {
 
   /** Restarts the webhooks of moved namespaces under their new paths, and stops those of removed ones. */
   followNamespaces(): void {
-    this.#reconcile();
+    this.#reconcileSoon();
   }
 
   async close(): Promise<void> {

@@ -25,7 +25,6 @@ import type {
   EncodedSubscribeOptions,
   EncodedEventSubscriber,
   EncodedEventSubscription,
-  SubscriptionEnd,
 } from "../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -88,9 +87,8 @@ export class SubscriptionStream implements EncodedEventSubscriber {
     this.#write(`event: revoked\ndata: ${JSON.stringify({ deliveryId, reason })}\n\n`);
   }
 
-  ended(reason: string, how?: SubscriptionEnd): void {
-    const error = how?.error ?? new CronosError("CLOSED", `Subscription ended: ${reason}`);
-    this.#end(toHttpError(error).body);
+  ended(reason: string): void {
+    this.#end(toHttpError(new CronosError("CLOSED", `Subscription ended: ${reason}`)).body);
   }
 
   #start(subscription: EncodedEventSubscription, clock: Clock): void {

@@ -170,8 +170,8 @@ export class DirectToShardEventCalls {
    * delayed only by the reads, and interrupts the waits.
    */
   result(...[name, id, options = {}]: TopicCallArguments<"result">) {
-    const { namespaceConsumers } = this.scope.parts;
-    return namespaceConsumers.wait(this.scope, options, (wait) => this.#result(name, id, wait));
+    const { namespaceWaits } = this.scope.parts;
+    return namespaceWaits.wait(this.scope, options, (wait) => this.#result(name, id, wait));
   }
 
   #result(...[name, id, options = {}]: TopicCallArguments<"result">) {
@@ -191,8 +191,8 @@ export class DirectToShardEventCalls {
 
   /** Waits for output in the same way as result(). */
   readOutput(...[request, options = {}]: TopicCallArguments<"readOutput">) {
-    const { namespaceConsumers } = this.scope.parts;
-    return namespaceConsumers.wait(this.scope, options, (wait) => this.#readOutput(request, wait));
+    const { namespaceWaits } = this.scope.parts;
+    return namespaceWaits.wait(this.scope, options, (wait) => this.#readOutput(request, wait));
   }
 
   #readOutput(...[request, options = {}]: TopicCallArguments<"readOutput">) {
@@ -238,19 +238,17 @@ export class DirectToShardEventCalls {
     options: EncodedSubscribeOptions,
     subscriber: EncodedEventSubscriber,
   ): Promise<EncodedEventSubscription> {
-    const { isVisible, parts } = this.scope;
+    const { isVisible } = this.scope;
     this.#deps.checkCurrent();
     // Omit the warning about a mistyped topic name if the user may not see all topics. The warning
     // suggests another topic, and only the meta shard can filter that suggestion by permissions.
-    const wanted = { options, events: this, isWarned: isVisible === undefined };
-    return parts.namespaceConsumers.subscribe(this.scope, subscriber, (receiver) =>
-      CrossShardSubscription.open(this.streamParts, { ...wanted, subscriber: receiver }),
-    );
+    const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
+    return CrossShardSubscription.open(this.streamParts, wanted);
   }
 
   takeEncoded(options: EventPollOptions): EventPollHandle {
     const poll = startCrossShardEventPoll(this.streamParts, options);
-    return this.scope.parts.namespaceConsumers.poll(this.scope, poll);
+    return this.scope.parts.namespaceWaits.poll(this.scope, poll);
   }
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Inbox, TopicShards } from "../../../test/support/sharded-topics.ts";
+import { TopicShards } from "../../../test/support/sharded-topics.ts";
 import { CronosError } from "../../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
@@ -162,17 +162,15 @@ test("setFailurePolicy() succeeds if a full disk refuses the new dead-letter top
 });
 
 for (const change of ["move", "remove"] as const) {
-  test(`namespaces.${change}() ends the subscriptions and polls of all processes`, async (t) => {
+  test(`namespaces.${change}() ends the polls of all processes`, async (t) => {
     const world = await TopicShards.start(t);
     const { namespaces } = world.all.engine(0);
     await world.done(namespaces.create("shop"));
     await world.done(world.all.engine(0).eventsOf("shop").createGroup("g", "t"));
     await world.move("t", 1, "shop");
-    const inbox = new Inbox();
     const codes: string[] = [];
     for (const shard of [0, 1, 2]) {
       const events = world.all.engine(shard).eventsOf("shop");
-      await world.done(events.subscribeEncoded({ topic: "t", group: "g" }, inbox));
       const { taken } = events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: 60_000 });
       taken.catch((error: CronosError) => codes.push(error.code));
     }
@@ -182,7 +180,6 @@ for (const change of ["move", "remove"] as const) {
     );
     await world.pass(20);
     assert.deepEqual(codes, ["NOT_FOUND", "NOT_FOUND", "NOT_FOUND"]);
-    assert.equal(inbox.notifications.filter((text) => /^ended: .*'shop'/.test(text)).length, 3);
     const members = Array.from(world.model(1).allGroups(), (group) => group.members.size);
     assert.deepEqual(members, [0]);
   });

@@ -145,12 +145,10 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     const deps = this.streamParts;
     const { parts: own, isVisible } = this.scope;
     const warning = own.topics.typoWarning(topicRef(deps.namespaceId, options.topic), isVisible);
-    return own.namespaceConsumers.subscribe(this.scope, subscriber, async (receiver) => {
-      const wanted = { options, subscriber: receiver, events: this, isWarned: false };
-      const opened = await CrossShardSubscription.open(deps, wanted);
-      if (warning !== undefined) opened.warning = warning;
-      return opened;
-    });
+    const wanted = { options, subscriber, events: this, isWarned: false };
+    const opened = await CrossShardSubscription.open(deps, wanted);
+    if (warning !== undefined) opened.warning = warning;
+    return opened;
   }
 
   async listTopics() {

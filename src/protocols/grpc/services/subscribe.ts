@@ -17,7 +17,6 @@ import type {
   EncodedSubscribeOptions,
   EncodedEventSubscriber,
   EncodedEventSubscription,
-  SubscriptionEnd,
 } from "../../../engine/events/encoded-events.ts";
 import type { StartPosition } from "../../../engine/events/events-api.ts";
 import { fieldIfSet } from "../messages/convert-messages.ts";
@@ -182,7 +181,8 @@ class CallSubscriber implements EncodedEventSubscriber {
       if (this.#closed) await subscription.close(undefined, this.#heldIds);
       else this.#opened(subscription);
     } catch (thrown) {
-      this.#fail(thrown);
+      this.#close();
+      failCall(this.#call, toGrpcStatus(thrown));
     }
   }
 
@@ -235,9 +235,8 @@ class CallSubscriber implements EncodedEventSubscriber {
     this.#call.write(encodeDelivery({ deliveryId, revoked: reason }));
   }
 
-  ended(reason: string, { isPassing, error }: SubscriptionEnd = { isPassing: false }): void {
+  ended(reason: string, { isPassing } = { isPassing: false }): void {
     this.#subscription = undefined;
-    if (error !== undefined) return this.#fail(error);
     this.#end(isPassing || this.#live.draining ? status.UNAVAILABLE : status.ABORTED, reason);
   }
 
@@ -255,11 +254,6 @@ class CallSubscriber implements EncodedEventSubscriber {
   #end(code: status, details: string): void {
     this.#close();
     failCall(this.#call, { code, details });
-  }
-
-  #fail(error: unknown): void {
-    this.#close();
-    failCall(this.#call, toGrpcStatus(error));
   }
 
   #leave(heldIds: readonly string[]): void {
