@@ -46,14 +46,32 @@ for (const delay of [0, 500]) {
 }
 
 for (const count of [3, 100]) {
-  test(`a redrive runs the newest of ${count} dead letters, and keeps the others`, async (t) => {
+  test(`a redrive runs the newest of ${count} dead letters, which replaces the others`, async (t) => {
     const ids = [...Array.from({ length: count }, () => "k"), "other"];
     const { db, started, redrive, kept } = await withDeadLetters(t, ids);
-    assert.deepEqual([await redrive(), await redrive(), await kept()], [2, 0, count - 1]);
+    assert.deepEqual([await redrive(), await kept()], [count + 1, 0]);
+    await db.clock.advance(2000);
+    assert.equal(await redrive(), 0);
     assert.deepEqual(new Set(started), new Set([count - 1, count]));
-    assert.equal(await db.events.purgeDeadLetters({ topic }), count - 1);
   });
 }
+
+test("a retry task also runs only the newest dead letter with an id", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
+  const { events, monitors } = db.engine;
+  const started: string[] = [];
+  events.work({ topic, ...ignoreFailures }, async (event) => {
+    if (started.push(String(event.payload)) <= 3) await event.nack();
+  });
+  for (const payload of ["a", "b", "c"]) {
+    await events.publish({ topic, id: "k", payload }, { replace: "unless-running" });
+    await db.advance(100);
+  }
+  await monitors.of("global").startTask({ action: "retry", filter: { topic } });
+  await db.advance(1000);
+  assert.deepEqual(started, ["a", "b", "c", "c"]);
+  assert.deepEqual((await events.listDeadLetters({ topic })).items, []);
+});
 
 test("a group that has yet to handle the newer job does not hold back a redrive", async (t) => {
   const { db, redrive } = await withDeadLetters(t, ["k"]);

@@ -4,7 +4,8 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { AwaitedEventFinder } from "../../models/events/changes/awaited-event-finder.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
-import { redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
+import { choosePurge, redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
+import type { DeadLetterChange } from "../../models/events/groups/dead-letters.ts";
 import { DebouncedRedrives } from "../../models/events/changes/debounced-redrives.ts";
 import { readOrigin, readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
@@ -300,12 +301,13 @@ function lettersStep(
   const groups = matchingGroups(model, [topic], filter);
   requireDeadLettersIndexed(groups);
   const to = Math.min(filter.to ?? Infinity, cutoffOf(task) + 1);
-  const letters: DeadLetterMatch[] = [];
-  const debounced = new DebouncedRedrives(shard.tip, model.changes.locator(shard.tip));
+  const chosen: (readonly [DeadLetterMatch, DeadLetterChange])[] = [];
+  const redrives = new DebouncedRedrives(shard.tip, model.changes.locator(shard.tip), clock.now());
   const take = (letter: DeadLetterMatch): boolean => {
-    if (action === "retry" && !debounced.admit(letter.group, letter)) return true;
-    const { event } = letter.failed;
-    return batch.add(event, event) && letters.push(letter) > 0;
+    const { group, failed } = letter;
+    const how = action === "retry" ? redrives.changeOf(group, letter) : choosePurge(group, letter);
+    if (how === undefined) return true;
+    return batch.add(failed.event, failed.event) && chosen.push([letter, how]) > 0;
   };
   const slice = scanDeadLetterSlice(
     shard.tip,
@@ -316,12 +318,8 @@ function lettersStep(
     },
   );
   const change = (tx: Transaction): void => {
-    const how =
-      action === "retry"
-        ? ({ kind: "redriven", at: clock.now() } as const)
-        : ({ kind: "purged" } as const);
     const blocks = new RecentBlocks();
-    for (const letter of letters) {
+    for (const [letter, how] of chosen) {
       const { history, results } = model;
       redriveOrPurgeDeadLetter(tx, { group: letter.group, letter, blocks, history, results }, how);
     }

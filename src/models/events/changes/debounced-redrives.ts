@@ -1,6 +1,7 @@
 /**
  * Keeps a redrive from running two debounced jobs with one id at a time. A debounced dead letter
- * stays where it is while its group has an unfinished event or a newer dead letter with that id.
+ * stays where it is while its group has an unfinished event with that id. A newer dead letter replaces
+ * it, as it would have replaced the waiting job. Otherwise a later redrive would run the outdated one last.
  * Events that wait for the dead letter, because it blocks their ordered key, do not count.
  * Workflows are left out, because a run has one worker at a time whichever event continues it.
  */
@@ -17,6 +18,7 @@ import { deadLetterKey, deadLetterKeyToBlockerKey } from "../topics/rows.ts";
 import { wasDebounced } from "../topics/successors.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { LocatedDeadLetter } from "../groups/dead-index.ts";
+import type { DeadLetterChange } from "../groups/dead-letters.ts";
 import type { Group } from "../groups/group.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 
@@ -34,20 +36,22 @@ interface SameIdEvents {
 export class DebouncedRedrives {
   readonly #view: ReadView;
   readonly #locate: LocateEvents;
+  readonly #redrive: DeadLetterChange;
   readonly #states: FiredEventStateReader;
   readonly #ids = new Map<string, SameIdEvents>();
 
-  constructor(view: ReadView, locate: LocateEvents) {
+  constructor(view: ReadView, locate: LocateEvents, at: number) {
+    this.#redrive = { kind: "redriven", at };
     this.#view = view;
     this.#locate = locate;
     this.#states = new FiredEventStateReader(view, []);
   }
 
-  /** Returns whether the dead letter may be redriven. If so, no further one with its id may. */
-  admit(group: Group, letter: LocatedDeadLetter): boolean {
+  /** Returns what the redrive does with the dead letter, or undefined if that must stay. */
+  changeOf(group: Group, letter: LocatedDeadLetter): DeadLetterChange | undefined {
     const { partition, offset, failed } = letter;
     if (!wasDebounced(failed.event) || group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX))
-      return true;
+      return this.#redrive;
     const id = eventIdOf(failed.event);
     const same = getOrCreate(this.#ids, `${group.id} ${id}`, () => this.#read(group, id));
     const own = [failed.createdAt, partition, offset] as const;
@@ -55,12 +59,12 @@ export class DebouncedRedrives {
     const isOther = (it: EventLocation) =>
       it.partition.number !== partition || it.offset !== offset;
     const others = same.unfinished.filter(isOther);
-    if (same.isRedriven || others.some((it) => !this.#blocks(group, letter, it))) return false;
     const hasNewer = same.letters.some((other) => wasEventStoredBefore(own, other));
-    // A newer dead letter stays while a blocked event is unfinished, so this one must go first.
-    if (hasNewer && others.length === 0) return false;
+    // A newer dead letter stays while a blocked event is unfinished, so this one must go first then.
+    if (hasNewer && others.length === 0) return { kind: "purged" };
+    if (same.isRedriven || others.some((it) => !this.#blocks(group, letter, it))) return undefined;
     same.isRedriven = true;
-    return true;
+    return this.#redrive;
   }
 
   #blocks(group: Group, letter: LocatedDeadLetter, { partition, offset }: EventLocation): boolean {

@@ -162,8 +162,6 @@ export interface DeadLetterChangeRequest extends DeadLetterHooks {
   readonly isContinued?: boolean;
   /** The topic's groups. */
   readonly groups: readonly Group[];
-  /** Returns false for a dead letter that must stay. It is called before any is changed. */
-  readonly admit?: (group: Group, letter: LocatedDeadLetter) => boolean;
 }
 
 /**
@@ -173,25 +171,35 @@ export type DeadLetterChange =
   | { readonly kind: "redriven"; readonly at: number }
   | { readonly kind: "purged" };
 
+/** Returns undefined for a dead letter that must stay. It is called before any is changed. */
+export type ChooseChange = (
+  group: Group,
+  letter: LocatedDeadLetter,
+) => DeadLetterChange | undefined;
+
+export const choosePurge: ChooseChange = () => ({ kind: "purged" });
+
 /** Redrives or purges one batch of dead letters, and returns those that it has changed. */
 export function redriveOrPurgeDeadLetters(
   tx: Transaction,
-  { filter, after, isContinued = false, groups, admit, ...hooks }: DeadLetterChangeRequest,
-  change: DeadLetterChange,
+  { filter, after, isContinued = false, groups, ...hooks }: DeadLetterChangeRequest,
+  choose: ChooseChange,
 ): DeadLetterBatch {
   const next = skipUnselectedRows(tx, filter, after);
   if (next !== undefined) return { letters: [], next };
   const part = readPart(tx, filter, { after, isContinued });
   const byId = new Map(groups.map((group) => [group.id, group]));
   const blocks = new RecentBlocks();
-  const letters = part.letters.filter((letter) => {
+  const chosen = part.letters.map((letter) => {
     const group = byId.get(letter.groupId);
-    return group === undefined || admit?.(group, letter) !== false;
+    return { letter, group, change: group && choose(group, letter) };
   });
-  for (const letter of letters) {
-    const group = byId.get(letter.groupId);
+  const letters: StoredDeadLetter[] = [];
+  for (const { letter, group, change } of chosen) {
     if (group === undefined) tx.delete(letter.key);
+    else if (change === undefined) continue;
     else redriveOrPurgeDeadLetter(tx, { group, letter, blocks, ...hooks }, change);
+    letters.push(letter);
   }
   return { letters, next: part.next };
 }
