@@ -8,6 +8,7 @@ import { must } from "../../../base/assert.ts";
 import { DEDUP_GRACE_MS_MAX } from "../dedup/finish-times.ts";
 import { RecentAckBuffer } from "../history/recent-acks.ts";
 import { backlogWithoutGroups } from "../monitor/backlog.ts";
+import { EventBlock } from "../topics/block.ts";
 import { GroupPartition } from "./group-partition.ts";
 
 const idsOf = (prefix: string, count: number) =>
@@ -270,4 +271,18 @@ test("a seek to offset 0 omits any number of cancelled events from the lag", asy
   await lives.settled(lives.db.events.cancel(selector));
   await lives.db.events.seekGroup("g", "t", { position: { offset: 0 } });
   await assertLagAcrossCrash(lives, 10_000);
+});
+
+test("a seek reads a limited number of bytes in all partitions to count cancelled events", async (t) => {
+  const db = await EngineFixture.start(t, { topic: { partitions: 4 } });
+  await db.events.createGroup("g", "t");
+  const payload = Buffer.alloc(250_000);
+  for (const id of idsOf("e", 100)) await db.events.publish({ topic: "t", id, payload });
+  await db.advance(100);
+  await db.events.cancel({ topic: "t", prefix: "e1" });
+  const checks = t.mock.method(EventBlock.prototype, "isGone");
+  await db.events.seekGroup("g", "t", { position: { time: 1 } });
+  const count = checks.mock.callCount();
+  // Each partition reads 9 large events, and the 11 cancelled ones are small.
+  assert.ok(count > 0 && count <= 4 * 9 + 11, `${count} of 100 events were read`);
 });

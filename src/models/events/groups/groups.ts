@@ -174,7 +174,7 @@ export class GroupRegistry {
       () => this.#removePosition(group, at),
       () => this.#attachPosition(group, at),
     );
-    this.#store(tx, at, startPosition(tx, partition, target));
+    this.#store(tx, at, startPosition(tx, { partition, topic: group.topic }, target));
     tx.useReserve(POSITION_BYTES);
     return at;
   }
@@ -213,7 +213,7 @@ export class GroupRegistry {
       const prefix = prefixOf(...location);
       tx.deleteRange(prefix, prefixUpperBound(prefix));
     }
-    this.#store(tx, at, startPosition(tx, at.partition, target));
+    this.#store(tx, at, startPosition(tx, { partition: at.partition, topic: group.topic }, target));
     this.setMoves(tx, group, group.moves + 1);
   }
 

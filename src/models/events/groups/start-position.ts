@@ -7,13 +7,16 @@ import { firstSequenceFiredSince } from "../topics/fired-search.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { StoredGroupPosition } from "../topics/position.ts";
+import type { Topic } from "../topics/topic.ts";
 import { QUEUED_EVENTS_MAX } from "./group-partition.ts";
 import type { PartitionResumePosition } from "./resume-id.ts";
 
 /** The firing times of a topic that has moved between shards come from several clocks. */
 const CLOCK_SKEW_MS = 10_000;
-/** A seek reads at most this many blocks of a partition to count its cancelled events. */
-const COUNTED_BLOCKS_MAX = 128;
+/** A seek reads about this much to count cancelled events. Each partition gets an equal share. */
+const COUNTED_BYTES_MAX = 8 * 1024 * 1024;
+/** Finding a block costs about as much as reading this many bytes. */
+const BLOCK_LOOKUP_BYTES = 8 * 1024;
 
 /** The start or new position of a group; see engine/events/events-api.ts. */
 export type SeekTarget =
@@ -29,10 +32,11 @@ export type SeekTarget =
 
 export function startPosition(
   view: ReadView,
-  partition: Partition,
+  { partition, topic }: { readonly partition: Partition; readonly topic: Topic },
   target: SeekTarget,
 ): StoredGroupPosition {
   const end = partition.nextSequence;
+  const bytesMax = COUNTED_BYTES_MAX / topic.partitions.length;
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
   // gRPC has no other way to express "earliest" than offset 0.
   if (target === "earliest" || (target !== "latest" && "offset" in target && target.offset === 0))
@@ -57,7 +61,11 @@ export function startPosition(
             from: firstFiredSequence(view, partition),
             skippedIn,
           });
-    const cancelled = countCancelledEvents(view, partition, { from: sequence, skippedIn });
+    const cancelled = countCancelledEvents(view, partition, {
+      from: sequence,
+      skippedIn,
+      bytesMax,
+    });
     return { ...start, sequence, offset, offsetMin: offset, cancelled };
   }
   const { time } = target;
@@ -66,7 +74,7 @@ export function startPosition(
   // No event fires before it is due, but some that fired later were overdue.
   const from = firstSequenceFiredSince(view, partition, { ...log, time: time - CLOCK_SKEW_MS });
   const sequence = passSkippedEvents(view, partition, { from, skippedIn });
-  const cancelled = countCancelledEvents(view, partition, { from: sequence, skippedIn });
+  const cancelled = countCancelledEvents(view, partition, { from: sequence, skippedIn, bytesMax });
   const location = positionAt(view, partition, sequence);
   return { ...start, ...location, dueMin: time, dueMinEnd: partition.nextOffset, cancelled };
 }
@@ -85,18 +93,19 @@ interface FiredLogScan {
 function countCancelledEvents(
   view: ReadView,
   partition: Partition,
-  { from, skippedIn }: FiredLogScan,
+  { from, skippedIn, bytesMax }: FiredLogScan & { readonly bytesMax: number },
 ): number {
   if (partition.cancelledInFiredLog === 0) return 0;
   const range = { from, to: partition.nextSequence, eventsMax: QUEUED_EVENTS_MAX };
   let cancelled = 0;
-  let blocksRead = 0;
+  let bytesLeft = bytesMax;
   let block: EventBlock | undefined;
   for (const span of readFiredLog(view, partition, range)) {
     for (let offset = span.offset + skippedIn(span); offset < span.offset + span.count; offset++) {
       if (block === undefined || offset < block.firstOffset || offset >= block.endOffset) {
-        if (++blocksRead > COUNTED_BLOCKS_MAX) return cancelled;
+        if (bytesLeft <= 0) return cancelled;
         block = findBlock(view, partition, offset);
+        bytesLeft -= BLOCK_LOOKUP_BYTES + (block?.bytes.length ?? 0);
       }
       if (block?.isGone(offset - block.firstOffset) === true) cancelled++;
     }
