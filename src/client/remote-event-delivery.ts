@@ -233,7 +233,8 @@ export class RemoteEventDelivery implements InProgressDelivery {
         if (isRecalled) this.recallReason = undefined;
       },
       (error: unknown) => {
-        if (isCronosError(error, "NOT_FOUND")) this.#deps.onLost();
+        // Unless the server confirms the return, another consumer may get a recalled event.
+        if (isRecalled || isCronosError(error, "NOT_FOUND")) this.#deps.onLost();
       },
     );
   }

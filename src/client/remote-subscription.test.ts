@@ -298,13 +298,13 @@ test("reroute() moves an idle subscription, but not before the server has accept
   assert.equal(opened[1]?.owner, "shard 0");
 });
 
-/** Recalls an event that a handler has taken. `isReturned` is the server's answer to an extension. */
-async function recallRunning(reason: string, isReturned: boolean) {
+/** Recalls an event that a handler has taken. An extension then fails with `refusal`. */
+async function recallRunning(reason: string, refusal?: "NOT_FOUND" | "UNAVAILABLE") {
   const stream = Object.assign(new EventEmitter(), { write() {}, cancel() {} });
   const sent: AckMessage[] = [];
   const send = async (_id: string, message: AckMessage): Promise<void> => {
     sent.push(message);
-    if ("extendMs" in message && !isReturned) throw new CronosError("NOT_FOUND", "Unknown");
+    if ("extendMs" in message && refusal) throw new CronosError(refusal, "Refused");
   };
   const calls = { stream: () => stream, ownerOf() {} } as unknown as RpcClient;
   const clock = new SimulatedClock();
@@ -323,16 +323,18 @@ async function recallRunning(reason: string, isReturned: boolean) {
 
 for (const reason of Object.values(recallReasons)) {
   test(`a handler keeps an event that is recalled as it starts: ${reason}`, async () => {
-    const { event, sent } = await recallRunning(reason, true);
+    const { event, sent } = await recallRunning(reason);
     assert.equal(event.signal.aborted, false);
     await event.nack("boom");
     assert.deepEqual(sent, [{ extendMs: 1000 }, { isAck: false, error: "boom" }]);
   });
 }
 
-test("a handler that loses its event to a recall uses no attempt", async () => {
-  const { event, sent } = await recallRunning(recallReasons.paused, false);
-  assert.match(String(event.signal.reason), /Delivery was revoked: It was paused/);
-  await event.nack("aborted");
-  assert.deepEqual(sent.at(-1), { isAck: false, error: "", delayMs: 0, isPostponed: true });
-});
+for (const refusal of ["NOT_FOUND", "UNAVAILABLE"] as const) {
+  test(`a handler that loses its event to a recall uses no attempt: ${refusal}`, async () => {
+    const { event, sent } = await recallRunning(recallReasons.paused, refusal);
+    assert.match(String(event.signal.reason), /Delivery was revoked: It was paused/);
+    await event.nack("aborted");
+    assert.deepEqual(sent.at(-1), { isAck: false, error: "", delayMs: 0, isPostponed: true });
+  });
+}

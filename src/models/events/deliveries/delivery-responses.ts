@@ -27,7 +27,11 @@ import {
   isUnanswered,
 } from "./delivery-lookup.ts";
 import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
-import type { DeliveryOutcome, DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
+import type {
+  DeliveryOutcome,
+  DeliveryOutcomeWriter,
+  FailureOutcome,
+} from "./delivery-outcome-writer.ts";
 import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -277,6 +281,7 @@ export class DeliveryResponseHandler {
   async #settleLate(id: string, outcome: DeliveryOutcome): Promise<number> {
     const frozen = this.whenRecallable(id);
     if (frozen !== undefined) await frozen;
+    const isAborted = this.#recalledFrom(id)?.group.isLimited === true;
     const found = this.#recall(id);
     if (found === undefined) throw unknownDeliveryError();
     const { group, place, delivery } = found;
@@ -286,7 +291,8 @@ export class DeliveryResponseHandler {
     // acknowledged or rejected as a whole.
     const batch = delivery === undefined && findOpenDelivery(this.#dispatcher.open, group, place);
     if (batch && !group.ephemeral) throw alreadyRedeliveredError();
-    if (!outcome.ok) return this.#refuseLate(delivery, attempt, outcome);
+    if (!outcome.ok)
+      return this.#refuseLate(delivery, attempt, isAborted ? withoutAttempt(outcome) : outcome);
     if (delivery !== undefined) {
       const offset = await this.#outcomeWriter.settle(delivery, outcome);
       delivery.member?.subscriber.revoked?.(delivery, "Another consumer acknowledged the event");
@@ -347,4 +353,10 @@ export class DeliveryResponseHandler {
 /** Returns whether the lookup of an id has just created the delivery, from a queued event. */
 function isRecalled({ member, startedAt }: Delivery): boolean {
   return member === undefined && startedAt === undefined;
+}
+
+/** A handler whose recall stands can fail because its calls are refused, before it is aborted. */
+function withoutAttempt(outcome: FailureOutcome): FailureOutcome {
+  if (outcome.isFinal === true || outcome.isPostponed === true) return outcome;
+  return { ok: false, error: "", delayMs: 0, isPostponed: true };
 }

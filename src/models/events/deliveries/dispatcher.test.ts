@@ -279,3 +279,15 @@ test("a progress report does not undo a recall in a group with limits", async (t
   assert.equal(inbox.take(), "c@1");
   await report(4);
 });
+
+test("a failure after a recall in a group with limits uses no attempt", async (t) => {
+  const { model, shard, inbox, group, resume } = await recalled(t);
+  await shard.execute((tx) => model.groups.setLimits(tx, group, { concurrency: 2 }));
+  model.dispatcher.applyLimits(group);
+  const id = inbox.idOf(1);
+  const commit = shard.execute((tx) => model.responses.settleIn(tx, id, { ok: true }));
+  await assert.rejects(commit, { code: "NOT_FOUND" });
+  await model.responses.settle(id, { ok: false, error: "The commit has failed", delayMs: 0 });
+  await resume();
+  assert.equal(inbox.take(), "b@1 c@1");
+});
