@@ -287,7 +287,7 @@ export interface Found<Row> extends AsyncIterableIterator<Row, undefined> {
 
 /** A change to a document or to the bucket, as watch() reports it. */
 export interface Change<T extends object = Record<string, unknown>> {
-  /** After "drop", "rename" and "dropDatabase" the last change is "invalidate". */
+  /** After "drop" and "rename" the last change is "invalidate". A bucket reports MongoDB's dropDatabase as "drop". */
   readonly kind:
     | "insert"
     | "update"
