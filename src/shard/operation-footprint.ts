@@ -6,9 +6,11 @@ import type { Key } from "../base/key.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import type { KeyRange } from "./commit-history.ts";
 import { WriteOverlay } from "./write-overlay.ts";
-import type { WriteSink } from "./write-overlay.ts";
+import type { WantedRows, WriteObserver } from "./write-overlay.ts";
 
 export interface RowUnits {
+  /** Contains all rows that belong to a unit. */
+  readonly rows: KeyRange;
   /** Returns "ignored" if a change of the row cannot affect the operation. */
   unitOfRow(key: Key): number | "ignored" | undefined;
   unitOfRange(start: Key, end: Key | undefined): number | "ignored" | undefined;
@@ -67,15 +69,22 @@ export class OperationFootprint {
   }
 
   /** It also notes the other units that the operation writes. */
-  isWrittenBy(operation: { peek(sink: WriteSink): void }): boolean {
+  isWrittenBy(operation: { showTo(observer: WriteObserver): void }): boolean {
     let isWritten = false;
     const put = (key: Key): void => void (isWritten ||= this.#hasRow(key));
-    operation.peek({
+    operation.showTo({
+      wantedRows: () => this.#wantedRows(),
       put,
       delete: put,
       deleteRange: (start, end) => void (isWritten ||= this.#overlaps(start, end)),
     });
     return isWritten;
+  }
+
+  *#wantedRows(): Iterable<WantedRows> {
+    yield this.#units.rows;
+    yield* this.#keys;
+    yield* this.#ranges;
   }
 
   #hasRow(key: Key): boolean {

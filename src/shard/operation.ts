@@ -19,12 +19,12 @@ import { checkRowKey } from "../store/store.ts";
 import { isSpaceFreedByWrites, netAddedBytes } from "./frees-space.ts";
 import { ObservedView } from "./observed-view.ts";
 import { exemptBytesOfDeletion, RemovalAllowance } from "./removal-allowance.ts";
-import { addEarlierWrites } from "./staged-writes.ts";
+import { addEarlierWrites, replayWantedWrites } from "./staged-writes.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import type { OperationObserver, RowMergeFunction, Transaction } from "./transaction.ts";
 import { BOOKKEEPING_BYTES } from "./write-usage.ts";
 import type { UsageByShard } from "./write-usage.ts";
-import type { WriteSink } from "./write-overlay.ts";
+import type { WriteObserver, WriteSink } from "./write-overlay.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
 type Hooks = readonly (() => void)[];
@@ -149,6 +149,15 @@ export class OperationTransaction implements Transaction {
     this.#staged?.earlier.replayInto(sink);
     this.#staged?.writes.list.replayInto(sink);
     this.#overlay.replayInto(sink);
+  }
+
+  /** Works like peek(), but may leave out the staged writes that the observer does not want. */
+  showTo(observer: WriteObserver): void {
+    if (this.#staged !== undefined) {
+      this.#staged.earlier.replayInto(observer);
+      replayWantedWrites(this.#staged.writes, observer);
+    }
+    this.#overlay.replayInto(observer);
   }
 
   /** Works like peek(), but leaves out the staged writes. */

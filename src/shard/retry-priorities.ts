@@ -19,7 +19,7 @@ import type { Key } from "../base/key.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
 import type { KeyRange } from "./commit-history.ts";
-import type { WriteSink } from "./write-overlay.ts";
+import type { WantedRows, WriteSink } from "./write-overlay.ts";
 
 /** The maximum number of retry priorities at a time. Further retries run without priority. */
 const PRIORITIES_MAX = 256;
@@ -67,6 +67,11 @@ export class KeyRangeSet implements WriteSink {
 
   toJSON(): StoredKeyRangeSet {
     return { keys: [...this.#keys], ranges: this.#ranges };
+  }
+
+  *rows(): Iterable<WantedRows> {
+    yield* this.#keys;
+    yield* this.#ranges;
   }
 
   put(key: Key): void {

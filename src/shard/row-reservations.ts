@@ -13,7 +13,12 @@ import { RealClock } from "../ports/real-clock.ts";
 import { RowsLockedError } from "./cross-shard-hooks.ts";
 import { KeyRangeSet } from "./retry-priorities.ts";
 import type { RetryPriority } from "./retry-priorities.ts";
-import type { WriteSink } from "./write-overlay.ts";
+import { observerOf } from "./write-overlay.ts";
+import type { WriteObserver } from "./write-overlay.ts";
+
+interface ObservedOperation {
+  showTo(observer: WriteObserver): void;
+}
 
 /** Most conflicts are rare accidents, which a retry resolves without delaying anyone. */
 export const CONFLICTS_BEFORE_RESERVING = 3;
@@ -90,10 +95,11 @@ export class RowReservations {
     return undefined;
   }
 
-  /** Throws RowsLockedError if the writes that `peek` reports would abort a reserving transaction. */
-  check(peek: (sink: WriteSink) => void): void {
+  /** Throws RowsLockedError if the operation's writes would abort a reserving transaction. */
+  check(operation: ObservedOperation): void {
     const writes = new KeyRangeSet();
-    peek(writes);
+    const reserved = () => [...this.#active.keys()].flatMap((it) => [...it.footprint.reads.rows()]);
+    operation.showTo(observerOf(writes, reserved));
     for (const priority of this.#active.keys()) {
       if (!priority.footprint.reads.overlaps(writes)) continue;
       this.refusals++;
@@ -101,9 +107,9 @@ export class RowReservations {
     }
   }
 
-  /** Returns a promise if `peek` reports a row that is a reserved condition, and `isChanged`. */
+  /** Returns a promise if the operation writes a row that is a reserved condition, and `isChanged`. */
   whenConditionsFree(
-    peek: (sink: WriteSink) => void,
+    operation: ObservedOperation,
     isChanged: (row: Key) => boolean,
   ): Promise<void> | undefined {
     for (const priority of this.#active.keys()) {
@@ -111,7 +117,7 @@ export class RowReservations {
       if (conditions === undefined) continue;
       const rows: Key[] = [];
       const put = (row: Key): void => void (conditions.has(row) && rows.push(row));
-      peek({ put, delete: put, deleteRange: () => {} });
+      operation.showTo({ wantedRows: () => conditions, put, delete: put, deleteRange: () => {} });
       if (rows.some(isChanged)) return this.#wait(priority);
     }
     return undefined;

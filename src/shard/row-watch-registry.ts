@@ -9,7 +9,7 @@
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "../store/ordered-tree.ts";
-import type { WriteSink } from "./write-overlay.ts";
+import type { WantedRows, WriteObserver } from "./write-overlay.ts";
 
 /** The keys with start <= key < end. */
 export interface WatchedRange {
@@ -39,11 +39,11 @@ interface Entry {
   readonly watches: Map<Watch, boolean>;
 }
 
-export class RowWatchRegistry implements WriteSink {
+export class RowWatchRegistry implements WriteObserver {
   /**
-   * Receives every write before it is applied. A rollback is reported as a deletion of all rows.
+   * Receives writes before they are applied. A rollback is reported as a deletion of all rows.
    */
-  listener: WriteSink | undefined;
+  listener: WriteObserver | undefined;
   readonly #entries = new OrderedTree<Entry>();
 
   /** Whether there are watches or a listener, in which case writes must be sent to this sink. */
@@ -62,6 +62,13 @@ export class RowWatchRegistry implements WriteSink {
         for (const range of ranges) this.#remove(range, watch);
       },
     };
+  }
+
+  *wantedRows(): Iterable<WantedRows> {
+    yield* this.listener?.wantedRows() ?? [];
+    const cursor = new TreeCursor(this.#entries.capture());
+    for (cursor.seek(""); cursor.key !== undefined; cursor.next())
+      yield { start: cursor.key, end: cursor.value?.end };
   }
 
   put(key: Key, value: Uint8Array): void {

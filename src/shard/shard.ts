@@ -356,7 +356,7 @@ export class Shard {
     }
     const { history } = this.#transactions;
     if (history.active) tx.peekUnstaged(history.sinkFor(this.written + 1, tx.staged));
-    if (this.watched.active) tx.peek(this.watched);
+    if (this.watched.active) tx.showTo(this.watched);
     this.drafts.observe(tx);
     this.sliced.observe(tx);
     const copy = this.crossShard?.copying(tx);
@@ -384,12 +384,12 @@ export class Shard {
    * this at its end if its caller can wait.
    */
   respectReservations(): void {
-    if (!this.reservations.isEmpty) this.reservations.check((sink) => this.#operation.peek(sink));
+    if (!this.reservations.isEmpty) this.reservations.check(this.#operation);
   }
 
   /** Returns a promise if the running operation has changed a row that is a reserved condition. */
   whenConditionsFree(isChanged: (row: Key) => boolean): Promise<void> | undefined {
-    return this.reservations.whenConditionsFree((sink) => this.#operation.peek(sink), isChanged);
+    return this.reservations.whenConditionsFree(this.#operation, isChanged);
   }
 
   /** Throws DISK_FULL if the disk is full, and would refuse what `tx` has written so far. */

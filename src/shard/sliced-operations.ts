@@ -86,6 +86,7 @@ type HeldUnits = Pick<SlicedWork<unknown>, "delaysWriters" | "begin" | "release"
 const noCalls: HeldUnits = {
   delaysWriters: true,
   begin: () => ({
+    rows: { start: "", end: "" },
     unitOfRow: () => "ignored",
     unitOfRange: () => "ignored",
     hold: () => {},

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { bytes, formatRows, openTestShard } from "../../test/support/test-shard.ts";
 import { finishSteps } from "../base/steps.ts";
-import { stageWrites } from "./staged-writes.ts";
+import { replayWantedWrites, stageWrites } from "./staged-writes.ts";
 import type { Transaction } from "./transaction.ts";
-import { WriteOverlay } from "./write-overlay.ts";
+import { observerOf, WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 const aKey = fc.string({ unit: fc.constantFrom("a", "b", "c"), minLength: 1, maxLength: 2 });
@@ -76,4 +76,28 @@ test("staged writes have the effect of plain ones, amid other writes and after a
     assert.deepEqual(outcomes[1], outcomes[0]);
   });
   await fc.assert(property, { numRuns: 300 });
+});
+
+test("an observer of staged writes sees what they do to the rows that it wants", () => {
+  const letters = ["a", "b", "c"];
+  const keys = letters.flatMap((first) => [first, ...letters.map((second) => first + second)]);
+  const someRows = fc.array(fc.oneof(aKey, fc.record({ start: aKey, end: aKey })), {
+    maxLength: 3,
+  });
+  const property = fc.property(someWrites, someRows, (writes, wanted) => {
+    const list = new WriteOverlay();
+    write(list, writes, "new");
+    for (let at = 0; at < 40; at++) list.put(`unwanted${at}`, bytes("x"));
+    const seen = new WriteOverlay();
+    replayWantedWrites(
+      finishSteps(stageWrites(list)),
+      observerOf(seen, () => wanted),
+    );
+    const isWanted = (key: string): boolean =>
+      wanted.some((it) => (typeof it === "string" ? it === key : key >= it.start && key < it.end));
+    for (const key of keys.filter(isWanted))
+      assert.deepEqual(seen.lookup(key), list.lookup(key), key);
+    assert.equal(seen.lookup("unwanted0"), undefined);
+  });
+  fc.assert(property, { numRuns: 1000 });
 });

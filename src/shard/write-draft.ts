@@ -27,7 +27,7 @@ import { stageWrites } from "./staged-writes.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 import type { Transaction } from "./transaction.ts";
 import { WriteOverlay } from "./write-overlay.ts";
-import type { WriteSink } from "./write-overlay.ts";
+import type { WantedRows, WriteObserver } from "./write-overlay.ts";
 
 /** After this many invalid drafts, the operation computes its writes itself. */
 const ATTEMPTS_MAX = 3;
@@ -92,7 +92,8 @@ export class WriteDraft implements ReadView {
   #staged: StagedWrites | undefined;
 
   /** Receives the writes of operations. */
-  readonly observer: WriteSink = {
+  readonly observer: WriteObserver = {
+    wantedRows: () => this.#keys.keys(),
     put: (key) => this.#written(key),
     delete: (key) => this.#written(key),
     deleteRange: (start, end) => this.#rangeDeleted(start, end),
@@ -235,7 +236,7 @@ export class WriteDraft implements ReadView {
     tx.dependOnRows?.(this.#keys.keys());
     if (!(tx instanceof OperationTransaction)) return false;
     const dropped = this.#dropped.length;
-    if (this.isValid) tx.peek(this.observer);
+    if (this.isValid) tx.showTo(this.observer);
     this.overwrittenParts += this.#dropped.length - dropped;
     // If the operation must start again, that should happen before it has done much work.
     if (this.isValid && this.#staged !== undefined && tx.staged === undefined) tx.checkMayStage();
@@ -327,11 +328,15 @@ export class DraftRegistry {
   observe(operation: OperationTransaction): void {
     if (this.#valid.size === 0) return;
     if (this.#valid.size <= DIRECT_OBSERVERS_MAX) {
-      for (const draft of this.#valid) operation.peek(draft.observer);
+      for (const draft of this.#valid) operation.showTo(draft.observer);
       return;
     }
-    const written = writtenRowsOf(operation);
+    const written = writtenRowsOf(operation, () => this.#wantedRows());
     for (const draft of this.#valid) draft.observeAll(written);
+  }
+
+  *#wantedRows(): Iterable<WantedRows> {
+    for (const draft of this.#valid) yield* draft.observer.wantedRows();
   }
 
   /** Must be called when the tip rolls back. */
@@ -375,11 +380,15 @@ export class DraftRegistry {
   }
 }
 
-function writtenRowsOf(operation: OperationTransaction): WrittenRows {
+function writtenRowsOf(
+  operation: OperationTransaction,
+  wantedRows: WriteObserver["wantedRows"],
+): WrittenRows {
   const keys = new Set<Key>();
   const ranges: KeyRange[] = [];
   const put = (key: Key): void => void keys.add(key);
-  operation.peek({
+  operation.showTo({
+    wantedRows,
     put,
     delete: put,
     deleteRange: (start, end) => void ranges.push({ start, end }),

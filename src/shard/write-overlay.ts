@@ -6,6 +6,7 @@
  * first adds the new writes to an ordered index. A put has a value, a delete has the value
  * undefined, and a range deletion also has its end in `ends`.
  */
+import { keyAfterPrefix } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
 import { StepMeter } from "../base/steps.ts";
 import type { Steps } from "../base/steps.ts";
@@ -13,6 +14,7 @@ import type { ValueOrTombstone, ReadView } from "../store/base-tree.ts";
 import type { LayerSnapshot } from "../store/layer-snapshot.ts";
 import { LayeredView } from "../store/layered-view.ts";
 import type { MemtableLayer } from "../store/layered-view.ts";
+import type { RowKeyRange } from "../store/range-tombstones.ts";
 import { BufferedWriteIndex } from "./write-index.ts";
 
 /** Takes the place of a range's end key for a write that affects a single key. */
@@ -40,6 +42,34 @@ export interface WriteSink {
   put(key: Key, value: Uint8Array): void;
   delete(key: Key): void;
   deleteRange(start: Key, end: Key | undefined): void;
+}
+
+/** A row's key, or a range of rows. */
+export type WantedRows = Key | RowKeyRange;
+
+/** A sink that examines the writes of an operation. It must tolerate repeats and any order. */
+export interface WriteObserver extends WriteSink {
+  /**
+   * Returns all rows that matter to the observer. Of a large commit, it may then get only the last
+   * write of each such row, and the range deletions if one of them reaches such a row.
+   */
+  wantedRows(): Iterable<WantedRows>;
+}
+
+export function observerOf(
+  sink: WriteSink,
+  wantedRows: WriteObserver["wantedRows"],
+): WriteObserver {
+  return {
+    wantedRows,
+    put: (key, value) => sink.put(key, value),
+    delete: (key) => sink.delete(key),
+    deleteRange: (start, end) => sink.deleteRange(start, end),
+  };
+}
+
+export function rowsWithPrefix(prefix: Key): RowKeyRange {
+  return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
 export class WriteOverlay {

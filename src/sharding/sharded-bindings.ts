@@ -18,6 +18,7 @@ import { bindingRowPrefix, rowRangeOfPrefix } from "../models/documents/rows.ts"
 import type { EventsModel } from "../models/events/events-model.ts";
 import type { Topic } from "../models/events/topics/topic.ts";
 import type { OperationTransaction } from "../shard/operation.ts";
+import { rowsWithPrefix } from "../shard/write-overlay.ts";
 import type { CatalogCopy } from "./links/catalog-copy.ts";
 import type { ShardedTopicService } from "./topics/sharded-topics.ts";
 import { CrossShardCoordinator } from "./transactions/coordinator.ts";
@@ -36,6 +37,8 @@ interface Host extends CoordinatorDependencies {
   readonly bindings: TopicToBucketBindingManager;
   readonly topics: ShardedTopicService;
 }
+
+const bindingRows = () => [rowsWithPrefix(bindingRowPrefix)];
 
 export class ShardedBindings implements BindingPlacement {
   readonly #host: Host;
@@ -129,7 +132,7 @@ export class ShardedBindings implements BindingPlacement {
       const row = operation.get(key);
       (rows ??= new Map()).set(key, row && Buffer.from(row));
     };
-    operation.peek({ put: note, delete: note, deleteRange: () => {} });
+    operation.showTo({ wantedRows: bindingRows, put: note, delete: note, deleteRange: () => {} });
     const changed = rows;
     return changed && (() => this.#publish(changed));
   }

@@ -12,12 +12,13 @@ import { expiryFromHeader, keyTypeFromHeader } from "../../models/keys/header.ts
 import type { KeyType } from "../../models/keys/header.ts";
 import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
-import { isNamespaceRow } from "../../models/namespaces/rows.ts";
+import { isNamespaceRow, namespaceModelPrefix } from "../../models/namespaces/rows.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { closedError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import type { WriteSink } from "../../shard/write-overlay.ts";
+import { rowsWithPrefix } from "../../shard/write-overlay.ts";
+import type { WriteObserver } from "../../shard/write-overlay.ts";
 
 export interface KeyWaitCondition {
   /** Resolves the keyspace, again after each namespace change. If it throws, the wait fails. */
@@ -170,7 +171,8 @@ export class KeyWaiterRegistry {
     for (const waiter of this.#waiters) this.#end(waiter).reject(closedError());
   }
 
-  readonly #listener: WriteSink = {
+  readonly #listener: WriteObserver = {
+    wantedRows: () => [rowsWithPrefix(namespaceModelPrefix), ...this.#queues.keys()],
     put: (row) => this.#written(row),
     delete: (row) => this.#written(row),
     deleteRange: (start, end = fieldRowPrefix) => {

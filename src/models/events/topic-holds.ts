@@ -6,6 +6,7 @@ import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { RowUnits } from "../../shard/operation-footprint.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { rowsWithPrefix } from "../../shard/write-overlay.ts";
 import type { EventsModel, PublishQuotaUsage } from "./events-model.ts";
 import {
   dedupPagePrefix,
@@ -29,6 +30,7 @@ type Usage = Required<Pick<PublishQuotaUsage, "pending" | "bytes" | "runBytes" |
 export type TopicName = readonly [namespaceId: number, name: unknown];
 
 export class TopicHolds implements RowUnits {
+  readonly rows = rowsWithPrefix(eventsPrefix);
   readonly #model: EventsModel;
   readonly #ids = new Set<number>();
   readonly #topics = new Set<Topic>();

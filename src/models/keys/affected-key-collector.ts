@@ -3,13 +3,17 @@
  * header, which includes the namespace. Rows of other models and derived rows (expiry, counts) are
  * ignored.
  */
-import { keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
+import { encodeKeyBytes, keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { WriteSink } from "../../shard/write-overlay.ts";
+import { rowsWithPrefix } from "../../shard/write-overlay.ts";
+import type { WantedRows, WriteSink } from "../../shard/write-overlay.ts";
 import { keyCountPrefix, expiryPrefix, fieldRowPrefix, headerRowPrefix } from "./rows.ts";
 
 /** Where the namespace's id ends in a row key. */
 const NAMESPACE_END = 6;
+
+/** The rows that the collector does not ignore. */
+export const rowsOfAllKeys: WantedRows = { start: headerRowPrefix, end: expiryPrefix };
 
 export class AffectedKeyCollector implements WriteSink {
   /** The header row keys of the affected keys, or undefined if any key may be affected. */
@@ -38,6 +42,13 @@ export class AffectedKeyCollector implements WriteSink {
     if (hash !== undefined && end !== undefined && end <= hash.end) this.names?.add(hash.name);
     else this.names = undefined;
   }
+}
+
+/** Returns the rows for which the collector adds `name`. */
+export function rowsOfAffectedKey(name: Key): readonly WantedRows[] {
+  const namespace = name.slice(headerRowPrefix.length, NAMESPACE_END);
+  const fields = fieldRowPrefix + namespace + encodeKeyBytes(name.slice(NAMESPACE_END));
+  return [name, rowsWithPrefix(fields)];
 }
 
 function hashOf(field: Key): { readonly name: Key; readonly end: Key } {

@@ -66,6 +66,7 @@ interface Messages {
 }
 
 const definitions = bucketDefinitionRange();
+const catalogRows = () => [watchedScopesKey, historyPlacementsKey, definitions];
 const storing = "Storing definitions of buckets";
 
 export class CatalogReplicator {
@@ -170,7 +171,7 @@ export class CatalogReplicator {
       if ((!placed && !isPlaced(old)) || isSameBucketDefinition(old, row)) return;
       (rows ??= new Map()).set(key, placed);
     };
-    operation.peek({ put: note, delete: note, deleteRange: () => {} });
+    operation.showTo({ wantedRows: catalogRows, put: note, delete: note, deleteRange: () => {} });
     if (rows === undefined) return undefined;
     // `#rows` must be complete before the update is applied to it.
     this.layouts.finishLoading();

@@ -36,7 +36,7 @@ import {
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { dropPurgedKeys, dropPurgedOrderedMaps } from "./drop-purged-data.ts";
 import type { PurgedDataDependencies } from "./drop-purged-data.ts";
-import { isMetaRow, metaPrefixes, otherPrefixes, rowsIn } from "./meta-rows.ts";
+import { isMetaRow, metaRows, metaPrefixes, otherPrefixes, rowsIn } from "./meta-rows.ts";
 import type { MetaRowChange as Change } from "./meta-rows.ts";
 import { NamespacePreload, PART_NAMESPACES_MAX, sendNamespaces } from "./namespace-preload.ts";
 import type { PreloadPart, PreloadSource } from "./namespace-preload.ts";
@@ -142,7 +142,7 @@ export class MetaRowReplicator {
       if (!isMetaRow(start)) return;
       for (const [key] of this.#own.shard.tip.range(start, end)) note(key);
     };
-    operation.peek({ put: note, delete: note, deleteRange });
+    operation.showTo({ wantedRows: metaRows, put: note, delete: note, deleteRange });
     if (keys === undefined) return undefined;
     const changes = [...keys].map((key): Change => [key, copied(operation.get(key))]);
     return () => this.#send(changes);

@@ -6,6 +6,8 @@ import { completedSlotMapVersionKey, slotMapKey } from "../../engine/layout/rows
 import { limitsPrefix } from "../../engine/limits/limit-subject-store.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
 import { namespaceRowPrefix, nextNamespaceIdKey } from "../../models/namespaces/rows.ts";
+import { rowsWithPrefix } from "../../shard/write-overlay.ts";
+import type { WantedRows } from "../../shard/write-overlay.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 
 /** A written row, or a deleted row if `value` is undefined. */
@@ -21,6 +23,10 @@ export const otherPrefixes: readonly Key[] = [
 ];
 export const metaPrefixes: readonly Key[] = [...namespacePrefixes, ...otherPrefixes];
 const firstBytes = new Set(metaPrefixes.map((prefix) => prefix.charCodeAt(0)));
+
+export function metaRows(): readonly WantedRows[] {
+  return metaPrefixes.map(rowsWithPrefix);
+}
 
 export function isMetaRow(key: Key): boolean {
   return firstBytes.has(key.charCodeAt(0)) && metaPrefixes.some((prefix) => key.startsWith(prefix));

@@ -22,7 +22,9 @@ import { countInSteps, finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
-import { LockNameCollector } from "./lock-names.ts";
+import { observerOf } from "../../shard/write-overlay.ts";
+import type { WantedRows } from "../../shard/write-overlay.ts";
+import { LockNameCollector, rowsOfLockNames } from "./lock-names.ts";
 
 /** A lock with more names than this is wide. */
 const INDEXED_NAMES_MAX = 1_000;
@@ -208,9 +210,20 @@ export class KeyLockTable {
   /** Throws RowsLockedError if the operation writes keys that another transaction has locked. */
   check(operation: OperationTransaction): void {
     if (this.isEmpty || this.isFree(allKeysLock)) return;
+    if (operation.staged !== undefined) {
+      const locked = new LockNameCollector();
+      operation.showTo(observerOf(locked, () => this.#lockedRows()));
+      if (this.isFree(writeLockOf(locked))) return;
+    }
+    // The lock of an operation that must wait has all its names.
     const written = new LockNameCollector();
     operation.peek(written);
-    this.require({ names: written.names && [...written.names], isWrite: true });
+    this.require(writeLockOf(written));
+  }
+
+  *#lockedRows(): Iterable<WantedRows> {
+    for (const entry of this.#entries)
+      if (entry.before === 0 && entry !== this.#own) yield* rowsOfLockNames(entry.names);
   }
 
   /**
@@ -285,6 +298,10 @@ function insert(queue: Entry[], entry: Entry): void {
 
 function conflict(entry: KeyLockRequest, request: KeyLockRequest): boolean {
   return (entry.isWrite || request.isWrite) && entry.names?.length !== 0;
+}
+
+function writeLockOf({ names }: LockNameCollector): KeyLockRequest {
+  return { names: names && [...names], isWrite: true };
 }
 
 function hasAny({ nameSet }: KeyLock, names: readonly Key[]): boolean {

@@ -7,10 +7,14 @@
 import type { Key } from "../../base/key.ts";
 import { finishSteps, forEachInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
-import { AffectedKeyCollector } from "../../models/keys/affected-key-collector.ts";
-import { namespaceIdOfMapRow, ZMapKeyspace } from "../../models/zmap/rows.ts";
+import {
+  AffectedKeyCollector,
+  rowsOfAffectedKey,
+  rowsOfAllKeys,
+} from "../../models/keys/affected-key-collector.ts";
+import { allZMapRowsRange, namespaceIdOfMapRow, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { WriteSink } from "../../shard/write-overlay.ts";
+import type { WantedRows, WriteSink } from "../../shard/write-overlay.ts";
 import type { DocumentReadWriteSet } from "./document-read-write-set.ts";
 
 /**
@@ -48,6 +52,18 @@ function stripeOf(key: Key): number {
     hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
   }
   return Math.imul(hash, 0x9e3779b1) >>> (32 - STRIPE_BITS);
+}
+
+/** Yields the rows that may have one of the names. A stripe stands for its whole ordered map. */
+export function* rowsOfLockNames(names: readonly Key[] | undefined): Iterable<WantedRows> {
+  if (names === undefined) yield* [rowsOfAllKeys, allZMapRowsRange];
+  const maps = new Set<number>();
+  for (const name of names ?? []) {
+    const id = namespaceIdOfMapRow(name);
+    if (id === undefined) yield* rowsOfAffectedKey(name);
+    else maps.add(id);
+  }
+  for (const id of maps) yield new ZMapKeyspace(id);
 }
 
 export class LockNameCollector extends AffectedKeyCollector {

@@ -13,6 +13,8 @@ import type { OperationTransaction } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
 import { allKeysReadWriteSet } from "../../shard/retry-priorities.ts";
 import type { ReadWriteSet } from "../../shard/retry-priorities.ts";
+import { observerOf } from "../../shard/write-overlay.ts";
+import type { WantedRows } from "../../shard/write-overlay.ts";
 import { DocumentReadWriteSet } from "./document-read-write-set.ts";
 
 /**
@@ -146,10 +148,23 @@ export class RowLockTable {
 
   /** Throws RowsLockedError if the operation writes rows that another transaction has locked. */
   check(operation: OperationTransaction): void {
-    if (this.isEmpty) return;
+    if (this.isEmpty || this.#isUnchecked) return;
+    if (operation.staged !== undefined) {
+      const locked = new DocumentReadWriteSet();
+      operation.showTo(observerOf(locked.writing, () => this.#lockedRows()));
+      if (this.isFree(locked)) return;
+    }
+    // The claim of an operation that must wait has all its rows.
     const footprint = new DocumentReadWriteSet();
     operation.peek(footprint.writing);
     if (!footprint.isEmpty) this.require(footprint);
+  }
+
+  *#lockedRows(): Iterable<WantedRows> {
+    for (const { footprint } of this.#holds) {
+      yield* footprint.reads.rows();
+      yield* footprint.writes.rows();
+    }
   }
 
   /**
