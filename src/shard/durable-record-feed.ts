@@ -9,6 +9,23 @@
 import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Log, LogRecord } from "../log/log.ts";
+import { decodeMutations, decodeMutationsInSteps } from "../log/mutation-codec.ts";
+import type { MutationVisitor } from "../log/mutation-codec.ts";
+import { runInSlices } from "../ports/run-slice.ts";
+import type { SchedulerClock } from "../ports/scheduler.ts";
+
+/** A record up to this size is decoded within a few milliseconds. */
+const UNPAUSED_RECORD_BYTES_MAX = 128 * 1024;
+
+/** Sends a record's mutations to `visitor`. Returns a promise if that continues in slices. */
+export function visitRecord(
+  { body }: LogRecord,
+  visitor: MutationVisitor,
+  clock: SchedulerClock,
+): Promise<void> | undefined {
+  if (body.length <= UNPAUSED_RECORD_BYTES_MAX) return void decodeMutations(body, visitor);
+  return runInSlices(decodeMutationsInSteps(body, visitor), clock);
+}
 
 /** The wait state of one reader. */
 interface Waiter {

@@ -20,6 +20,7 @@ import { shardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { LogRecord } from "../log/log.ts";
+import type { MutationVisitor } from "../log/mutation-codec.ts";
 import type { Clock } from "../ports/clock.ts";
 import { activeRecordingSpan } from "../ports/tracing.ts";
 import type { UpkeepBacklog } from "../ports/upkeep-backlog.ts";
@@ -36,7 +37,7 @@ import { LARGE_COMMIT_BYTES, LargeCommitGate } from "./large-commit-gate.ts";
 import type { InteractiveTransactionOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import { LongWriteTracker } from "./long-writes.ts";
-import { DurableRecordFeed } from "./durable-record-feed.ts";
+import { DurableRecordFeed, visitRecord } from "./durable-record-feed.ts";
 import { TransactionRegistry } from "./transaction-registry.ts";
 import { OperationTransaction, RecordNotEmptyError } from "./operation.ts";
 import { ProtectedPauses } from "./protected-pauses.ts";
@@ -657,6 +658,11 @@ export class Shard {
    */
   observe(from: LogIndex): AsyncIterableIterator<LogRecord> {
     return this.#feed.observe(from);
+  }
+
+  /** Decodes a record of observe(). Returns a promise if it is large, and is decoded in slices. */
+  visitRecord(record: LogRecord, visitor: MutationVisitor): Promise<void> | undefined {
+    return visitRecord(record, visitor, this.#clock);
   }
 
   /**

@@ -10,7 +10,6 @@ import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import type { LogRecord } from "../../log/log.ts";
-import { decodeMutations } from "../../log/mutation-codec.ts";
 import { sameBytes } from "../../shard/read-refresh.ts";
 import type { Shard } from "../../shard/shard.ts";
 
@@ -86,7 +85,7 @@ export class ZMapWatchRegistry {
     let failure = new CronosError("CLOSED", "Database is closed");
     let fellBehind = false;
     try {
-      for await (const record of records) this.#checkRecord(record);
+      for await (const record of records) await this.#checkRecord(record);
     } catch (error) {
       fellBehind = isCronosError(error, "OUT_OF_RANGE");
       failure = toCronosError(error);
@@ -104,12 +103,12 @@ export class ZMapWatchRegistry {
     }
   }
 
-  #checkRecord(record: LogRecord): void {
+  async #checkRecord(record: LogRecord): Promise<void> {
     const touched = new Set<Key>();
     const note = (key: Key): void => {
       if (this.#watches.has(key)) touched.add(key);
     };
-    decodeMutations(record.body, {
+    await this.#shard.visitRecord(record, {
       put: note,
       delete: note,
       deleteRange: (start, end) => {

@@ -8,7 +8,6 @@ import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { LogRecord } from "../../log/log.ts";
-import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
@@ -151,7 +150,7 @@ export class RowSender {
       const { done, value: record } = await this.#records.next();
       if (done === true) throw new CronosError("UNAVAILABLE", "The copy was interrupted");
       assert(record.index === this.#nextIndex, "A copy must follow the log without a gap");
-      decodeMutations(record.body, { put: change, delete: change, deleteRange });
+      await this.#shard.visitRecord(record, { put: change, delete: change, deleteRange });
       this.#nextIndex = record.index + 1;
       bytes += record.body.length;
     }

@@ -136,3 +136,19 @@ test("a reader ends when its loop exits and when the shard closes", async () => 
   await shard.close();
   assert.equal((await end).done, true);
 });
+
+test("readers that join or leave while a large record is decoded get each write once", async () => {
+  const { feed, shard, points, write } = await fixture();
+  const from = logIndex(shard.durableIndex + 1);
+  const first = feed.read();
+  await shard.execute((tx) => {
+    for (let at = 0; at < 40_000; at++) tx.put(`other${at}`, Buffer.from("1"));
+    points.write(tx, seriesBatch([{ seriesId: 1, time: 1n, fields: { 0: 1 } }]));
+  });
+  await nextTick();
+  assert.ok(feed.pumped < shard.durableIndex, "The record must still be being decoded");
+  const [earlier, later] = [feed.read(from), feed.read()];
+  await first.return?.();
+  await write(2);
+  assert.deepEqual([await take(earlier, 2), await take(later, 1)], [[1, 2], [2]]);
+});

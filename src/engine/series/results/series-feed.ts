@@ -14,7 +14,6 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
-import { decodeMutations } from "../../../log/mutation-codec.ts";
 import type { LogRecord } from "../../../log/log.ts";
 import { decodeChunk } from "../../../models/series/points/chunk.ts";
 import {
@@ -82,7 +81,7 @@ const TEXT_BYTES = 24;
 export type WriteBatchFilter = (batches: readonly WriteBatch[]) => boolean;
 
 export type SeriesFeedPoints = SeriesFeedItem & { readonly kind: "points" };
-type Source = Pick<Shard, "observe" | "durableIndex" | "durable" | "holdLog">;
+type Source = Pick<Shard, "observe" | "visitRecord" | "durableIndex" | "durable" | "holdLog">;
 
 export class SeriesWriteFeed {
   readonly #shard: Source;
@@ -124,6 +123,10 @@ export class SeriesWriteFeed {
   /** Returns the log records starting at `from`, for a reader that has to catch up. */
   records(from: LogIndex): AsyncIterableIterator<LogRecord> {
     return this.#shard.observe(from);
+  }
+
+  pointsOf(record: LogRecord): Promise<SeriesFeedItem | undefined> {
+    return pointsOf(this.#shard, record);
   }
 
   /**
@@ -178,9 +181,9 @@ export class SeriesWriteFeed {
     let failure: unknown;
     try {
       for await (const record of pump) {
+        const fed = await this.pointsOf(record);
         if (this.#sharedReader !== pump) return;
         this.#lastDispatched = record.index;
-        const fed = pointsOf(record);
         if (fed !== undefined) for (const reader of this.#live) reader.take(fed);
       }
     } catch (error) {
@@ -347,8 +350,8 @@ class FeedReader implements SeriesFeedReader {
         this.#hasEnded = true;
         return undefined;
       }
+      const fed = await this.#feed.pointsOf(value);
       this.#last = value.index;
-      const fed = pointsOf(value);
       return fed !== undefined && this.#isWanted(fed) ? fed : undefined;
     } catch (error) {
       if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
@@ -365,11 +368,11 @@ function bytesOf({ rows, values, texts }: WriteBatch): number {
   return rows * ROW_BYTES + values.length * VALUE_BYTES + textBytes;
 }
 
-function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
+async function pointsOf(shard: Source, record: LogRecord): Promise<SeriesFeedItem | undefined> {
   const batches: WriteBatch[] = [];
   const removals: PointRemoval[] = [];
   let isBrought = false;
-  decodeMutations(record.body, {
+  await shard.visitRecord(record, {
     put: (key, value) => {
       if (key.startsWith(pointChunkRowPrefix)) {
         if (!isBrought) batches.push(decodeChunk(value));
