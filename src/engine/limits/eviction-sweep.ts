@@ -14,6 +14,7 @@ import type { Key } from "../../base/key.ts";
 import { keyNameFromHeader } from "../../models/keys/header.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 
 export const DEFAULT_KEYS_PER_EVICTION = 5;
 /** A higher setting has no further effect, which bounds the cost of an eviction. */
@@ -60,7 +61,8 @@ export class EvictionSweep {
     const rankMax = this.emptyRounds > EMPTY_ROUNDS_MAX ? Infinity : this.#rankMax;
     let rows = 0;
     let bytes = 0;
-    for (const [name, row] of view.range(this.#next, headersEnd)) {
+    const scan = new TombstoneLimitedScan(this.#next, headersEnd);
+    for (const [name, row] of scan.rows(view)) {
       this.#next = `${name}\0`;
       const rowBytes = name.length + row.length;
       bytes += rowBytes;
@@ -70,7 +72,8 @@ export class EvictionSweep {
       else if (rank !== undefined && !visitor.choose(key)) return;
       if (++rows >= STEP.rows || bytes >= STEP.bytes) return;
     }
-    this.#endRound(Math.min(visitor.keysPerEviction, KEYS_PER_EVICTION_MAX));
+    if (scan.next !== undefined) this.#next = scan.next;
+    else this.#endRound(Math.min(visitor.keysPerEviction, KEYS_PER_EVICTION_MAX));
   }
 
   #sample(rank: number, bytes: number): void {

@@ -19,6 +19,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { WriteOutcomeListener } from "../../shard/write-usage.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import { meteredRangesOf } from "./metered-ranges.ts";
 import type { MeteredRange } from "./metered-ranges.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
@@ -190,7 +191,8 @@ function readSome(view: ReadView, reading: Reading): boolean {
       reading.bytes += readBucketTotals(view, part.bucketId).bytes;
     } else {
       const start = reading.next > part.start ? reading.next : part.start;
-      for (const [key, value] of view.range(start, part.end)) {
+      const scan = new TombstoneLimitedScan(start, part.end);
+      for (const [key, value] of scan.rows(view)) {
         if (part.isOwn === undefined) reading.bytes += key.length + value.length;
         else
           for (const [, own] of sharesOfRow(view, [key, value]).filter(part.isOwn))
@@ -198,6 +200,10 @@ function readSome(view: ReadView, reading: Reading): boolean {
         reading.next = `${key}\0`;
         bytes += value.length;
         if (++rows >= STEP_ROWS || bytes >= STEP_BYTES) return false;
+      }
+      if (scan.next !== undefined) {
+        reading.next = scan.next;
+        return false;
       }
     }
     reading.next = part.end;

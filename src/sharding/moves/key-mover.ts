@@ -28,6 +28,7 @@ import type { CoordinatorDependencies } from "../transactions/coordinator.ts";
 import { convertUnknownOutcomeToAbort, convertAbortToNotRunError } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { nextUpkeepSlice } from "../../ports/scheduler.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 
 /** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */
 const STEP_KEYS = 256;
@@ -133,10 +134,10 @@ export class KeyMover {
       routes.check(version);
       const { map } = routes;
       const byOwner = new Map<number, NamespacedKey[]>();
-      const start: Key = from;
+      const scan: TombstoneLimitedScan = new TombstoneLimitedScan(from, fieldRowPrefix);
       from = undefined;
       let bytes = 0;
-      for (const [row, header] of shard.tip.range(start, fieldRowPrefix, { limit: SCAN_ROWS })) {
+      for (const [row, header] of scan.rows(shard.tip, SCAN_ROWS)) {
         const key = keyNameFromHeader(row.slice(headerRowPrefix.length + 4), header);
         const owner = map.ownerOf(hashSlotOfKey(keyToBytes(key)));
         byOwner.set(owner, byOwner.get(owner) ?? []);
@@ -144,6 +145,7 @@ export class KeyMover {
         from = `${row}\0`;
         if ((bytes += header.length) > STEP_BYTES) break;
       }
+      from = scan.next ?? from;
       byOwner.delete(links.own);
       for (const [owner, keys] of byOwner) await this.#handOver(keys, owner, map);
       await nextUpkeepSlice(clock, "moving keys");

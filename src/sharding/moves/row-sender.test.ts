@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { DeletedRowMeter, MANY_DELETED } from "../../../test/support/deleted-rows.ts";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { encodeKeyU32 } from "../../base/key.ts";
@@ -84,4 +85,24 @@ test("RowSender sends a row once for many changes, and reports faster writers", 
   };
   assert.deepEqual(await write(10), [[29], false]);
   assert.deepEqual(await write(100_000), [[29], true]);
+});
+
+test("RowSender ends a piece among many deleted rows, and sends the rows behind them", async (t) => {
+  const deleted = new DeletedRowMeter(t);
+  const shard = await openShard(t);
+  const keys = Array.from({ length: MANY_DELETED }, (_, at) => `Z${encodeKeyU32(7)}k${at}`);
+  const last = `Z${encodeKeyU32(7)}last`;
+  await shard.execute((tx) => [...keys, last].forEach((key) => tx.put(key, Buffer.from("v"))));
+  await shard.execute((tx) => keys.forEach((key) => tx.delete(key)));
+  const sender = new RowSender(shard, models.map.moving);
+  t.after(() => sender.close());
+  const sent: Key[] = [];
+  await deleted.assertPauses("The copy", async () => {
+    for (let isLast = false; !isLast;) {
+      const piece = await sender.next(shard.durableIndex);
+      sent.push(...piece.rows.map(([key]) => key));
+      ({ isLast } = piece);
+    }
+  });
+  assert.deepEqual(sent, [last]);
 });

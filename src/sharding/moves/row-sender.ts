@@ -10,6 +10,7 @@ import type { Key } from "../../base/key.ts";
 import type { LogRecord } from "../../log/log.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 
 /**
  * The size limit for each of the two parts of a batch: rows that are resent because they changed,
@@ -184,7 +185,8 @@ export class RowSender {
     while (this.#unread.length > 0 && !isFull()) {
       const [start, end] = this.#unread[0] as KeyRange;
       let next: Key | undefined;
-      for (const [key, value] of this.#shard.durable.range(start, end)) {
+      const scan = new TombstoneLimitedScan(start, end);
+      for (const [key, value] of scan.rows(this.#shard.durable)) {
         count++;
         bytes += key.length + bytesOf(value);
         if (!moving.has(key)) next = moving.skip?.(key);
@@ -192,6 +194,9 @@ export class RowSender {
         if (isFull()) next ??= `${key}\0`;
         if (next !== undefined) break;
       }
+      // Many deleted rows take as long as a full piece.
+      if (scan.next !== undefined) count = moving.pieceRows;
+      next ??= scan.next;
       assert(next === undefined || next > start, "A scan must advance");
       if (next === undefined || next >= end) this.#unread.shift();
       else this.#unread[0] = [next, end];
