@@ -20,8 +20,8 @@ const ENTRY_BYTES = 120;
 const READER_BYTES = 40;
 /** Default of tracking-table-max-keys. */
 const KEYS_MAX = 1_000_000;
-/** If more keys than this must be evicted at once, all clients flush their caches instead. */
-const DROPPED_SINGLY_MAX = 10_000;
+/** If more keys than this change or must be evicted at once, all clients flush their caches instead. */
+export const DROPPED_SINGLY_MAX = 10_000;
 const STEP_KEYS = 256;
 
 /** A client that caches keys. */
@@ -51,6 +51,7 @@ interface Recording {
 export interface RemoteCachingClients {
   readonly isOn: boolean;
   changed(change: ChangedKey): void;
+  allChanged(): void;
   /** Called when the first local tracker is added or the last one is removed. */
   toggled(): void;
 }
@@ -71,6 +72,8 @@ export class ClientCacheTracker {
   readonly #recording = new Set<Recording>();
   /** Changes waiting to be sent to the prefix trackers as one batch. */
   #changes: ChangedKey[] = [];
+  /** The changes since the running code began. */
+  #changeCount = 0;
 
   /** True if any client tracks keys. Check this before building a ChangedKey. */
   get isOn(): boolean {
@@ -173,6 +176,25 @@ export class ClientCacheTracker {
     const readers = this.#readers.get(joinKey(encodeKeyU32(namespaceId), key));
     return typeof readers === "object" ? readers.has(id) : readers === id;
   }
+
+  /**
+   * Returns whether the next change must be passed to changed(). Very many at once flush all caches
+   * instead. Invalidating them in slices would let a client see a part of an atomic write.
+   */
+  admitChange(): boolean {
+    if (this.#changeCount++ === 0) void Promise.resolve().then(this.#endChanges);
+    return this.#changeCount <= DROPPED_SINGLY_MAX;
+  }
+
+  /** The flush follows all changes that were left out, so no read can come between them. */
+  readonly #endChanges = (): void => {
+    const count = this.#changeCount;
+    this.#changeCount = 0;
+    if (count <= DROPPED_SINGLY_MAX) return;
+    this.#changes = [];
+    this.others?.allChanged();
+    this.allChanged();
+  };
 
   /** Notifies local and remote trackers of a change that has become visible to readers. */
   changed(change: ChangedKey): void {

@@ -47,7 +47,7 @@ export interface KeyspaceEvent {
 }
 
 export class KeyspaceEventPublisher {
-  readonly #pubsub: PubSub;
+  readonly pubsub: PubSub;
   /** The state of client-side caching (CLIENT TRACKING). */
   readonly tracking = new ClientCacheTracker();
   #setting = "";
@@ -61,12 +61,17 @@ export class KeyspaceEventPublisher {
   pause: { readonly over: Promise<void> | undefined } | undefined;
 
   constructor(pubsub: PubSub) {
-    this.#pubsub = pubsub;
+    this.pubsub = pubsub;
   }
 
   /** True if notifications or tracking are active. Check this before building an event. */
   get enabled(): boolean {
     return this.#letters !== "" || this.tracking.isOn;
+  }
+
+  /** True if any class of events is published. */
+  get isPublishing(): boolean {
+    return this.#letters !== "";
   }
 
   /** True if reads of missing keys are published. */
@@ -102,10 +107,10 @@ export class KeyspaceEventPublisher {
     const space = namespace.id === 0 || database > 0 ? database : name;
     const about = { key, namespace: name };
     if (letters.includes("K")) {
-      this.#pubsub.publish(`__keyspace@${space}__:${key}`, Buffer.from(event), about);
+      this.pubsub.publish(`__keyspace@${space}__:${key}`, Buffer.from(event), about);
     }
     if (letters.includes("E")) {
-      this.#pubsub.publish(`__keyevent@${space}__:${event}`, Buffer.from(key, "latin1"), about);
+      this.pubsub.publish(`__keyevent@${space}__:${event}`, Buffer.from(key, "latin1"), about);
     }
   }
 }

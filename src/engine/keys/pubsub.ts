@@ -8,6 +8,7 @@ import { GlobIndex } from "../../base/glob-index.ts";
 import { globMatches } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
+import type { MessageBacklog } from "./message-backlog.ts";
 
 export type SubscriptionKind = "channel" | "pattern" | "shard";
 
@@ -46,6 +47,8 @@ type Subscribers = Map<string, Set<PubSubSubscriber>>;
 export class PubSub {
   /** Called when a local subscription begins (1) or ends (-1). */
   onChange: ((kind: SubscriptionKind, name: string, change: 1 | -1) => void) | undefined;
+  /** The keyspace notifications that later messages must not overtake. */
+  backlog: MessageBacklog | undefined;
   readonly #subscribers: Readonly<Record<SubscriptionKind, Subscribers>> = {
     channel: new Map(),
     pattern: new Map(),
@@ -80,6 +83,13 @@ export class PubSub {
    * count.
    */
   publish(channel: string, payload: Uint8Array, about?: KeyspaceNotificationKey): number {
+    if (about !== undefined || this.backlog?.isEmpty !== false)
+      return this.#send(channel, payload, about);
+    this.backlog.add(() => this.#send(channel, payload), channel.length + payload.length);
+    return this.receiverCount("channel", channel);
+  }
+
+  #send(channel: string, payload: Uint8Array, about?: KeyspaceNotificationKey): number {
     const { channel: channels, pattern: patterns } = this.#subscribers;
     let receivers = send(channels.get(channel), {
       kind: "channel",
@@ -97,6 +107,15 @@ export class PubSub {
 
   /** Sends a message to the subscribers of a shard channel. Returns the receiver count. */
   publishShard(channel: string, payload: Uint8Array): number {
+    if (this.backlog?.isEmpty !== false) return this.#sendToShardChannel(channel, payload);
+    this.backlog.add(
+      () => this.#sendToShardChannel(channel, payload),
+      channel.length + payload.length,
+    );
+    return this.receiverCount("shard", channel);
+  }
+
+  #sendToShardChannel(channel: string, payload: Uint8Array): number {
     const subscribers = this.#subscribers.shard.get(channel);
     return send(subscribers, { kind: "shard", pattern: undefined, channel, payload });
   }

@@ -21,6 +21,7 @@ import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { KeyWaiterRegistry } from "./key-waiter-registry.ts";
 import type { KeyspaceEventClass, KeyspaceEventPublisher } from "./keyspace-events.ts";
+import { MessageBacklog } from "./message-backlog.ts";
 import { ScanCursorRegistry } from "./scan-cursor-registry.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { SlicedKeyWriter } from "./sliced-key-writer.ts";
@@ -59,6 +60,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
   heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
   used: KeyWatcher["used"];
   readonly #events: KeyspaceEventPublisher;
+  readonly #backlog: MessageBacklog;
   readonly #runner: ExpiryRunner;
   readonly #current: NonNullable<SharedKeyspaceServicesOptions["current"]>;
   readonly #spaces = new Map<number, KnownSpace>();
@@ -80,6 +82,7 @@ export class SharedKeyspaceServices implements KeyWatcher {
     this.sliceClock = queryClock;
     this.slicedWriter = new SlicedKeyWriter({ shard, clock: queryClock, capabilities });
     this.#events = events;
+    this.#backlog = events.pubsub.backlog = new MessageBacklog(queryClock);
     this.reads = events.reads;
     this.#runner = new ExpiryRunner({
       clock,
@@ -137,19 +140,27 @@ export class SharedKeyspaceServices implements KeyWatcher {
     else void held.then(() => this.#notify(change));
   }
 
-  #notify({ namespaceId, event, key, by }: KeyChange): void {
+  #notify(change: KeyChange): void {
+    const { tracking, isPublishing } = this.#events;
+    if (tracking.isOn && change.event !== "new" && tracking.admitChange()) this.#invalidate(change);
+    if (isPublishing) this.#backlog.notify(() => this.#publish(change), change.key.length);
+  }
+
+  #invalidate({ namespaceId, key, by }: KeyChange): void {
     const known = this.#spaces.get(namespaceId)?.namespace;
-    const namespace = this.#namespaceOf(namespaceId, known);
-    const { tracking } = this.#events;
-    if (tracking.isOn && event !== "new") {
-      const name = Buffer.from((namespace ?? known)?.name ?? "").toString("latin1");
-      tracking.changed({ key, namespaceId, namespace: name, by });
-    }
-    if (namespace === undefined) return;
-    this.#events.notify({ class: classOf(event), event, key, namespace });
+    const namespace = this.#namespaceOf(namespaceId, known) ?? known;
+    const name = Buffer.from(namespace?.name ?? "").toString("latin1");
+    this.#events.tracking.changed({ key, namespaceId, namespace: name, by });
+  }
+
+  #publish({ namespaceId, event, key }: KeyChange): void {
+    const namespace = this.#namespaceOf(namespaceId, this.#spaces.get(namespaceId)?.namespace);
+    if (namespace !== undefined)
+      this.#events.notify({ class: classOf(event), event, key, namespace });
   }
 
   close(): void {
+    this.#backlog.flush();
     this.#runner.close();
     this.waiters.close();
     this.slicedWriter.close();

@@ -69,7 +69,7 @@ export class CrossProcessKeyTracking implements RemoteCachingClients {
     }
   }
 
-  /** Notifies the tracking processes that all keys of this shard were removed. */
+  /** Notifies the tracking processes that any key of this shard may have changed. */
   allChanged(): void {
     for (const other of this.#tracked) this.#service.notify(other, "allChanged");
   }
