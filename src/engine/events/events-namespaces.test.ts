@@ -212,3 +212,27 @@ test("a poll continues if the move of its namespace is lost", async (t) => {
   await db.advance(100);
   assert.equal((await taken).length, 1);
 });
+
+for (const where of ["local", "remote"] as const) {
+  test(`a ${where} worker whose path is reused gets only the jobs of the new namespace`, async (t) => {
+    const { remote, database } = await serveDatabase(t);
+    await database.namespaces.create("a");
+    const scope = where === "local" ? database.eventsOf("a") : remote.namespace("a").events;
+    const seen: string[] = [];
+    const worker = scope.work({ topic: "t" }, ({ id }) => void seen.push(id));
+    await database.eventsOf("a").publish({ ...event, id: "before" });
+    await until(() => seen.length === 1);
+    await database.namespaces.move("a", "b");
+    await database.namespaces.create("a");
+    const moved = database.eventsOf("b");
+    await moved.publishBatch(["old1", "old2"].map((id) => ({ ...event, id })));
+    await database.eventsOf("a").publish({ ...event, id: "new" });
+    await until(() => database.clock.advance(100).then(() => seen.length > 1));
+    assert.deepEqual(seen, ["before", "new"]);
+    const attempts: number[] = [];
+    moved.work({ topic: "t" }, ({ attempt }) => void attempts.push(attempt));
+    await until(() => attempts.length === 2);
+    assert.deepEqual(attempts, [1, 1]);
+    await Promise.all([worker.close(), worker.done]);
+  });
+}

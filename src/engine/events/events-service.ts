@@ -84,6 +84,7 @@ import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-
 import { SharedEventServices } from "./shared-event-services.ts";
 import type { EventsServiceOptions } from "./shared-event-services.ts";
 import type { WaitScope } from "./namespace-waits.ts";
+import { replacementCheckOf, subscribeUntilReplaced } from "./replaced-namespace.ts";
 import { RunsService } from "./runs-service.ts";
 import { aheadOfDueWork } from "./timely-changes.ts";
 import type { EventCall } from "./timely-changes.ts";
@@ -278,7 +279,11 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
   #subscribe(options: SubscribeOptions, gate: CallGate | undefined): LocalSubscription {
     const warning = this.#parts.topics.typoWarning(this.#topic(options.topic));
     if (warning !== undefined) this.#parts.options.warn(warning);
-    return this.#parts.localConsumers.subscribe(this.#within(options), gate);
+    return this.#parts.localConsumers.subscribe(
+      this.#within(options),
+      gate,
+      replacementCheckOf(this.scope),
+    );
   }
 
   async subscribeEncoded(
@@ -289,9 +294,11 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     checkPositiveIntegerUpTo("Subscription handlers", handlers, SUBSCRIPTION_CREDITS_MAX);
     const request = toEncodedSubscribeRequest(this.#model, this.#within(options), handlers);
     const warning = this.#parts.topics.typoWarning(request.topic, this.#isVisible);
-    const member = await this.#model.consumers.subscribe(request, subscriber);
-    if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
-    return createEncodedSubscription(this.#model, member, warning);
+    return subscribeUntilReplaced(this.scope, subscriber, async (receiver) => {
+      const member = await this.#model.consumers.subscribe(request, receiver);
+      if (occupied > 0) this.#model.dispatcher.occupy(member, occupied);
+      return createEncodedSubscription(this.#model, member, warning);
+    });
   }
 
   takeEncoded({ topic, group, count, waitMs }: EventPollOptions): EventPollHandle {

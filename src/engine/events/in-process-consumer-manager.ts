@@ -10,6 +10,7 @@ import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { HandlerStartQueue } from "./handler-start-queue.ts";
 import { toSubscribeRequest } from "./subscribe-request.ts";
+import type { ReplacementCheck } from "./replaced-namespace.ts";
 import { LocalSubscription } from "./subscription.ts";
 import { Worker } from "./worker.ts";
 import type { WorkerDependencies } from "./worker.ts";
@@ -57,7 +58,11 @@ export class InProcessConsumerManager {
     return worker;
   }
 
-  subscribe(options: WithTopicRef<SubscribeOptions>, gate?: CallGate): LocalSubscription {
+  subscribe(
+    options: WithTopicRef<SubscribeOptions>,
+    gate?: CallGate,
+    checkNamespace?: ReplacementCheck,
+  ): LocalSubscription {
     const credits = options.credits ?? CREDITS_DEFAULT;
     const request = toSubscribeRequest({ ...options, credits, batchSize: 1 });
     const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {
@@ -66,6 +71,7 @@ export class InProcessConsumerManager {
       turns: this.#startQueue,
       request,
       gate,
+      checkNamespace,
       onClosed: () => this.#subscriptions.delete(subscription),
     });
     this.#subscriptions.add(subscription);

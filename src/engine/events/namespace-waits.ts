@@ -2,8 +2,8 @@
  * Ends polls and waits for results when the path under which they began no longer leads to their
  * namespace. The process that has resolved the path ends them, because other shards know only the id.
  *
- * Subscriptions are deliberately left out. They stay with their namespace, and released programs
- * would exit on the unhandled rejection of a worker that ends.
+ * Subscriptions are left out, because released programs would exit on the unhandled rejection of a
+ * worker that ends. See replaced-namespace.ts.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";

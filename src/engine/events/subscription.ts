@@ -15,6 +15,7 @@ import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
+import type { ReplacementCheck } from "./replaced-namespace.ts";
 import { iterateEvents } from "./pull-subscription.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
 import { checkDelay } from "./check-delay.ts";
@@ -50,6 +51,9 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   /** True if a wake-up of a waiting caller is already queued. */
   #isWakeQueued = false;
   #ended: CronosError | undefined;
+  readonly #checkNamespace: ReplacementCheck | undefined;
+  /** Unlike `#ended`, it is also thrown after close(), which has returned the buffered events. */
+  #replaced: CronosError | undefined;
   #closed = false;
   /** The number of requested events that have not arrived yet. */
   #requested = 0;
@@ -65,6 +69,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
       readonly turns: HandlerStartQueue;
       readonly request: SubscribeRequest;
       readonly gate?: CallGate | undefined;
+      readonly checkNamespace?: ReplacementCheck | undefined;
       readonly onClosed: () => void;
     },
   ) {
@@ -73,6 +78,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     this.#shard = options.shard;
     this.#startQueue = options.turns;
     this.#onClosed = options.onClosed;
+    this.#checkNamespace = options.checkNamespace;
     this.#alive = options.clock.keepAlive();
     const join = () => model.consumers.subscribe(options.request, this);
     this.#joined = (options.gate?.pass(join) ?? join()).then((member) => {
@@ -137,6 +143,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     for (;;) {
       const event = this.#next();
       if (event !== undefined) return event;
+      if (this.#replaced !== undefined) throw this.#replaced;
       const isEmpty = this.#queue.size === 0;
       if (isEmpty && this.#closed) return undefined;
       const lacksLease = !isEmpty && !this.#shard.isCurrent;
@@ -165,7 +172,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
    */
   #next(done?: Delivery): LocalEventDelivery | undefined {
     // After a long pause of this process, another leader may have delivered the buffered events.
-    if (!this.#shard.isCurrent) return undefined;
+    if (!this.#shard.isCurrent || this.#closeIfReplaced()) return undefined;
     while (!this.#startQueue.isStarting) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;
@@ -182,6 +189,14 @@ export class LocalSubscription implements PullSubscription, Subscriber {
       return event;
     }
     return undefined;
+  }
+
+  #closeIfReplaced(): boolean {
+    const reason = this.#queue.size === 0 ? undefined : this.#checkNamespace?.();
+    if (reason === undefined) return false;
+    this.#replaced = new CronosError("CLOSED", `Subscription ended: ${reason}`);
+    this.close().catch(() => {});
+    return true;
   }
 
   /**

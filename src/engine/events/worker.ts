@@ -21,6 +21,7 @@ import { HandlerLane } from "../common/handler-lane.ts";
 import { checkShape, objectWithFields, numberShape, optional } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
+import { isNamespaceReplacement } from "./replaced-namespace.ts";
 import { runInHandlerSpan } from "./event-spans.ts";
 import type {
   EventWorker,
@@ -146,7 +147,7 @@ export class Worker implements EventWorker {
   async #resubscribe(ended: PullSubscription, reason: CronosError): Promise<void> {
     await Promise.all([ended.close(), this.#pause()]);
     // After a mere reconnection, an old worker would overwrite the settings of a newer one.
-    if (!this.#isClosing && isDeletion(reason)) await this.#handler.restoreSettings?.();
+    if (!this.#isClosing && hasLostSettings(reason)) await this.#handler.restoreSettings?.();
     if (!this.#isClosing) this.#source = this.#subscribe();
     this.#renewal = undefined;
   }
@@ -362,6 +363,6 @@ function isWorthRetrying(error: unknown): error is CronosError {
 }
 
 /** Every end of a subscription has the same code, so only the text names the cause. */
-function isDeletion({ message }: CronosError): boolean {
-  return message.includes(" was deleted");
+function hasLostSettings({ message }: CronosError): boolean {
+  return message.includes(" was deleted") || isNamespaceReplacement(message);
 }

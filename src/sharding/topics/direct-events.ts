@@ -22,6 +22,7 @@ import type {
   ReplayOptions,
 } from "../../engine/events/events-api.ts";
 import type { EventsService, NamespaceEventsOptions } from "../../engine/events/events-service.ts";
+import { subscribeUntilReplaced } from "../../engine/events/replaced-namespace.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publishing/publish-call.ts";
 import type { BatchReader, BatchViewer } from "./batches/batch-reader.ts";
 import type { PublishRouter } from "./publishing/publish-router.ts";
@@ -242,8 +243,10 @@ export class DirectToShardEventCalls {
     this.#deps.checkCurrent();
     // Omit the warning about a mistyped topic name if the user may not see all topics. The warning
     // suggests another topic, and only the meta shard can filter that suggestion by permissions.
-    const wanted = { options, subscriber, events: this, isWarned: isVisible === undefined };
-    return CrossShardSubscription.open(this.streamParts, wanted);
+    const wanted = { options, events: this, isWarned: isVisible === undefined };
+    return subscribeUntilReplaced(this.scope, subscriber, (receiver) =>
+      CrossShardSubscription.open(this.streamParts, { ...wanted, subscriber: receiver }),
+    );
   }
 
   takeEncoded(options: EventPollOptions): EventPollHandle {

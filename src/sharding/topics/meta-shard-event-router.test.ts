@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TopicShards } from "../../../test/support/sharded-topics.ts";
+import { Inbox, TopicShards } from "../../../test/support/sharded-topics.ts";
 import { CronosError } from "../../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
@@ -202,3 +202,28 @@ test("a move of its namespace ends a wait for a result in all processes", async 
   await world.pass(20);
   assert.deepEqual(codes, ["NOT_FOUND", "NOT_FOUND", "NOT_FOUND"]);
 });
+
+for (const shard of [0, 1, 2]) {
+  test(`a subscription on shard ${shard} gets no event after its path is reused`, async (t) => {
+    const world = await TopicShards.start(t);
+    const meta = world.all.engine(0);
+    await world.done(meta.namespaces.create("shop"));
+    await world.done(meta.eventsOf("shop").createGroup("g", "t"));
+    await world.move("t", 1, "shop");
+    const subscribe = async (path: string): Promise<Inbox> => {
+      const inbox = new Inbox();
+      const events = world.all.engine(shard).eventsOf(path);
+      await world.done(events.subscribeEncoded({ topic: "t", group: "g" }, inbox));
+      await world.pass(100);
+      return inbox;
+    };
+    const outdated = await subscribe("shop");
+    await world.done(meta.namespaces.move("shop", "old"));
+    await world.done(meta.namespaces.create("shop"));
+    await world.done(meta.eventsOf("old").publish({ topic: "t", id: "a", payload: "x" }));
+    await world.pass(100);
+    assert.deepEqual(outdated.ids, []);
+    assert.deepEqual(outdated.notifications, ["ended: 'shop' now names another namespace"]);
+    assert.deepEqual((await subscribe("old")).ids, ["a"]);
+  });
+}

@@ -9,6 +9,7 @@ import type {
   EncodedSubscribeOptions,
   EncodedEventSubscriber,
 } from "../../engine/events/encoded-events.ts";
+import { subscribeUntilReplaced } from "../../engine/events/replaced-namespace.ts";
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import { DirectToShardEventCalls } from "./direct-events.ts";
 import type { DirectEventCallDependencies } from "./direct-events.ts";
@@ -145,10 +146,12 @@ export class MetaShardEventRouter extends DirectToShardEventCalls {
     const deps = this.streamParts;
     const { parts: own, isVisible } = this.scope;
     const warning = own.topics.typoWarning(topicRef(deps.namespaceId, options.topic), isVisible);
-    const wanted = { options, subscriber, events: this, isWarned: false };
-    const opened = await CrossShardSubscription.open(deps, wanted);
-    if (warning !== undefined) opened.warning = warning;
-    return opened;
+    return subscribeUntilReplaced(this.scope, subscriber, async (receiver) => {
+      const wanted = { options, subscriber: receiver, events: this, isWarned: false };
+      const opened = await CrossShardSubscription.open(deps, wanted);
+      if (warning !== undefined) opened.warning = warning;
+      return opened;
+    });
   }
 
   async listTopics() {

@@ -126,6 +126,11 @@ export class CrossShardSubscription implements EncodedEventSubscription {
     return this.#leave(["release"]);
   }
 
+  giveBack(deliveryIds: readonly string[]): void {
+    for (const shardSubscription of this.#byShard.values())
+      shardSubscription.send(["giveBack", deliveryIds]);
+  }
+
   resumeId(): string | undefined {
     return this.#queue.passedId;
   }
