@@ -3,6 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { AwaitedEventFinder } from "../../models/events/changes/awaited-event-finder.ts";
+import { CHANGED_RUNS } from "../../models/events/changes/change-step.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { choosePurge, redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
 import type { DeadLetterChange } from "../../models/events/groups/dead-letters.ts";
@@ -77,7 +78,8 @@ export function planNextTaskStep(deps: BulkTaskStepDependencies, known: BulkTask
     return { row: known, count: 0, change: () => {} };
   }
   const task = withStoredProgress(deps.shard.tip, known);
-  const batch = new StepBatch(task);
+  const topic = task.topicId === undefined ? undefined : deps.model.catalog.byId(task.topicId);
+  const batch = new StepBatch(task, topic?.jobs.hasRunRows === true ? CHANGED_RUNS : STEP_EVENTS);
   return stepTo(deps, { task, batch }, stepOf(deps, { task, batch }));
 }
 
@@ -128,8 +130,11 @@ class StepBatch {
   readonly #holders = new Set<object>();
   #bytes = 0;
 
-  constructor({ dryRun, perSecond = Infinity, limit = Infinity, matched, sample }: BulkTaskRow) {
-    const paced = Math.min(STEP_EVENTS, Math.ceil(perSecond / STEPS_PER_SECOND));
+  constructor(
+    { dryRun, perSecond = Infinity, limit = Infinity, matched, sample }: BulkTaskRow,
+    itemsMax = STEP_EVENTS,
+  ) {
+    const paced = Math.min(itemsMax, Math.ceil(perSecond / STEPS_PER_SECOND));
     this.#countMax = Math.min(limit - matched, dryRun === true ? Infinity : paced);
     this.#bytesMax = dryRun === true ? Infinity : STEP_BYTES;
     this.sample = [...sample];

@@ -15,6 +15,8 @@ import type { MatchingOffsets } from "./pending-scan.ts";
 
 /** One operation of a bulk change accepts no more events once it reaches either limit. */
 export const CHANGED_EVENTS = 1024;
+/** Ending a workflow run takes about 0.4 ms, so an operation takes far fewer events of runs. */
+export const CHANGED_RUNS = 32;
 const CHANGED_BYTES = 256 * 1024;
 /**
  * Reading a block or the state of a fired event counts as this many events toward an operation's

@@ -21,7 +21,7 @@ import { REPLACED_ENTRIES_PER_ID_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { primaryDedupHash, secondaryDedupHash } from "../dedup/dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
-import { CHANGED_EVENTS, ChangeStep } from "./change-step.ts";
+import { CHANGED_EVENTS, CHANGED_RUNS, ChangeStep } from "./change-step.ts";
 import type { StepHooks } from "./change-step.ts";
 import { searchEvents, searchRepeatedIds } from "./event-search.ts";
 import type { EventSearchGenerator, EventSearchRequest } from "./event-search.ts";
@@ -499,10 +499,11 @@ export class CancelRescheduleService {
   async #changeFound(search: EventSearchGenerator, how: ChangeRun): Promise<void> {
     let batch: MatchingOffsets[] = [];
     let events = 0;
+    const sliceEvents = Math.min(SLICE_EVENTS, eventsPerOperation(how.wanted.topic));
     for (const found of search) {
       if (found === undefined) await how.pause();
       else {
-        batch.push(...inSlices(found));
+        batch.push(...inSlices(found, sliceEvents));
         events += found.offsets.length;
       }
       if (events < CHANGED_EVENTS) continue;
@@ -539,10 +540,14 @@ export class CancelRescheduleService {
         // history entry that it writes may be larger than the event that it removes.
         if (how.change.kind === "cancel") tx.useReserve();
         const { step, successorsOf, goneIds } = this.#beginStep(tx, how);
-        while (next < batch.length && !step.isFull) {
+        for (
+          let left = eventsPerOperation(topic);
+          left > 0 && next < batch.length && !step.isFull;
+        ) {
           const { partition, offsets: all } = batch[next++] as MatchingOffsets;
           const offsets = all.filter((offset) => !how.tracked.isDone({ partition, offset }));
           step.add({ partition, offsets }, successorsOf);
+          left -= offsets.length;
         }
         const counts = step.store();
         // Otherwise each edit would be reported to all changes that only wait for the disk.
@@ -610,9 +615,16 @@ function omitFinishedUnlessByIds(
   if (selection.kind !== "ids") counts.finished = 0;
 }
 
+function eventsPerOperation(topic: Topic): number {
+  return topic.jobs.hasRunRows === true ? CHANGED_RUNS : CHANGED_EVENTS;
+}
+
 /** Splits the matches into slices of bounded size, because a block may have thousands of events. */
-function* inSlices({ partition, offsets }: MatchingOffsets): Generator<MatchingOffsets> {
-  for (let at = 0; at < offsets.length; at += SLICE_EVENTS) {
-    yield { partition, offsets: offsets.slice(at, at + SLICE_EVENTS) };
+function* inSlices(
+  { partition, offsets }: MatchingOffsets,
+  size: number,
+): Generator<MatchingOffsets> {
+  for (let at = 0; at < offsets.length; at += size) {
+    yield { partition, offsets: offsets.slice(at, at + size) };
   }
 }
