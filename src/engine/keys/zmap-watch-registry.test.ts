@@ -68,12 +68,12 @@ test("ZMapWatchRegistry reads a large record in slices, and finds its last row",
   const { shard, clock } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   t.after(() => shard.close());
   let turns = 0;
-  let hasChanged = false;
-  void new ZMapWatchRegistry(shard).watch("last").changed.then(() => (hasChanged = true));
+  const watches = new ZMapWatchRegistry(shard);
+  watches.watch("last");
   await shard.execute((tx) => {
     for (let at = 0; at < 40_000; at++) tx.put(`other${at}`, bytes("1"));
     tx.put("last", bytes("1"));
   });
-  for (; !hasChanged; turns++) await new Promise<void>((resolve) => clock.soon(resolve));
+  for (; watches.count > 0; turns++) await new Promise<void>((resolve) => clock.soon(resolve));
   assert.ok(turns >= 4, `${turns} turns`);
 });
