@@ -91,6 +91,7 @@ export class PartitionFixture {
       waiting: 0,
       ephemeral,
       whereIs: () => "acknowledged",
+      isCertainlyDead: () => false,
       cancel: nothing,
       leaveOut: nothing,
       settledSequenceIn: () => undefined,

@@ -9,6 +9,7 @@
  *
  * Ids are looked up in the tip (the newest state).
  */
+import { must } from "../../../base/assert.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -49,6 +50,7 @@ import type { LocatedIds } from "./located-ids.ts";
 import { MoveTracker } from "./move-tracker.ts";
 import type { EditSource } from "./move-tracker.ts";
 import { rescheduleEach } from "./reschedule-each.ts";
+import { SameIdStateReader, UNFILTERED_EVENTS_MAX } from "./same-id-states.ts";
 import { compileEventSelector } from "./select.ts";
 import type { EventSelectorInput } from "./select.ts";
 import { SuccessorFinder } from "./successor-finder.ts";
@@ -345,19 +347,27 @@ export class CancelRescheduleService {
    * Keeps an id that is replaced repeatedly from piling up entries in the dedup index. Removes the
    * entries of its acknowledged events, but spares the last REPLACED_ENTRIES_PER_ID_MAX of
    * `places`. The replacing event gets its own entry, so duplicates are still detected.
+   *
+   * Returns the places whose events may be unfinished, so that the caller need not read the others.
    */
-  dropReplaced(tx: Transaction, topic: Topic, { id, places }: ReplacedEvents): void {
-    if (places.length <= REPLACED_ENTRIES_PER_ID_MAX) return;
-    const [hash1, hash2] = dedupHashesOf(topic, Buffer.from(id, "utf8"));
+  dropReplaced(
+    tx: Transaction,
+    topic: Topic,
+    { id, places }: ReplacedEvents,
+  ): readonly EventLocation[] {
+    if (places.length <= UNFILTERED_EVENTS_MAX) return places;
+    const reader = new SameIdStateReader(tx, this.#hooks.open);
+    const states = new Map(places.map((location) => [location, reader.stateOf(location)]));
     const surplus = places.slice(0, -REPLACED_ENTRIES_PER_ID_MAX);
-    const done = surplus.filter(
-      (location) => eventStateAt(tx, this.#hooks.open, location) === "acknowledged",
-    );
-    tx.onDurable(() => {
-      for (const { partition, offset } of done) {
-        this.#dedup.remove(hash1, hash2, partition.number, offset);
-      }
-    });
+    const done = surplus.filter((location) => states.get(location) === "acknowledged");
+    if (done.length > 0) {
+      const [hash1, hash2] = dedupHashesOf(topic, Buffer.from(id, "utf8"));
+      tx.onDurable(() => {
+        for (const { partition, offset } of done)
+          this.#dedup.remove(hash1, hash2, partition.number, offset);
+      });
+    }
+    return places.filter((location) => isUnfinished(must(states.get(location))));
   }
 
   /** Calls dropReplaced() in an operation of its own, ahead of a drafted replacement. */

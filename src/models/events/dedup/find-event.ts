@@ -47,6 +47,7 @@ export function findEventsById(
   const id = Buffer.from(event.id, "utf8");
   const [hash1, hash2] = dedupHashesOf(topic, id);
   const locations: EventLocation[] = [];
+  const offsets = new Set<number>();
   let repeats = 0;
   const visit = (number: number, offset: number): boolean => {
     repeats++;
@@ -55,7 +56,8 @@ export function findEventsById(
     // Skip a location that was already found. A publish that was undone and then repeated leaves
     // two index entries for it.
     const isSame = (each: EventLocation) => each.partition === partition && each.offset === offset;
-    if (locations.some(isSame) || cancelled?.some(isSame) === true) return false;
+    const isRepeated = offsets.has(offset) && locations.some(isSame);
+    if (isRepeated || cancelled?.some(isSame) === true) return false;
     const { view, blocks } = views;
     const stored = blocks
       ? storedEventIn(blocks.find(view, partition, offset), offset)
@@ -63,6 +65,7 @@ export function findEventsById(
     if (stored === undefined) return false;
     if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;
     locations.push({ partition, offset });
+    offsets.add(offset);
     return false;
   };
   index.candidates(hash1, hash2, views.tip, visit);

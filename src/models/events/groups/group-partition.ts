@@ -103,7 +103,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   #cancelledOut = 0;
   /** The number of settled events in the stored position. Only a seek reduces it. */
   #storedSettled = 0;
-  readonly #group: { readonly moves?: number };
+  readonly #group: { readonly moves?: number; readonly deadLetters?: number };
   /**
    * The sequence number after the last event that was finished, moved to a retry row, or set aside
    * (parked) for its key's limit.
@@ -120,6 +120,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
       readonly id: number;
       readonly ephemeral: boolean;
       readonly moves?: number;
+      readonly deadLetters?: number;
     },
     partition: Partition,
     { onWork, blocks, queues }: GroupPartitionHooks,
@@ -375,6 +376,13 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     const location = { partition: this.partition.number, offset };
     const letter = deadLetterKey(this.topicId, this.groupId, location);
     return view.get(letter) === undefined ? "acknowledged" : "dead";
+  }
+
+  isCertainlyDead(view: ReadView, offset: number): boolean {
+    const { moves = 0, deadLetters = 0 } = this.#group;
+    if (moves > 0 || deadLetters === 0) return false;
+    const location = { partition: this.partition.number, offset };
+    return view.get(deadLetterKey(this.topicId, this.groupId, location)) !== undefined;
   }
 
   cancel(tx: Transaction, events: readonly FiredEventLocation[]): void {

@@ -75,7 +75,7 @@ interface ListedId {
   readonly items: number[];
   /** The events with this id that a draft has cancelled. */
   drafted: readonly UnfinishedSameIdEvent[];
-  /** The other stored events with this id. */
+  /** The other stored events with this id that may be unfinished. */
   found: readonly EventLocation[];
 }
 
@@ -107,13 +107,15 @@ export function publishReplacingSameIds(
   const listed = [...idsByTopic(list, namespaceId).values()].flatMap(({ ids }) => [
     ...ids.values(),
   ]);
+  let hasFinished = false;
   for (const each of listed) {
     const topic = catalog.find(each.topic);
     if (topic === undefined) continue;
     each.drafted = events.drafted?.get(each.id) ?? none;
-    each.found = locate(topic, each.id, each.drafted);
-    if (each.found.length === 0) continue;
-    changes.dropReplaced(tx, topic, { id: each.id, places: each.found });
+    const places = locate(topic, each.id, each.drafted);
+    if (places.length === 0) continue;
+    each.found = changes.dropReplaced(tx, topic, { id: each.id, places });
+    hasFinished ||= each.found.length < places.length;
     locations.push(...each.found);
   }
   const { stored, spared } = withDebounce(tx, deps, { ...events, listed });
@@ -122,7 +124,7 @@ export function publishReplacingSameIds(
     spared.size === 0 ? locations : locations.filter((it) => !spared.has(locationKey(it))),
   );
   // If no event with these ids is left, the publish need not look them up again.
-  const knownIds = cancelled === locations.length ? "moved" : "replace";
+  const knownIds = cancelled === locations.length && !hasFinished ? "moved" : "replace";
   const outcome = publish(tx, stored, { namespaceId, knownIds });
   const superseded = listed.flatMap(({ topic: ref, items }) => {
     if (items.length === 1) return [];

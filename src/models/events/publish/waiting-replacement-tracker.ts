@@ -13,6 +13,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
+import { SameIdStateReader } from "../changes/same-id-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -122,11 +123,12 @@ export class WaitingReplacementTracker implements AlarmTarget {
   #release(tx: Transaction, topic: Topic, ids: readonly string[]): void {
     const { changes, open } = this.#deps;
     const locate = changes.locator(tx);
+    const states = new SameIdStateReader(tx, open);
     const reader = new SameIdEventReader(tx, open);
     const replaced: UnfinishedSameIdEvent[] = [];
     const releasedByTime = new Map<number, UnfinishedSameIdEvent[]>();
     for (const id of ids) {
-      const events = reader.readUnfinished(locate(topic, id));
+      const events = reader.readUnfinished(states.mayBeUnfinished(locate(topic, id)));
       const successor = events.find(({ isSuccessor }) => isSuccessor);
       if (successor === undefined) continue;
       const [holder] = events.flatMap((event) => event.holder ?? []);

@@ -113,8 +113,8 @@ export class RunEventAdapter implements RunEvents {
     events: Parameters<CancelRescheduleService["dropReplaced"]>[2],
   ): void {
     const { changes, results } = this.#deps;
-    changes.dropReplaced(tx, topic, events);
-    results.withoutReports(() => changes.cancel(tx, events.places));
+    const places = changes.dropReplaced(tx, topic, events);
+    results.withoutReports(() => changes.cancel(tx, places));
   }
 
   settle(tx: Transaction, deliveryId: string, outcome: RunDeliveryOutcome): boolean {

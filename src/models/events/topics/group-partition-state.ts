@@ -29,6 +29,8 @@ export interface GroupPartitionState {
   readonly ephemeral: boolean;
   /** Returns the state of a fired event in this group. */
   whereIs(view: ReadView, event: FiredEventLocation): GroupEventState;
+  /** Returns true only if whereIs() is "dead". After a seek, which may queue dead events, it never does. */
+  isCertainlyDead(view: ReadView, offset: number): boolean;
   /** Stops further deliveries of the events that `tx` cancels. */
   cancel(tx: Transaction, events: readonly FiredEventLocation[]): void;
   /**
