@@ -49,29 +49,35 @@ for (const count of [3, 100]) {
   test(`a redrive runs the newest of ${count} dead letters, which replaces the others`, async (t) => {
     const ids = [...Array.from({ length: count }, () => "k"), "other"];
     const { db, started, redrive, kept } = await withDeadLetters(t, ids);
-    assert.deepEqual([await redrive(), await kept()], [count + 1, 0]);
+    assert.deepEqual([await redrive(), await kept()], [2, 0]);
     await db.clock.advance(2000);
     assert.equal(await redrive(), 0);
     assert.deepEqual(new Set(started), new Set([count - 1, count]));
   });
 }
 
-test("a retry task also runs only the newest dead letter with an id", async (t) => {
-  const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
-  const { events, monitors } = db.engine;
-  const started: string[] = [];
-  events.work({ topic, ...ignoreFailures }, async (event) => {
-    if (started.push(String(event.payload)) <= 3) await event.nack();
+for (const [error, redriven, kept] of [
+  ["new", ["c"], 0],
+  ["old", [], 3],
+] as const) {
+  test(`a retry task for the ${error} error purges older dead letters only if it runs the newest`, async (t) => {
+    const db = await EngineFixture.start(t, { topic: { maxAttempts: 1 } });
+    const { events, monitors } = db.engine;
+    const started: string[] = [];
+    events.work({ topic, ...ignoreFailures }, async (event) => {
+      const count = started.push(String(event.payload));
+      if (count <= 3) await event.nack(count === 3 ? "new" : "old");
+    });
+    for (const payload of ["a", "b", "c"]) {
+      await events.publish({ topic, id: "k", payload }, { replace: "unless-running" });
+      await db.advance(100);
+    }
+    await monitors.of("global").startTask({ action: "retry", filter: { topic, error } });
+    await db.advance(1000);
+    assert.deepEqual(started.slice(3), redriven);
+    assert.equal((await events.listDeadLetters({ topic })).items.length, kept);
   });
-  for (const payload of ["a", "b", "c"]) {
-    await events.publish({ topic, id: "k", payload }, { replace: "unless-running" });
-    await db.advance(100);
-  }
-  await monitors.of("global").startTask({ action: "retry", filter: { topic } });
-  await db.advance(1000);
-  assert.deepEqual(started, ["a", "b", "c", "c"]);
-  assert.deepEqual((await events.listDeadLetters({ topic })).items, []);
-});
+}
 
 test("a group that has yet to handle the newer job does not hold back a redrive", async (t) => {
   const { db, redrive } = await withDeadLetters(t, ["k"]);

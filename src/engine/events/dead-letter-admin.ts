@@ -5,13 +5,12 @@ import { mapInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { DebouncedRedrives } from "../../models/events/changes/debounced-redrives.ts";
 import type {
-  ChooseChange,
   DeadLetterFilter,
+  DeadLetterChange,
   DeadLetterRange,
   StoredDeadLetter,
 } from "../../models/events/groups/dead-letters.ts";
 import {
-  choosePurge,
   redriveOrPurgeDeadLetters,
   readDeadLettersInSteps,
 } from "../../models/events/groups/dead-letters.ts";
@@ -28,7 +27,6 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { runSlice } from "../../ports/run-slice.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
 import {
@@ -96,19 +94,12 @@ export class DeadLetterAdmin {
   }
 
   redrive(selector: WithTopicRef<DeadLetterSelector>): Promise<number> {
-    const chooserIn = (tx: Transaction): ChooseChange => {
-      const redrives = new DebouncedRedrives(
-        tx,
-        this.#model.changes.locator(tx),
-        this.#clock.now(),
-      );
-      return (group, letter) => redrives.changeOf(group, letter);
-    };
-    return this.#shard.longWrites.run(() => this.#change(selector, chooserIn));
+    const change = (): DeadLetterChange => ({ kind: "redriven", at: this.#clock.now() });
+    return this.#shard.longWrites.run(() => this.#change(selector, change));
   }
 
   purge(selector: WithTopicRef<DeadLetterSelector>): Promise<number> {
-    return this.#shard.longWrites.run(() => this.#change(selector, () => choosePurge));
+    return this.#shard.longWrites.run(() => this.#change(selector, () => ({ kind: "purged" })));
   }
 
   /**
@@ -117,7 +108,7 @@ export class DeadLetterAdmin {
    */
   async #change(
     selector: WithTopicRef<DeadLetterSelector>,
-    chooserIn: (tx: Transaction) => ChooseChange,
+    change: () => DeadLetterChange,
   ): Promise<number> {
     const topic = this.#model.catalog.get(selector.topic);
     const filter = this.#filter(topic, selector);
@@ -126,9 +117,13 @@ export class DeadLetterAdmin {
     do {
       const position = { after, isContinued: count > 0 };
       const step = this.#shard.execute((tx) => {
-        const { history, results } = this.#model;
+        const { history, results, changes } = this.#model;
         const work = { filter, ...position, groups: this.#groups(topic), history, results };
-        return redriveOrPurgeDeadLetters(tx, work, chooserIn(tx));
+        const how = change();
+        if (how.kind === "purged") return redriveOrPurgeDeadLetters(tx, work, how);
+        const debounced = new DebouncedRedrives(tx, changes.locator(tx));
+        const admit = debounced.admit.bind(debounced);
+        return redriveOrPurgeDeadLetters(tx, { ...work, admit }, how);
       });
       const { letters, next } = await (count > 0 ? step.catch(throwPartlyApplied) : step);
       count += letters.length;

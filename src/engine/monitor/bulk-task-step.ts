@@ -5,8 +5,8 @@ import type { Key } from "../../base/key.ts";
 import { AwaitedEventFinder } from "../../models/events/changes/awaited-event-finder.ts";
 import { CHANGED_RUNS } from "../../models/events/changes/change-step.ts";
 import type { EventLocation } from "../../models/events/dedup/find-event.ts";
-import { choosePurge, redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
-import type { DeadLetterChange } from "../../models/events/groups/dead-letters.ts";
+import type { LocatedDeadLetter } from "../../models/events/groups/dead-index.ts";
+import { redriveOrPurgeDeadLetter } from "../../models/events/groups/dead-letters.ts";
 import { DebouncedRedrives } from "../../models/events/changes/debounced-redrives.ts";
 import { readOrigin, readScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { eventIdOf } from "../../models/events/messages/stored-event.ts";
@@ -306,13 +306,13 @@ function lettersStep(
   const groups = matchingGroups(model, [topic], filter);
   requireDeadLettersIndexed(groups);
   const to = Math.min(filter.to ?? Infinity, cutoffOf(task) + 1);
-  const chosen: (readonly [DeadLetterMatch, DeadLetterChange])[] = [];
-  const redrives = new DebouncedRedrives(shard.tip, model.changes.locator(shard.tip), clock.now());
+  const letters: { letter: DeadLetterMatch; replaced: readonly LocatedDeadLetter[] }[] = [];
+  const debounced = new DebouncedRedrives(shard.tip, model.changes.locator(shard.tip));
   const take = (letter: DeadLetterMatch): boolean => {
-    const { group, failed } = letter;
-    const how = action === "retry" ? redrives.changeOf(group, letter) : choosePurge(group, letter);
-    if (how === undefined) return true;
-    return batch.add(failed.event, failed.event) && chosen.push([letter, how]) > 0;
+    const replaced = action === "retry" ? debounced.admit(letter.group, letter) : [];
+    if (replaced === undefined) return true;
+    const { event } = letter.failed;
+    return batch.add(event, event) && letters.push({ letter, replaced }) > 0;
   };
   const slice = scanDeadLetterSlice(
     shard.tip,
@@ -323,10 +323,18 @@ function lettersStep(
     },
   );
   const change = (tx: Transaction): void => {
+    const how =
+      action === "retry"
+        ? ({ kind: "redriven", at: clock.now() } as const)
+        : ({ kind: "purged" } as const);
     const blocks = new RecentBlocks();
-    for (const [letter, how] of chosen) {
+    for (const { letter, replaced } of letters) {
       const { history, results } = model;
-      redriveOrPurgeDeadLetter(tx, { group: letter.group, letter, blocks, history, results }, how);
+      redriveOrPurgeDeadLetter(
+        tx,
+        { group: letter.group, letter, replaced, blocks, history, results },
+        how,
+      );
     }
   };
   return { scanned: slice.scanned, isOver: slice.isOver, cursor: { letters: slice.next }, change };

@@ -1,7 +1,7 @@
 /**
  * Keeps a redrive from running two debounced jobs with one id at a time. A debounced dead letter
- * stays where it is while its group has an unfinished event with that id. A newer dead letter replaces
- * it, as it would have replaced the waiting job. Otherwise a later redrive would run the outdated one last.
+ * stays where it is while its group has an unfinished event or a newer dead letter with that id.
+ * The redrive of the newest one replaces it, because a later redrive would otherwise run it last.
  * Events that wait for the dead letter, because it blocks their ordered key, do not count.
  * Workflows are left out, because a run has one worker at a time whichever event continues it.
  */
@@ -10,7 +10,6 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { FiredEventStateReader, isPending } from "./fired-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { wasEventStoredBefore } from "../dedup/known-id.ts";
-import type { EventCreationOrder } from "../dedup/known-id.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
@@ -18,7 +17,6 @@ import { deadLetterKey, deadLetterKeyToBlockerKey } from "../topics/rows.ts";
 import { wasDebounced } from "../topics/successors.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { LocatedDeadLetter } from "../groups/dead-index.ts";
-import type { DeadLetterChange } from "../groups/dead-letters.ts";
 import type { Group } from "../groups/group.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 
@@ -27,7 +25,7 @@ type LocateEvents = (topic: Topic, id: string) => readonly EventLocation[];
 /** What a group has of one id. */
 interface SameIdEvents {
   readonly unfinished: EventLocation[];
-  readonly letters: EventCreationOrder[];
+  readonly letters: LocatedDeadLetter[];
   /** Whether the running operation redrives a dead letter with the id. */
   isRedriven: boolean;
 }
@@ -36,35 +34,37 @@ interface SameIdEvents {
 export class DebouncedRedrives {
   readonly #view: ReadView;
   readonly #locate: LocateEvents;
-  readonly #redrive: DeadLetterChange;
   readonly #states: FiredEventStateReader;
   readonly #ids = new Map<string, SameIdEvents>();
 
-  constructor(view: ReadView, locate: LocateEvents, at: number) {
-    this.#redrive = { kind: "redriven", at };
+  constructor(view: ReadView, locate: LocateEvents) {
     this.#view = view;
     this.#locate = locate;
     this.#states = new FiredEventStateReader(view, []);
   }
 
-  /** Returns what the redrive does with the dead letter, or undefined if that must stay. */
-  changeOf(group: Group, letter: LocatedDeadLetter): DeadLetterChange | undefined {
+  /**
+   * Returns undefined if the dead letter must stay. Otherwise returns the older ones that its redrive
+   * must purge, and admits no further one with its id.
+   */
+  admit(group: Group, letter: LocatedDeadLetter): readonly LocatedDeadLetter[] | undefined {
     const { partition, offset, failed } = letter;
     if (!wasDebounced(failed.event) || group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX))
-      return this.#redrive;
+      return [];
     const id = eventIdOf(failed.event);
     const same = getOrCreate(this.#ids, `${group.id} ${id}`, () => this.#read(group, id));
-    const own = [failed.createdAt, partition, offset] as const;
     // A seek may have queued the dead letter's own event again.
     const isOther = (it: EventLocation) =>
       it.partition.number !== partition || it.offset !== offset;
     const others = same.unfinished.filter(isOther);
-    const hasNewer = same.letters.some((other) => wasEventStoredBefore(own, other));
-    // A newer dead letter stays while a blocked event is unfinished, so this one must go first then.
-    if (hasNewer && others.length === 0) return { kind: "purged" };
     if (same.isRedriven || others.some((it) => !this.#blocks(group, letter, it))) return undefined;
+    const hasNewer = same.letters.some((other) => isOlder(letter, other));
+    // A newer dead letter stays while a blocked event is unfinished, so this one must go first.
+    if (hasNewer && others.length === 0) return undefined;
     same.isRedriven = true;
-    return this.#redrive;
+    return same.letters.filter(
+      (other) => isOlder(other, letter) && wasDebounced(other.failed.event),
+    );
   }
 
   #blocks(group: Group, letter: LocatedDeadLetter, { partition, offset }: EventLocation): boolean {
@@ -87,7 +87,7 @@ export class DebouncedRedrives {
       const partition = location.partition.number;
       if (this.#isUnfinished(group, location)) same.unfinished.push(location);
       const row = this.#view.get(deadLetterKey(group.topic.id, group.id, { partition, offset }));
-      if (row) same.letters.push([decodeFailedEvent(row).createdAt, partition, offset]);
+      if (row) same.letters.push({ partition, offset, failed: decodeFailedEvent(row) });
     }
     return same;
   }
@@ -99,4 +99,11 @@ export class DebouncedRedrives {
     const state = at.whereIs(this.#view, this.#states.find(location));
     return state !== "acknowledged" && state !== "dead";
   }
+}
+
+function isOlder(letter: LocatedDeadLetter, other: LocatedDeadLetter): boolean {
+  return wasEventStoredBefore(
+    [letter.failed.createdAt, letter.partition, letter.offset],
+    [other.failed.createdAt, other.partition, other.offset],
+  );
 }

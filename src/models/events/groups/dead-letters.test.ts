@@ -89,10 +89,7 @@ test("redriveOrPurgeDeadLetters() redrives dead letters as first attempts in the
   const filter = { ...all, groupId: 2 };
   const work = { filter, after: undefined, groups, history, results };
   const change = { kind: "redriven", at: 77 } as const;
-  assert.equal(
-    shown(store.run((tx) => redriveOrPurgeDeadLetters(tx, work, () => change))),
-    "2:0 2:1",
-  );
+  assert.equal(shown(store.run((tx) => redriveOrPurgeDeadLetters(tx, work, change))), "2:0 2:1");
   assert.deepEqual(counted(), [2, 0]);
   assert.deepEqual(
     groups.map(({ deadLetters }) => deadLetters),
@@ -113,7 +110,7 @@ test("redriveOrPurgeDeadLetters() changes a bounded batch in one operation", () 
   const { store, groups, counted } = withLetters({ 1: 1200 });
   const purge = (after: Key | undefined) => {
     const work = { filter: all, after, groups, history, results };
-    return store.run((tx) => redriveOrPurgeDeadLetters(tx, work, () => ({ kind: "purged" })));
+    return store.run((tx) => redriveOrPurgeDeadLetters(tx, work, { kind: "purged" }));
   };
   const first = purge(undefined);
   assert.equal(first.letters.length, 200);

@@ -162,6 +162,11 @@ export interface DeadLetterChangeRequest extends DeadLetterHooks {
   readonly isContinued?: boolean;
   /** The topic's groups. */
   readonly groups: readonly Group[];
+  /** See DebouncedRedrives.admit(). It is called before any dead letter is changed. */
+  readonly admit?: (
+    group: Group,
+    letter: LocatedDeadLetter,
+  ) => readonly LocatedDeadLetter[] | undefined;
 }
 
 /**
@@ -171,36 +176,27 @@ export type DeadLetterChange =
   | { readonly kind: "redriven"; readonly at: number }
   | { readonly kind: "purged" };
 
-/** Returns undefined for a dead letter that must stay. It is called before any is changed. */
-export type ChooseChange = (
-  group: Group,
-  letter: LocatedDeadLetter,
-) => DeadLetterChange | undefined;
-
-export const choosePurge: ChooseChange = () => ({ kind: "purged" });
-
 /** Redrives or purges one batch of dead letters, and returns those that it has changed. */
 export function redriveOrPurgeDeadLetters(
   tx: Transaction,
-  { filter, after, isContinued = false, groups, ...hooks }: DeadLetterChangeRequest,
-  choose: ChooseChange,
+  { filter, after, isContinued = false, groups, admit, ...hooks }: DeadLetterChangeRequest,
+  change: DeadLetterChange,
 ): DeadLetterBatch {
   const next = skipUnselectedRows(tx, filter, after);
   if (next !== undefined) return { letters: [], next };
   const part = readPart(tx, filter, { after, isContinued });
   const byId = new Map(groups.map((group) => [group.id, group]));
   const blocks = new RecentBlocks();
-  const chosen = part.letters.map((letter) => {
+  const admitted = part.letters.flatMap((letter) => {
     const group = byId.get(letter.groupId);
-    return { letter, group, change: group && choose(group, letter) };
+    const replaced = group === undefined || admit === undefined ? [] : admit(group, letter);
+    return replaced === undefined ? [] : [{ group, letter, replaced }];
   });
-  const letters: StoredDeadLetter[] = [];
-  for (const { letter, group, change } of chosen) {
+  for (const { group, letter, replaced } of admitted) {
     if (group === undefined) tx.delete(letter.key);
-    else if (change === undefined) continue;
-    else redriveOrPurgeDeadLetter(tx, { group, letter, blocks, ...hooks }, change);
-    letters.push(letter);
+    else redriveOrPurgeDeadLetter(tx, { group, letter, replaced, blocks, ...hooks }, change);
   }
+  const letters = admitted.map(({ letter }) => letter);
   return { letters, next: part.next };
 }
 
@@ -241,6 +237,14 @@ function skipUnselectedRows(
   return last;
 }
 
+interface ChangedDeadLetter extends DeadLetterHooks {
+  readonly group: Group;
+  readonly letter: LocatedDeadLetter;
+  /** The older dead letters of a debounced job, which are purged. */
+  readonly replaced?: readonly LocatedDeadLetter[];
+  readonly blocks?: RecentBlocks;
+}
+
 export function redriveOrPurgeDeadLetter(
   tx: Transaction,
   {
@@ -248,10 +252,17 @@ export function redriveOrPurgeDeadLetter(
     letter,
     history,
     results,
+    replaced = [],
     blocks = new RecentBlocks(),
-  }: DeadLetterHooks & { group: Group; letter: LocatedDeadLetter; blocks?: RecentBlocks },
+  }: ChangedDeadLetter,
   change: DeadLetterChange,
 ): void {
+  for (const older of replaced)
+    redriveOrPurgeDeadLetter(
+      tx,
+      { group, letter: older, history, results, blocks },
+      { kind: "purged" },
+    );
   const { partition, offset, failed } = letter;
   deleteDeadLetter(tx, group, letter);
   const note = { kind: change.kind, group: group.name };
