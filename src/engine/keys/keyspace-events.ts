@@ -69,11 +69,6 @@ export class KeyspaceEventPublisher {
     return this.#letters !== "" || this.tracking.isOn;
   }
 
-  /** True if any class of events is published. */
-  get isPublishing(): boolean {
-    return this.#letters !== "";
-  }
-
   /** True if reads of missing keys are published. */
   get publishesMisses(): boolean {
     return this.#letters.includes("m");
@@ -99,9 +94,18 @@ export class KeyspaceEventPublisher {
   }
 
   /** Publishes an event if its class is enabled. Call it when the change is durable. */
-  notify({ class: eventClass, event, key, namespace }: KeyspaceEvent): void {
+  notify(event: KeyspaceEvent): void {
+    this.prepare(event)?.();
+  }
+
+  /** Works like notify() with the current setting, but leaves the sending to the returned function. */
+  prepare(event: KeyspaceEvent): (() => void) | undefined {
     const letters = this.#letters;
-    if (letters === "" || !letters.includes(keyspaceEventClasses[eventClass])) return;
+    if (letters === "" || !letters.includes(keyspaceEventClasses[event.class])) return undefined;
+    return () => this.#publish(event, letters);
+  }
+
+  #publish({ event, key, namespace }: KeyspaceEvent, letters: string): void {
     const name = Buffer.from(namespace.name).toString("latin1");
     const database = databaseNumberFromId(namespace.id);
     const space = namespace.id === 0 || database > 0 ? database : name;

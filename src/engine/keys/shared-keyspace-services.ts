@@ -140,23 +140,17 @@ export class SharedKeyspaceServices implements KeyWatcher {
     else void held.then(() => this.#notify(change));
   }
 
-  #notify(change: KeyChange): void {
-    const { tracking, isPublishing } = this.#events;
-    if (tracking.isOn && change.event !== "new" && tracking.admitChange()) this.#invalidate(change);
-    if (isPublishing) this.#backlog.notify(() => this.#publish(change), change.key.length);
-  }
-
-  #invalidate({ namespaceId, key, by }: KeyChange): void {
+  #notify({ namespaceId, event, key, by }: KeyChange): void {
     const known = this.#spaces.get(namespaceId)?.namespace;
-    const namespace = this.#namespaceOf(namespaceId, known) ?? known;
-    const name = Buffer.from(namespace?.name ?? "").toString("latin1");
-    this.#events.tracking.changed({ key, namespaceId, namespace: name, by });
-  }
-
-  #publish({ namespaceId, event, key }: KeyChange): void {
-    const namespace = this.#namespaceOf(namespaceId, this.#spaces.get(namespaceId)?.namespace);
-    if (namespace !== undefined)
-      this.#events.notify({ class: classOf(event), event, key, namespace });
+    const namespace = this.#namespaceOf(namespaceId, known);
+    const { tracking } = this.#events;
+    if (tracking.isOn && event !== "new" && tracking.admitChange()) {
+      const name = Buffer.from((namespace ?? known)?.name ?? "").toString("latin1");
+      tracking.changed({ key, namespaceId, namespace: name, by });
+    }
+    const send =
+      namespace && this.#events.prepare({ class: classOf(event), event, key, namespace });
+    if (send !== undefined) this.#backlog.notify(send, key.length);
   }
 
   close(): void {

@@ -54,3 +54,18 @@ test("many notifications are sent in slices, and later messages do not overtake 
   );
   assert.ok(most <= UNPAUSED_MESSAGES_MAX + 1, `${most} messages without a pause`);
 });
+
+test("waiting notifications keep the namespace and the setting that they were made with", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const keys = keysLike(all.keyOn(0), 3 * UNPAUSED_MESSAGES_MAX);
+  const listener = all.connect(0);
+  await listener.pipeline("CONFIG SET notify-keyspace-events EA", "SUBSCRIBE __keyevent@a__:set");
+  const writer = all.connect(0);
+  await writer.pipeline("NAMESPACE CREATE a", "NAMESPACE USE a", mset(keys));
+  assert.ok(listener.pushes.length < keys.length, "Some notifications must still wait");
+  await all
+    .connect(0)
+    .pipeline(["CONFIG", "SET", "notify-keyspace-events", ""], "NAMESPACE MOVE a b");
+  await all.settle();
+  assert.equal(listener.pushes.length, keys.length);
+});
