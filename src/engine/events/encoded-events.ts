@@ -94,9 +94,10 @@ export interface EncodedEventSubscription {
   brokeOn(deliveryId: string, error: string): Promise<void>;
   /**
    * Ends the subscription without failing any delivery. Handlers keep their deliveries and can
-   * still acknowledge or reject them by id.
+   * still acknowledge or reject them by id. `unsent` lists the deliveries that the subscriber has
+   * refused. They and all later ones return to the queue, even if they count as started.
    */
-  release(): Promise<void>;
+  release(unsent?: readonly string[]): Promise<void>;
   /** Returns unstarted deliveries to the queue. See DeliveryDispatcher.requeueUnsent(). */
   giveBack?(deliveryIds: readonly string[]): void;
   /**

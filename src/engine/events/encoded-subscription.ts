@@ -51,7 +51,10 @@ export function createEncodedSubscription(
       const ending = isKnown ? { error, brokeOn } : { error: noResponseErrorMessages.gone };
       return consumers.leave(member, { kind: "gone", ...ending });
     },
-    release: () => consumers.leave(member, { kind: "closed" }),
+    release: (unsent) => {
+      if (unsent !== undefined) dispatcher.requeueUnsent(member, unsent);
+      return consumers.leave(member, { kind: "closed" });
+    },
     giveBack: (deliveryIds) => dispatcher.requeueUnsent(member, deliveryIds),
     resumeId: (deliveryId) => sent?.resumeIdAfter(deliveryId),
   };

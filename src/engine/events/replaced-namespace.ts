@@ -43,9 +43,8 @@ export async function subscribeUntilReplaced(
     // A delivery can arrive before open() has returned.
     await Promise.resolve();
     const subscription = await opening;
-    subscription.giveBack?.(withheld);
     ended(reason);
-    await subscription.release();
+    await subscription.release(withheld);
   };
   const { origin, moved } = subscriber;
   const opening = open({
@@ -58,7 +57,7 @@ export async function subscribeUntilReplaced(
     },
     ended,
     revoked: (delivery, reason) => {
-      if (!withheld.includes(delivery.deliveryId)) subscriber.revoked?.(delivery, reason);
+      if (!hasEnded) subscriber.revoked?.(delivery, reason);
     },
     dropped: (delivery) => subscriber.dropped?.(delivery),
     // Only a subscriber that has this method lets its topic move to another shard.

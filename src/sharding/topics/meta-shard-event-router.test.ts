@@ -213,17 +213,21 @@ for (const shard of [0, 1, 2]) {
     const subscribe = async (path: string): Promise<Inbox> => {
       const inbox = new Inbox();
       const events = world.all.engine(shard).eventsOf(path);
-      await world.done(events.subscribeEncoded({ topic: "t", group: "g" }, inbox));
+      const options = { topic: "t", group: "g", handlers: 8, batchSize: 1, credits: 20 };
+      await world.done(events.subscribeEncoded(options, inbox));
       await world.pass(100);
       return inbox;
     };
     const outdated = await subscribe("shop");
     await world.done(meta.namespaces.move("shop", "old"));
     await world.done(meta.namespaces.create("shop"));
-    await world.done(meta.eventsOf("old").publish({ topic: "t", id: "a", payload: "x" }));
+    const ids = Array.from({ length: 12 }, (_, at) => `e${at}`);
+    await world.done(
+      meta.eventsOf("old").publishBatch(ids.map((id) => ({ topic: "t", id, payload: "x" }))),
+    );
     await world.pass(100);
     assert.deepEqual(outdated.ids, []);
     assert.deepEqual(outdated.notifications, ["ended: 'shop' now names another namespace"]);
-    assert.deepEqual((await subscribe("old")).ids, ["a"]);
+    assert.deepEqual((await subscribe("old")).ids.toSorted(), ids.toSorted());
   });
 }

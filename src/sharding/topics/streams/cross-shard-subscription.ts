@@ -122,13 +122,22 @@ export class CrossShardSubscription implements EncodedEventSubscription {
     return this.#leave(["brokeOn", deliveryId, error]);
   }
 
-  release(): Promise<void> {
+  async release(unsent?: readonly string[]): Promise<void> {
+    if (unsent !== undefined) {
+      this.#queue.stopPassing();
+      // A shard sends nothing after this order, so all that was in flight is then in the queue.
+      await this.#giveBack(unsent);
+      await this.#giveBack(this.#queue.waitingIds);
+    }
     return this.#leave(["release"]);
   }
 
-  giveBack(deliveryIds: readonly string[]): void {
-    for (const shardSubscription of this.#byShard.values())
-      shardSubscription.send(["giveBack", deliveryIds]);
+  async #giveBack(deliveryIds: readonly string[]): Promise<void> {
+    while (this.#joining !== undefined) await this.#joining;
+    const { service } = this.#deps.streams;
+    const order: SubscriptionCommand = ["giveBack", deliveryIds];
+    const legs = [...this.#byShard.values()];
+    await Promise.allSettled(legs.map(({ shard, id }) => service.call(shard, "order", id, order)));
   }
 
   resumeId(): string | undefined {

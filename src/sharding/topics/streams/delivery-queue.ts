@@ -82,6 +82,7 @@ export class DeliveryQueue {
    * nothing until the subscriber has credits again.
    */
   #hasGivenBack = false;
+  #isStopped = false;
   #isClosed = false;
 
   constructor(deps: DeliveryQueueDependencies) {
@@ -109,6 +110,15 @@ export class DeliveryQueue {
   resume(): void {
     this.#isBlocked = false;
     this.#pass();
+  }
+
+  /** Keeps all further deliveries in the queue, and does not ask the shards for more. */
+  stopPassing(): void {
+    this.#isStopped = true;
+  }
+
+  get waitingIds(): readonly string[] {
+    return [...this.#queued.keys()];
   }
 
   /** Sets the number of busy handlers. See EncodedEventSubscription.occupied(). */
@@ -189,6 +199,7 @@ export class DeliveryQueue {
   }
 
   #pass(): void {
+    if (this.#isStopped) return;
     for (let next = this.#queue.peek(); next && !this.#isBlocked; next = this.#queue.peek()) {
       const { delivery, resumeId, from, isRevoked } = next;
       if (!isRevoked && this.#window?.pass(delivery.deliveryId) === false) break;
