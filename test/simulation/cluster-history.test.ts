@@ -32,8 +32,10 @@ async function beforeLoss(seed: number) {
   const log = world.log.lastSequence;
   const leases = world.leases.lastSequence;
   await write(world, named("lost", 5));
-  await world.time.advance(4_000);
   const ahead = world.machines.filter((machine) => machine !== behind);
+  // A follower can get a record seconds late, and writes it to disk up to 3 s after that.
+  await world.when(() => ahead.every(({ node }) => node?.index === world.leader?.node?.index));
+  await world.time.advance(4_000);
   return { world, behind, ahead, ends: { log, leases } };
 }
 
