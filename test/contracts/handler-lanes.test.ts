@@ -140,7 +140,8 @@ for (const mode of ["open()", "connect()"]) {
   test(`all jobs of a batch end after its large write, with ${mode}`, async (t) => {
     const { db, paused, resume } = await start(t, mode);
     const { write, count } = largeWrites["insertMany()"] as LargeWrite;
-    const worker = db.jobs.workMany(nightly, { size: 3 }, () => void write(db));
+    // Without a wait, jobs that arrive one by one would make several batches.
+    const worker = db.jobs.workMany(nightly, { size: 3, waitMs: 600_000 }, () => void write(db));
     const jobs = await Promise.all([1, 2, 3].map(() => db.jobs.add(nightly, null, due)));
     const counts = jobs.map((job) => job.result().then(() => count(db)));
     await paused;
