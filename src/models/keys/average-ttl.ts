@@ -1,6 +1,7 @@
 /** Estimates the average time to live of a namespace's keys, for statistics. */
 import { encodeKeyU48 } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import type { KeyOperationContext } from "./keys.ts";
 import { expiryPrefix, expiryPrefixEnd, decodeExpiryRowKey } from "./rows.ts";
 
@@ -15,8 +16,13 @@ export function averageTtlMs(view: ReadView, { space, now }: KeyOperationContext
   let sum = 0;
   let count = 0;
   for (const reverse of [false, true]) {
-    const options = { reverse, limit: SAMPLE_KEYS };
-    for (const [key] of view.range(expiryPrefix + encodeKeyU48(now), expiryPrefixEnd, options)) {
+    // Many deleted rows end the sample early. Later calls skip those rows.
+    const scan = new TombstoneLimitedScan(
+      expiryPrefix + encodeKeyU48(now),
+      expiryPrefixEnd,
+      reverse,
+    );
+    for (const [key] of scan.rows(view, SAMPLE_KEYS)) {
       const { at, namespaceId } = decodeExpiryRowKey(key);
       if (namespaceId !== space.namespaceId) continue;
       sum += at - now;

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MANY_DELETED } from "../../../test/support/deleted-rows.ts";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import {
   deleteKey,
+  earliestKeyExpiryTime,
   setKeyExpiry,
   listKeys,
+  removeExpiredKeys,
   removeKeysInNamespace,
   removeKeysInAllNamespaces,
 } from "./generic.ts";
@@ -184,4 +187,24 @@ test("ExpiryRunner: keeps up with a writer that waits for room", async () => {
     assert.ok(stored <= 12_000, `${stored} keys in round ${round}`);
   }
   await shard.close();
+});
+
+test("ExpiryRunner: passes the rows of renewed expiries in several batches", async () => {
+  const db = await keysFixture();
+  const now = db.clock.now();
+  const names = Array.from({ length: MANY_DELETED }, (_, at) => `k${at}`);
+  for (const expiry of [now + 100, now + 5_000])
+    db.run((tx, keys) => {
+      for (const key of names) setStringWithOptions(tx, keys, { key, value, expiry });
+    });
+  db.run((tx, keys) => setStringWithOptions(tx, keys, { key: "due", value, expiry: now + 200 }));
+  const batch = db.run((tx, keys) =>
+    removeExpiredKeys(tx, { now, limit: 1, contextOf: () => keys }),
+  );
+  assert.deepEqual(batch, { seen: 0, next: now + 100 });
+  assert.equal(earliestKeyExpiryTime(db.shard.tip), now + 100);
+  await db.pass(200);
+  assert.deepEqual(db.told.slice(-1), ["expired due"]);
+  assert.equal(countKeys(db.shard.tip, db.context().space), names.length);
+  assert.equal(earliestKeyExpiryTime(db.shard.tip), now + 5_000);
 });

@@ -309,12 +309,15 @@ export function removeExpiredKeys(
   const { now, limit, contextOf } = options;
   const rows: Key[] = [];
   let next: number | undefined;
-  for (const [row] of tx.range(expiryPrefix, expiryPrefixEnd, { limit: limit + 1 })) {
+  const scan = new TombstoneLimitedScan(expiryPrefix, expiryPrefixEnd);
+  for (const [row] of scan.rows(tx, limit + 1)) {
     next = decodeExpiryRowKey(row).at;
     if (next > now || rows.length === limit) break;
     rows.push(row);
     next = undefined;
   }
+  // Each renewal of an expiry leaves a deleted row. The next batch skips those that this one has passed.
+  if (scan.next !== undefined) next ??= decodeExpiryRowKey(scan.next).at;
   for (const row of rows) {
     const { at: due, namespaceId, tail } = decodeExpiryRowKey(row);
     tx.delete(row);
@@ -330,12 +333,15 @@ export function removeExpiredKeys(
   return { seen: rows.length, next };
 }
 
-/** Returns the earliest time in the expiry index, or undefined if the index is empty. */
+/**
+ * Returns the earliest time in the expiry index, or undefined if the index is empty. After many
+ * deleted rows, it returns a lower bound.
+ */
 export function earliestKeyExpiryTime(view: ReadView): number | undefined {
-  for (const [row] of view.range(expiryPrefix, expiryPrefixEnd, { limit: 1 })) {
-    return decodeExpiryRowKey(row).at;
-  }
-  return undefined;
+  const scan = new TombstoneLimitedScan(expiryPrefix, expiryPrefixEnd);
+  const [row] = scan.rows(view, 1);
+  const key = row?.[0] ?? scan.next;
+  return key === undefined ? undefined : decodeExpiryRowKey(key).at;
 }
 
 /**
