@@ -2,7 +2,6 @@
  * Implements lists, sets and sorted sets inside a transaction. Outside a transaction, key-waits.ts
  * adds blocking to take() and wait().
  */
-import { finishSteps } from "../../base/steps.ts";
 import { addListForm } from "../../base/argument-lists.ts";
 import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import {
@@ -14,10 +13,8 @@ import {
   trimList,
 } from "../../models/keys/lists/lists.ts";
 import { addToSet, readSet, removeFromSet } from "../../models/keys/sets/sets.ts";
-import { countSortedRange } from "../../models/keys/sorted/ranges.ts";
 import {
   addToSortedSet,
-  popFromSortedSet,
   readSortedSet,
   removeFromSortedSet,
 } from "../../models/keys/sorted/sorted-sets.ts";
@@ -37,15 +34,16 @@ import { finishKeyCall } from "./stepped-call.ts";
 import type { SteppedKeyCall } from "./stepped-call.ts";
 import {
   callsWithMany,
-  entryOf,
   listRangeCall,
   listRemoveCall,
   memberOf,
-  scoreRange,
   setMembersCall,
+  sortedCountCall,
   sortedDeleteByRankCall,
   sortedDeleteByScoreCall,
+  sortedPopCall,
   sortedRangeCall,
+  sortedRankCall,
 } from "./stepped-key-calls.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
 import { copyBytes, toBinaryKey, valueToBytes } from "./zmap-scope.ts";
@@ -210,12 +208,7 @@ export class TransactionSortedSetOperations
   }
 
   rank(key: Bytes, given: Value, options?: { readonly reverse?: boolean }): number | undefined {
-    const set = this.read(key, readSortedSet, toBinaryKey(key));
-    const member = memberOf(given);
-    const score = set?.scoreOf(member);
-    if (set === undefined || score === undefined) return undefined;
-    const rank = finishSteps(set.rankOf(set.boundAt({ member, score }, "before")));
-    return options?.reverse === true ? set.size - 1 - rank : rank;
+    return this.finish(sortedRankCall(key, given, options));
   }
 
   size(key: Bytes): number {
@@ -223,8 +216,7 @@ export class TransactionSortedSetOperations
   }
 
   count(key: Bytes, bounds: ScoreBounds): number {
-    const set = this.read(key, readSortedSet, toBinaryKey(key));
-    return finishSteps(countSortedRange(set, scoreRange(bounds)));
+    return this.finish(sortedCountCall(key, bounds));
   }
 
   range(key: Bytes, options?: SortedRangeOptions): SortedEntry[] {
@@ -247,11 +239,11 @@ export class TransactionSortedSetOperations
   }
 
   popMin(key: Bytes): SortedEntry | undefined {
-    return this.#pop(key, "min");
+    return this.finish(sortedPopCall(key, "min"));
   }
 
   popMax(key: Bytes): SortedEntry | undefined {
-    return this.#pop(key, "max");
+    return this.finish(sortedPopCall(key, "max"));
   }
 
   take(key: Bytes): SortedEntry | undefined {
@@ -260,11 +252,5 @@ export class TransactionSortedSetOperations
 
   wait(key: Bytes): boolean {
     return this.size(key) > 0;
-  }
-
-  #pop(key: Bytes, end: "min" | "max"): SortedEntry | undefined {
-    return this.write(key, popFromSortedSet, { key: toBinaryKey(key), end, count: 1 }).map(
-      entryOf,
-    )[0];
   }
 }

@@ -5,6 +5,7 @@
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { forEachInSteps, mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import {
   addManyToSet,
   addManyToSortedSet,
@@ -16,17 +17,23 @@ import {
 import { removeManyFromSet, removeManyFromSortedSet } from "../../models/keys/bulk-removals.ts";
 import { deleteKeys, typeOfKey } from "../../models/keys/generic.ts";
 import { deleteHashFieldsInSteps, readHashFields } from "../../models/keys/hashes.ts";
+import type { SteppedTransaction } from "../../models/keys/hidden-collections.ts";
+import type { KeyOperationContext } from "../../models/keys/keys.ts";
 import { getElements, removeElements, trimListInSteps } from "../../models/keys/lists/lists.ts";
 import type { ListEnd } from "../../models/keys/lists/lists.ts";
 import { collectInSteps } from "../../models/keys/result-limit.ts";
 import { readSet } from "../../models/keys/sets/sets.ts";
+import { countSortedRange } from "../../models/keys/sorted/ranges.ts";
 import type { ScoreOrLexRange, SortedSetRange } from "../../models/keys/sorted/ranges.ts";
 import type { ScoredMember } from "../../models/keys/sorted/sorted-set.ts";
 import {
+  popFromSortedSetInSteps,
   readSortedSet,
   readSortedSetRange,
   removeSortedRange,
 } from "../../models/keys/sorted/sorted-sets.ts";
+import type { SortedSetPopRequest } from "../../models/keys/sorted/sorted-sets.ts";
+import type { ReadView } from "../../store/base-tree.ts";
 import type {
   ScoreBounds,
   SetPageOptions,
@@ -52,6 +59,11 @@ const calls: Readonly<Record<string, CallBuilder>> = {
   "list.trim": listTrimCall,
   "sets.members": setMembersCall,
   "sorted.addMany": sortedAddCall,
+  "sorted.rank": sortedRankCall,
+  "sorted.count": sortedCountCall,
+  "sorted.popMin": (key: Bytes) => sortedPopCall(key, "min"),
+  "sorted.popMax": (key: Bytes) => sortedPopCall(key, "max"),
+  "sorted.take": (key: Bytes) => sortedPopCall(key, "min"),
   "sorted.range": sortedRangeCall,
   "sorted.deleteByScore": sortedDeleteByScoreCall,
   "sorted.deleteByRank": sortedDeleteByRankCall,
@@ -224,6 +236,51 @@ function sortedAddCall(
   };
 }
 
+export function sortedRankCall(
+  key: Bytes,
+  member: Value,
+  options?: { readonly reverse?: boolean },
+): SteppedKeyCall<number | undefined> {
+  const request = {
+    key: toBinaryKey(key),
+    member: memberOf(member),
+    reverse: options?.reverse === true,
+  };
+  return { key, read: (view, keys) => readRank(view, keys, request) };
+}
+
+function* readRank(
+  view: ReadView,
+  keys: KeyOperationContext,
+  { key, member, reverse }: { readonly key: Key; readonly member: Key; readonly reverse: boolean },
+): Steps<number | undefined> {
+  const set = readSortedSet(view, keys, key);
+  return set && (yield* set.findRank(member, reverse))?.rank;
+}
+
+export function sortedCountCall(key: Bytes, bounds: ScoreBounds): SteppedKeyCall<number> {
+  const name = toBinaryKey(key);
+  const range = scoreRange(bounds);
+  return { key, read: (view, keys) => countSortedRange(readSortedSet(view, keys, name), range) };
+}
+
+export function sortedPopCall(
+  key: Bytes,
+  end: SortedSetPopRequest["end"],
+): SteppedKeyCall<SortedEntry | undefined> {
+  const request = { key: toBinaryKey(key), end, count: 1 };
+  return { key, names: [request.key], write: (tx, keys) => popEntry(tx, keys, request) };
+}
+
+function* popEntry(
+  tx: SteppedTransaction,
+  keys: KeyOperationContext,
+  request: SortedSetPopRequest,
+): Steps<SortedEntry | undefined> {
+  const popped = (yield* popFromSortedSetInSteps(tx, keys, request))[0];
+  return popped && entryOf(popped);
+}
+
 export function sortedRangeCall(
   key: Bytes,
   options: SortedRangeOptions = {},
@@ -266,16 +323,11 @@ export function memberOf(member: Value): Key {
   return keyFromBytes(valueToBytes(member));
 }
 
-export function entryOf({ member, score }: ScoredMember): SortedEntry {
+function entryOf({ member, score }: ScoredMember): SortedEntry {
   return { member: keyToBytes(member), score };
 }
 
-export function scoreRange({
-  gt,
-  gte = -Infinity,
-  lt,
-  lte = Infinity,
-}: ScoreBounds): ScoreOrLexRange {
+function scoreRange({ gt, gte = -Infinity, lt, lte = Infinity }: ScoreBounds): ScoreOrLexRange {
   return {
     by: "score",
     min: { value: Math.max(gt ?? gte, gte), isExclusive: gt !== undefined && gt >= gte },

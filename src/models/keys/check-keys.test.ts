@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
+import { finishSteps } from "../../base/steps.ts";
 import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
 import { findKeyIntegrityFaults } from "./check-keys.ts";
-import { countHashFields, listHashFields, setHashFields } from "./hashes.ts";
+import { countHashFields, readHashFields, setHashFields } from "./hashes.ts";
 import { countKeys, putKeyCounts } from "./keys.ts";
 import { getString, setString, setStringWithOptions } from "./strings.ts";
 
@@ -74,7 +75,7 @@ test("findKeyIntegrityFaults(): a hash's field count is corrected, and an empty 
   assert.match(second, /^Hash "longlong.*…" counts 3 fields: it has 0$/);
   const told = "Namespace 0 counts 6 keys, 2 of them with an expiry: has 5 and 2";
   assert.equal(count, told);
-  assert.equal(listHashFields(db.shard.tip, db.context(), { key: "h" }).length, 2);
+  assert.equal(finishSteps(readHashFields(db.shard.tip, db.context(), "h")).length, 2);
   assert.equal(countKeys(db.shard.tip, db.context().space), 5);
 });
 

@@ -5,6 +5,7 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { must } from "../../base/assert.ts";
 import { finishSteps, StepMeter } from "../../base/steps.ts";
 import { ResultSizeLimiter } from "./result-limit.ts";
+import { addToSet, readSet, removeFromSet } from "./sets/sets.ts";
 import { combineSortedSets } from "./sorted/combine.ts";
 import type { SortedSetRangeQuery } from "./sorted/ranges.ts";
 import type { ScoredMember } from "./sorted/sorted-set.ts";
@@ -66,6 +67,19 @@ test("ranges of a sorted set pause among many deleted members", async (t) => {
     const removal = removeSortedRange(tx, keys, { key, range: ranks(0, 1) });
     assert.equal(meter.assertYields("a removal", removal), 2);
   });
+});
+
+test("the draw of a set's member pauses among many deleted members", async (t) => {
+  const meter = new DeletedRowMeter(t);
+  const db = await keysFixture();
+  const all = Array.from({ length: MANY_DELETED + KEPT }, (_, at) => String(at));
+  db.run((tx, keys) => addToSet(tx, keys, { key, members: all }));
+  const open = () => must(readSet(db.shard.tip, db.context(), key));
+  const members = [...open().members()] as string[];
+  const kept = members.splice(MANY_DELETED);
+  db.run((tx, keys) => removeFromSet(tx, keys, { key, members }));
+  const random = { next: () => 0, below: () => 0, bytes: (count: number) => new Uint8Array(count) };
+  assert.deepEqual(meter.assertYields("a draw", open().sample(1, random)), kept.slice(0, 1));
 });
 
 test("ranges of a stream and of its pending entries pause among many deleted rows", async (t) => {

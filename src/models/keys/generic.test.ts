@@ -129,7 +129,7 @@ test("redisObjectEncodingOf: returns the same encoding as Redis", async () => {
   const db = await keysFixture();
   const encoding = (text: string): string | undefined => {
     db.run((tx, keys) => setString(tx, keys, { key: "k", value: Buffer.from(text) }));
-    return redisObjectEncodingOf(db.shard.tip, db.context(), "k");
+    return finishSteps(redisObjectEncodingOf(db.shard.tip, db.context(), "k"));
   };
   assert.equal(encoding("9223372036854775807"), "int");
   assert.equal(encoding("9223372036854775808"), "embstr");

@@ -8,7 +8,11 @@ import type { Steps } from "../../base/steps.ts";
 import { exemptBytesOfMove } from "../../shard/removal-allowance.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
-import { PAGE_BYTES_MAX, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
+import {
+  PAGE_BYTES_MAX,
+  rangeWithStops,
+  TombstoneLimitedScan,
+} from "../../store/tombstone-limited-scan.ts";
 import { isLargeHash, iterateHashFields } from "./hashes.ts";
 import {
   COLLECTION_HEADER_BYTES,
@@ -361,10 +365,13 @@ export function* estimateKeyBytes(
   const meter = new StepMeter();
   function* sample(prefix: Key): Steps<{ rows: number; bytes: number }> {
     const sum = { rows: 0, bytes: 0 };
-    for (const [name, value] of view.range(prefix, keyAfterPrefix(prefix), { limit: samples })) {
-      sum.rows++;
-      sum.bytes += name.length + value.length;
-      if (meter.add(value.length)) yield;
+    const range = { start: prefix, end: keyAfterPrefix(prefix) };
+    for (const element of rangeWithStops(view, range, { limit: samples })) {
+      if (element !== undefined) {
+        sum.rows++;
+        sum.bytes += element[0].length + element[1].length;
+      }
+      if (meter.add(element?.[1].length ?? 0)) yield;
     }
     return sum;
   }
@@ -387,17 +394,20 @@ const EMBEDDED_BYTES_MAX = 44;
  * Implements OBJECT ENCODING. Returns the encoding that Redis would use, or undefined for a missing
  * key.
  */
-export function redisObjectEncodingOf(
+export function* redisObjectEncodingOf(
   view: ReadView,
   keys: KeyOperationContext,
   key: Key,
-): string | undefined {
+): Steps<string | undefined> {
   const row = findLiveKeyHeader(view, keys, key);
   if (row === undefined) return undefined;
   if (keyTypeFromHeader(row) === keyTypeCodes.hash) {
     if (hashFieldCountFromHeader(row) > PACKED_FIELDS_MAX) return "hashtable";
-    for (const [name, value] of iterateHashFields(view, keys, { key }))
-      if (name.length > PACKED_BYTES_MAX || value.length > PACKED_BYTES_MAX) return "hashtable";
+    const meter = new StepMeter();
+    for (const field of iterateHashFields(view, keys, key)) {
+      if (field?.some(({ length }) => length > PACKED_BYTES_MAX) === true) return "hashtable";
+      if (meter.add(0)) yield;
+    }
     return "listpack";
   }
   const { encodings, size } = keyTypeInfoOfHeader(row);
@@ -422,8 +432,10 @@ function* copyTo(
   if (purpose !== "copy") tx.exempt(exemptBytesOfMove(to.key, row));
   const source = elementsPrefix(from.keys.space, from.key, row);
   if (source === undefined) return void copyHeader(tx, { row }, to);
-  const rows = () => tx.range(source, keyAfterPrefix(source));
-  const copyRow = (target: Key, [element, value]: Row): number => {
+  const rows = () => rangeWithStops(tx, { start: source, end: keyAfterPrefix(source) });
+  const copyRow = (target: Key, found: Row | undefined): number => {
+    if (found === undefined) return 0;
+    const [element, value] = found;
     const copy = target + element.slice(source.length);
     if (purpose !== "copy") tx.exempt(exemptBytesOfMove(copy, value));
     tx.put(copy, value);
@@ -431,7 +443,7 @@ function* copyTo(
     return element.length + value.length;
   };
   const { rowsBy } = keyTypeInfoOfHeader(row);
-  if (rowsBy === "name" && !(tx.allowsHashIds === true && isLargeHash(rows()))) {
+  if (rowsBy === "name" && !(tx.allowsHashIds === true && (yield* isLargeHash(rows())))) {
     copyHeader(tx, { row }, to);
     const fields = to.keys.space.hashFields(to.key);
     return yield* forEachInSteps(rows(), (each) => copyRow(fields, each));

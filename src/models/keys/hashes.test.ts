@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
+import { finishSteps } from "../../base/steps.ts";
 import {
   countHashFields,
   deleteHashFields,
   getHashField,
   incrementHashField,
-  listHashFields,
+  readHashFields,
+  scanHashFields,
   setHashFieldIfAbsent,
   setHashFields,
 } from "./hashes.ts";
@@ -27,7 +29,7 @@ test("setHashFields: names of any bytes and length are distinct fields", async (
       db.run((tx, keys) => setHashFields(tx, keys, { key, fields })),
       0,
     );
-    const listed = listHashFields(db.shard.tip, db.context(), { key });
+    const listed = finishSteps(readHashFields(db.shard.tip, db.context(), key));
     assert.deepEqual(new Set(listed.map(([name]) => name)), new Set(names));
     for (const [name, content] of fields) {
       const found = getHashField(db.shard.tip, db.context(), { key, name });
@@ -36,7 +38,7 @@ test("setHashFields: names of any bytes and length are distinct fields", async (
   }
 });
 
-test("listHashFields: consecutive pages cover the whole hash", async () => {
+test("scanHashFields: consecutive pages cover the whole hash", async () => {
   const db = await keysFixture();
   const key = "h";
   const names = Array.from({ length: 50 }, (_, at) => `f${at}`);
@@ -44,12 +46,10 @@ test("listHashFields: consecutive pages cover the whole hash", async () => {
     setHashFields(tx, keys, { key, fields: names.map((name) => [name, value]) }),
   );
   const seen: string[] = [];
-  for (;;) {
-    const after = seen.at(-1);
-    const place = { key, limit: 7, ...(after === undefined ? {} : { after }) };
-    const page = listHashFields(db.shard.tip, db.context(), place);
-    if (page.length === 0) break;
-    seen.push(...page.map(([name]) => name));
+  for (let from: string | undefined = ""; from !== undefined;) {
+    const page = scanHashFields(db.shard.tip, db.context(), { key, from, limit: 7 });
+    seen.push(...page.items.map(([name]) => name));
+    from = page.next;
   }
   assert.deepEqual(seen, names.toSorted());
 });

@@ -17,7 +17,11 @@ import {
 import type { Steps } from "../../base/steps.ts";
 import type { RowPrecondition, Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
-import { readRowPage, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
+import {
+  rangeWithStops,
+  readRowPage,
+  TombstoneLimitedScan,
+} from "../../store/tombstone-limited-scan.ts";
 import { rowExistsEvenIfCorrupt } from "./damaged-key.ts";
 import {
   collectionIdFromHeader,
@@ -93,26 +97,17 @@ export function* getHashFields(
   });
 }
 
-/** Yields up to `limit` fields, starting after the field `after` or at the beginning. */
+/** Yields all fields, and undefined among many deleted rows, so that the caller can pause. */
 export function* iterateHashFields(
   view: ReadView,
   keys: KeyOperationContext,
-  page: { readonly key: Key; readonly after?: Key; readonly limit?: number },
-): Generator<HashField> {
-  const { key, after, limit = Number.POSITIVE_INFINITY } = page;
+  key: Key,
+): Generator<HashField | undefined> {
   const header = hashHeader(view, keys, key);
   if (header === undefined) return;
   const prefix = fieldsPrefix(keys, key, header);
-  const start = after === undefined ? prefix : `${prefix}${shortenLongName(after)}\x00`;
-  let count = 0;
-  for (const row of view.range(start, keyAfterPrefix(prefix))) {
-    if (count++ >= limit) break;
-    yield decodeField(prefix, row);
-  }
-}
-
-export function listHashFields(...request: Parameters<typeof iterateHashFields>): HashField[] {
-  return [...iterateHashFields(...request)];
+  for (const row of rangeWithStops(view, { start: prefix, end: keyAfterPrefix(prefix) }))
+    yield row && decodeField(prefix, row);
 }
 
 export function scanHashFields(
@@ -168,11 +163,18 @@ export function* fillHash(
 }
 
 /** Whether a hash is worth an id, so that it can be written in several operations. */
-export function isLargeHash(fields: Iterable<readonly [Key, Uint8Array]>): boolean {
+export function* isLargeHash(
+  fields: Iterable<readonly [Key, Uint8Array] | undefined>,
+): Steps<boolean> {
+  const meter = new StepMeter();
   let count = 0;
   let bytes = 0;
-  for (const [name, value] of fields) {
-    bytes += name.length + value.length;
+  for (const field of fields) {
+    if (field === undefined) {
+      if (meter.add(0)) yield;
+      continue;
+    }
+    bytes += field[0].length + field[1].length;
     if (++count > SMALL_HASH_FIELDS_MAX || bytes > SMALL_HASH_BYTES_MAX) return true;
   }
   return false;

@@ -20,7 +20,7 @@ import {
   renameKey,
   typeOfKey,
 } from "./generic.ts";
-import { deleteHashFields, listHashFields, setHashFields } from "./hashes.ts";
+import { deleteHashFields, readHashFields, setHashFields } from "./hashes.ts";
 import { expiryFromHeader, keyNameFromHeader, keyTypeFromHeader, keyTypeCodes } from "./header.ts";
 import { countKeys } from "./keys.ts";
 import { appendString, getString, setStringWithOptions } from "./strings.ts";
@@ -136,7 +136,7 @@ class Pair {
       else if (typeof known.content === "string") {
         assert.equal(getString(shard.tip, keys, key)?.toString(), known.content);
       } else {
-        const fields = listHashFields(shard.tip, keys, { key });
+        const fields = finishSteps(readHashFields(shard.tip, keys, key));
         const shown = fields.map(([name, value]) => [name, value.toString()]);
         assert.deepEqual(new Map(shown as [string, string][]), known.content);
       }

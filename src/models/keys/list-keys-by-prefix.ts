@@ -108,7 +108,7 @@ export function findKeyNearestToPrefix(
   const at = space.headers + scanCursorForPrefix(prefix);
   const [start, end] = reverse ? [space.headers, at] : [at, space.headersEnd];
   let bytes = 0;
-  for (const [row, value] of view.range(start, end, { reverse, limit: SLICE_ROWS })) {
+  for (const [row, value] of new TombstoneLimitedScan(start, end, reverse).rows(view, SLICE_ROWS)) {
     const listed = listedKey(row.slice(space.headers.length), value, now);
     if (listed !== undefined && isWanted(listed.key)) return listed.key;
     bytes += value.length;

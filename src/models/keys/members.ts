@@ -53,7 +53,7 @@ export interface RandomSampleSource<T> {
   /** The number of items, which must be at least 1. */
   readonly size: number;
   readonly all: () => Iterable<T | undefined>;
-  readonly draw: () => T;
+  readonly draw: () => Steps<T>;
   readonly memberOf: (item: T) => Key;
 }
 
@@ -76,7 +76,7 @@ export function* randomSample<T>(
   const seen = count < 0 ? undefined : new Set<Key>();
   const items: T[] = [];
   while (items.length < wanted) {
-    const item = all?.[random.below(all.length)] ?? from.draw();
+    const item = all?.[random.below(all.length)] ?? (yield* from.draw());
     limit.add(bytesOf(item));
     if (seen === undefined || seen.size < seen.add(from.memberOf(item)).size) items.push(item);
     if (meter.add(bytesOf(item) + (readsAll ? 0 : DRAW_BYTES))) yield;

@@ -1,5 +1,6 @@
 /** Implements HRANDFIELD. */
 import type { Key } from "../../base/key.ts";
+import { asOneStep } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -57,7 +58,7 @@ export function* randomFields(
   const population = {
     size: fields.length,
     all: () => fields,
-    draw: () => fields[random.below(fields.length)] as HashField,
+    draw: () => asOneStep(() => fields[random.below(fields.length)] as HashField),
     memberOf: ([name]: HashField) => name,
   };
   return yield* randomSample(population, count, random);

@@ -16,7 +16,7 @@ import { StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
-import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
+import { rangeWithStops, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 
 const SEGMENT_ROWS_MIN = 16;
 const SEGMENTS_MAX = 8192;
@@ -83,9 +83,10 @@ export class RowSampler {
     const meter = new StepMeter();
     let count = 0;
     let found: Row | undefined;
-    for (const row of view.range(must(starts[at]), end, { limit: capacity + 1 })) {
-      if (count++ === position) found = row;
-      if (meter.add(row[1].length)) yield;
+    const segment = { start: must(starts[at]), end };
+    for (const row of rangeWithStops(view, segment, { limit: capacity + 1 })) {
+      if (row !== undefined && count++ === position) found = row;
+      if (meter.add(row?.[1].length ?? 0)) yield;
     }
     const expected = ((1 - DRIFT_MAX) * range.size) / starts.length;
     segments.shortfall =

@@ -16,15 +16,15 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     acl kr.admin volume.admin time tick role command config memory slowlog lastsave save bgsave
     latency monitor cluster readonly readwrite asking wait dbsize flushdb flushall
     subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe publish spublish pubsub
-    type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist object
-    scan hscan sscan zscan
+    type expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist
+    scan
     get set setnx setex psetex getex getdel getset append strlen getrange substr setrange
     incr decr incrby decrby incrbyfloat setbit getbit bitcount bitpos
-    xlen xsetid xgroup
+    xlen xgroup
     llen lindex lset blpop brpop lmove rpoplpush blmove brpoplpush
     hsetnx hget hlen hstrlen hexists hincrby hincrbyfloat
     scard sismember smove
-    zincrby zcard zscore geodist zrank zrevrank zcount zlexcount bzpopmin bzpopmax
+    zincrby zcard zscore geodist
     zset zget zdel zdelrange zgetkey zgetrangesize zmutate zwatch
     zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
     begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
@@ -39,7 +39,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     bucket.create bucket.locate bucket.remove bucket.purge bucket.close bucket.cursors
     bucket.watch`),
   sliced: words(`
-    exists touch keys randomkey move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
+    exists touch object keys randomkey move copy rename renamenx sort_ro mget lcs bitop xrange xrevrange
     bitfield bitfield_ro pfadd pfcount pfmerge
     lpush rpush lpushx rpushx lrange lpos linsert lrem lpop rpop lmpop blmpop ltrim
     hset hmset hdel hmget hgetall hkeys hvals hrandfield
@@ -47,6 +47,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     sdiffstore sintercard
     zadd zrem zmscore zrandmember zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex
     zrevrangebylex zrangestore zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop
+    zrank zrevrank zcount zlexcount bzpopmin bzpopmax hscan sscan zscan xsetid
     bzmpop zunion zunionstore zinter zinterstore zdiff zdiffstore zintercard
     geoadd geohash geopos geosearch geosearchstore georadius georadius_ro georadiusbymember
     georadiusbymember_ro

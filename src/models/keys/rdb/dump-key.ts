@@ -8,7 +8,7 @@ import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { CollectionKeyHandle } from "../collection.ts";
-import { listHashFields } from "../hashes.ts";
+import { iterateHashFields } from "../hashes.ts";
 import { keyTypeCodes, stringValueFromHeader } from "../header.ts";
 import { keyTypeInfoOfHeader } from "../key-types.ts";
 import { readHeaderAndRecordHit } from "../keys.ts";
@@ -28,8 +28,6 @@ import { writeRdbStreamValue } from "./write-stream.ts";
  */
 const VERSION = 9;
 const STREAM_VERSION = 10;
-/** The number of hash fields read at a time. It is small because each field may have megabytes. */
-const PAGE_FIELDS = 16;
 
 export function* dumpKey(
   view: ReadView,
@@ -45,9 +43,9 @@ export function* dumpKey(
   const meter = new StepMeter();
   if (name === "string") out.raw(stringValueFromHeader(header));
   else if (name === "hash") {
-    for (const [field, value] of allFields(view, keys, key)) {
-      out.text(field).text(value);
-      if (meter.add(value.length)) yield;
+    for (const field of iterateHashFields(view, keys, key)) {
+      if (field !== undefined) out.text(field[0]).text(field[1]);
+      if (meter.add(field?.[1].length ?? 0)) yield;
     }
   } else if (name === "list") {
     const list = new List(
@@ -70,12 +68,4 @@ export function* dumpKey(
     }
   }
   return yield* appendDumpFooterInSteps(out, name === "stream" ? STREAM_VERSION : VERSION);
-}
-
-function* allFields(view: ReadView, keys: KeyOperationContext, key: Key) {
-  let page = listHashFields(view, keys, { key, limit: PAGE_FIELDS });
-  for (let last = page.at(-1); last !== undefined; last = page.at(-1)) {
-    yield* page;
-    page = listHashFields(view, keys, { key, after: last[0], limit: PAGE_FIELDS });
-  }
 }

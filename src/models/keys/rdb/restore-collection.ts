@@ -105,7 +105,7 @@ export function* storeAsHiddenCollection(
   } else if (members.length > 0) {
     const set = new MemberSet(tx, (collection = hidden("set")));
     if (!(yield* set.fill(tx, members))) throw repeatedNameError();
-  } else if (tx.allowsHashIds === true && isLargeHash(fields)) {
+  } else if (tx.allowsHashIds === true && (yield* isLargeHash(fields))) {
     yield* fillHash(tx, (collection = hidden("hash")), fields);
   } else return false;
   collection.removeOldValue(tx);

@@ -11,9 +11,11 @@ import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import {
+  rangeWithStops,
   readRowPage,
   SCAN_TOMBSTONES_MAX,
   TombstoneLimitedScan,
+  withoutStops,
 } from "../../../store/tombstone-limited-scan.ts";
 import type { CollectionKeyHandle } from "../collection.ts";
 import { rowExistsEvenIfCorrupt } from "../damaged-key.ts";
@@ -124,30 +126,32 @@ export class MemberSet {
   /** Returns up to `count` distinct random members. A negative count allows repeats. */
   sample(count: number, random: Random): Steps<Key[]> {
     const { size } = this;
-    // Widen the window of candidate rows after each repeated draw, so that all members can be drawn
-    // even if an adversary gave many the same hash.
-    let window = WINDOW_ROWS;
-    const seen = new Set<Key>();
-    const draw = (): Key => {
-      const member = this.#after(encodeKeyU32(random.below(2 ** 32)), random.below(window) % size);
-      if (seen.has(member)) window++;
-      else seen.add(member);
-      return member;
-    };
+    const draws = { window: WINDOW_ROWS, seen: new Set<Key>() };
+    const draw = () => this.#draw(random, draws);
     const all = () => this.members();
     return randomSample({ size, all, draw, memberOf: (member) => member }, count, random);
   }
 
-  /** Returns the member `rows` rows after `position`, wrapping around at the end. */
-  #after(position: Key, rows: number): Key {
-    const found = [...this.#rows(position, rows + 1)];
-    const row = found[rows] ?? [...this.#rows("", rows + 1 - found.length)].at(-1);
-    return this.#memberOf(row as Row);
+  /**
+   * Returns one of the members that follow a random position, wrapping around at the end. The window
+   * widens after each repeated draw, so that all members can be drawn even if an adversary gave many
+   * the same hash.
+   */
+  *#draw(random: Random, draws: { window: number; readonly seen: Set<Key> }): Steps<Key> {
+    const position = encodeKeyU32(random.below(2 ** 32));
+    const skip = random.below(draws.window) % this.size;
+    const found = yield* this.#rows(position, skip + 1);
+    const row = found[skip] ?? (yield* this.#rows("", skip + 1 - found.length)).at(-1);
+    const member = this.#memberOf(row as Row);
+    if (draws.seen.has(member)) draws.window++;
+    else draws.seen.add(member);
+    return member;
   }
 
-  #rows(from: Key, limit: number): Iterable<Row> {
+  #rows(from: Key, limit: number): Steps<Row[]> {
     const { prefix } = this.collection;
-    return this.#view.range(prefix + from, keyAfterPrefix(prefix), { limit });
+    const range = { start: prefix + from, end: keyAfterPrefix(prefix) };
+    return withoutStops(rangeWithStops(this.#view, range, { limit }));
   }
 
   #memberOf(row: Row): Key {

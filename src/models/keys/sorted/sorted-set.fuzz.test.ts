@@ -11,7 +11,7 @@ import { parseScore, decodeSortableScore, encodeSortableScore, formatScore } fro
 import type { ScoredMember } from "./sorted-set.ts";
 import {
   addToSortedSet,
-  popFromSortedSet,
+  popFromSortedSetInSteps,
   readSortedSet,
   removeSortedRange,
   readSortedSetRange,
@@ -59,12 +59,14 @@ for (const seed of seeds(1, 10)) {
         );
         assert.equal(removed, model.splice(min, range.max - min + 1).length);
         const count = random.below(70);
-        const popped = db.run((tx, keys) => popFromSortedSet(tx, keys, { key, end: "min", count }));
+        const popped = db.run((tx, keys) =>
+          finishSteps(popFromSortedSetInSteps(tx, keys, { key, end: "min", count })),
+        );
         assert.deepEqual(popped, model.splice(0, count));
         for (let n = random.below(50); n > 0; n--) {
           const pop = { key, end: "min", count: 1 } as const;
           assert.deepEqual(
-            db.run((tx, keys) => popFromSortedSet(tx, keys, pop)),
+            db.run((tx, keys) => finishSteps(popFromSortedSetInSteps(tx, keys, pop))),
             model.splice(0, 1),
           );
           const near = model[random.below(40)];

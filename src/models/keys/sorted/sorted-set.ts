@@ -19,7 +19,7 @@ import {
   keyFromBytes,
 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { finishSteps, forEachInSteps } from "../../../base/steps.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -237,6 +237,14 @@ export class SortedSet {
     return rank + (yield* withoutStops(this.#rows({ start, end: bound }))).length;
   }
 
+  /** Returns a member's rank and score, or undefined if it is not in the set. */
+  *findRank(member: Key, reverse: boolean): Steps<{ rank: number; score: number } | undefined> {
+    const score = this.scoreOf(member);
+    if (score === undefined) return undefined;
+    const rank = yield* this.rankOf(this.boundAt({ member, score }, "before"));
+    return { rank: reverse ? this.size - 1 - rank : rank, score };
+  }
+
   *countIn({ start, end }: SortKeyRange): Steps<number> {
     return start < end ? (yield* this.rankOf(end)) - (yield* this.rankOf(start)) : 0;
   }
@@ -296,7 +304,7 @@ export class SortedSet {
   sample(count: number, random: Random): Steps<ScoredMember[]> {
     const { size } = this;
     const all = () => this.all();
-    const draw = () => finishSteps(this.at(random.below(size)));
+    const draw = () => this.at(random.below(size));
     return randomSample({ size, all, draw, memberOf: ({ member }) => member }, count, random);
   }
 

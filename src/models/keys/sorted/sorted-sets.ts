@@ -159,14 +159,6 @@ export interface SortedSetPopRequest {
 }
 
 /** Implements ZPOPMIN and ZPOPMAX. */
-export function popFromSortedSet(
-  tx: Transaction,
-  keys: KeyOperationContext,
-  pop: SortedSetPopRequest,
-): ScoredMember[] {
-  return finishSteps(popFromSortedSetInSteps(tx, keys, pop));
-}
-
 export function* popFromSortedSetInSteps(
   tx: SteppedTransaction,
   keys: KeyOperationContext,

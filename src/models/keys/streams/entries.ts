@@ -1,7 +1,6 @@
 /** The operations that change the entries of a stream, as in Redis 7. */
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
-import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { KeyCommandError, noSuchKeyMessage } from "../key-error.ts";
@@ -119,16 +118,16 @@ export interface SetStreamLastIdRequest {
 }
 
 /** Implements XSETID. */
-export function setStreamLastId(
+export function* setStreamLastId(
   tx: Transaction,
   keys: KeyOperationContext,
   position: SetStreamLastIdRequest,
-): void {
+): Steps<void> {
   const stream = Stream.find(tx, keys, position.key);
   if (stream === undefined) throw new KeyCommandError(noSuchKeyMessage);
   const { state } = stream;
   const { id, entriesAdded = state.entriesAdded, maxDeletedId } = position;
-  if (id < (finishSteps(stream.lastEntry())?.id ?? lowestStreamId))
+  if (id < ((yield* stream.lastEntry())?.id ?? lowestStreamId))
     throw xsetidTooSmallError("ID", "the target stream top item");
   if (entriesAdded < stream.length)
     throw xsetidTooSmallError("entries_added", "the target stream length");

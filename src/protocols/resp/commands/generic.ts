@@ -35,7 +35,12 @@ import {
 } from "./arguments.ts";
 import { parseExpireCondition, expiryToUnixMs } from "./expiry-options.ts";
 import type { ExpiryFormat } from "./expiry-options.ts";
-import { keyArguments, writeInSlices, slicedReadHandler } from "../sliced-commands.ts";
+import {
+  keyArguments,
+  readInSlices,
+  writeInSlices,
+  slicedReadHandler,
+} from "../sliced-commands.ts";
 import type { SteppedReply } from "../sliced-commands.ts";
 
 const objectKeys: KeyPositions = { first: 2, last: 2, step: 1 };
@@ -255,13 +260,20 @@ function renaming({ onlyIfAbsent }: { readonly onlyIfAbsent: boolean }): Command
   };
 }
 
-function object({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function object(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const word = argumentAt(args, 0).toString("latin1").toLowerCase();
-  if (word === "help") {
-    objectHelp(reply);
-    return;
-  }
-  const encoding = redisObjectEncodingOf(session.view(), session.keys(), keyArgumentAt(args, 1));
+  if (word === "help") return objectHelp(reply);
+  return readInSlices(client, reply, function* (view, keys) {
+    const encoding = yield* redisObjectEncodingOf(view, keys, keyArgumentAt(args, 1));
+    return (out) => writeObjectDetail(out, word, encoding);
+  });
+}
+
+function writeObjectDetail(reply: ReplyWriter, word: string, encoding: string | undefined): void {
   if (encoding === undefined) reply.null();
   else if (word === "encoding") reply.text(encoding);
   else if (word === "refcount") reply.integer(1);

@@ -1,11 +1,12 @@
-/** Builds the handlers of LMPOP, ZMPOP and their blocking forms. */
+/** Builds the handlers that pop from the first of several keys, such as LMPOP and BZPOPMIN. */
 import type { Key } from "../../../base/key.ts";
 import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { KeyType } from "../../../models/keys/header.ts";
 import type { SteppedTransaction } from "../../../models/keys/hidden-collections.ts";
 import type { KeyOperationContext } from "../../../models/keys/keys.ts";
-import type { CommandHandler } from "../command.ts";
+import type { CommandHandler, RespClient } from "../command.ts";
+import type { ReplyWriter } from "../reply-writer.ts";
 import { runSlicedWrite } from "../sliced-commands.ts";
 import type { SteppedReply } from "../sliced-commands.ts";
 import { parseBlockTimeoutAt } from "./blocking.ts";
@@ -23,6 +24,17 @@ export interface MultiPop<End> {
   ): Steps<SteppedReply | undefined>;
 }
 
+/** A command that pops from the first of its keys that has elements. */
+export interface FirstKeyPop {
+  readonly args: readonly Buffer[];
+  readonly keys: readonly Key[];
+  readonly type: KeyType;
+  /** If undefined, the command does not block. */
+  readonly timeoutMs: number | undefined;
+  /** Pops from one key. Returns the whole reply, or undefined if the key is missing. */
+  pop(tx: SteppedTransaction, keys: KeyOperationContext, key: Key): Steps<SteppedReply | undefined>;
+}
+
 export function multiPopHandler<End>(
   kind: MultiPop<End>,
   { isBlocking }: { readonly isBlocking: boolean },
@@ -30,43 +42,59 @@ export function multiPopHandler<End>(
   const { type, endAt } = kind;
   return (client, args, reply) => {
     const { keys, end, count } = parseMultiPopArguments(isBlocking ? args.slice(1) : args, endAt);
-    const popFirstOf = (names: readonly Key[]) =>
-      runSlicedWrite(client, {
-        keys: names,
-        steps: (tx, at) => popFirst(tx, at, { kind, names, end, count }),
-      });
-    return replyInSlicesOrBlock(client, reply, {
+    return popFromFirstKey(client, reply, {
       args,
       keys,
       type,
       timeoutMs: isBlocking ? parseBlockTimeoutAt(args, 0) : undefined,
-      first: () => popFirstOf(keys),
-      attempt: (key) => popFirstOf([key]),
+      pop: (tx, at, key) => withKeyName(key, kind.pop(tx, at, { key, end, count })),
     });
   };
 }
 
-function* popFirst<End>(
-  tx: SteppedTransaction,
-  keys: KeyOperationContext,
-  request: {
-    readonly kind: MultiPop<End>;
-    readonly names: readonly Key[];
-    readonly end: End;
-    readonly count: number;
-  },
+export function popFromFirstKey(
+  client: RespClient,
+  reply: ReplyWriter,
+  command: FirstKeyPop,
+): void | Promise<void> {
+  const { args, keys, type, timeoutMs } = command;
+  const popFirstOf = (names: readonly Key[]) =>
+    runSlicedWrite(client, {
+      keys: names,
+      steps: (tx, at) => popFirst(names, (key) => command.pop(tx, at, key)),
+    });
+  return replyInSlicesOrBlock(client, reply, {
+    args,
+    keys,
+    type,
+    timeoutMs,
+    first: () => popFirstOf(keys),
+    attempt: (key) => popFirstOf([key]),
+  });
+}
+
+function* popFirst(
+  names: readonly Key[],
+  pop: (key: Key) => Steps<SteppedReply | undefined>,
 ): Steps<SteppedReply | undefined> {
-  const { kind, names, end, count } = request;
   const meter = new StepMeter();
   for (const key of names) {
     if (meter.add(key.length)) yield;
-    const writeElements = yield* kind.pop(tx, keys, { key, end, count });
-    if (writeElements === undefined) continue;
-    return (reply) => {
-      reply.array(2);
-      reply.binary(key);
-      return writeElements(reply);
-    };
+    const found = yield* pop(key);
+    if (found !== undefined) return found;
   }
   return undefined;
+}
+
+function* withKeyName(
+  key: Key,
+  pop: Steps<SteppedReply | undefined>,
+): Steps<SteppedReply | undefined> {
+  const writeElements = yield* pop;
+  if (writeElements === undefined) return undefined;
+  return (reply) => {
+    reply.array(2);
+    reply.binary(key);
+    return writeElements(reply);
+  };
 }

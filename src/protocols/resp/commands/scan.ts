@@ -4,14 +4,18 @@
  */
 import { compileGlob, globMatches, globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { findMatchingKeys, listKeys, typeOfKey } from "../../../models/keys/generic.ts";
 import { countHashFields, iterateHashFields, scanHashFields } from "../../../models/keys/hashes.ts";
 import type { HashField } from "../../../models/keys/hashes.ts";
 import { keyTypeCodes } from "../../../models/keys/header.ts";
+import type { KeyOperationContext } from "../../../models/keys/keys.ts";
 import type { MemberPage } from "../../../models/keys/members.ts";
 import { randomKey } from "../../../models/keys/random-key.ts";
 import { shortenLongName } from "../../../models/keys/rows.ts";
-import type { RespClient } from "../command.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
+import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
@@ -23,6 +27,7 @@ import {
   upperCaseArgumentAt,
 } from "./arguments.ts";
 import { readInSlices, writeBinaries } from "../sliced-commands.ts";
+import type { SteppedReply } from "../sliced-commands.ts";
 
 export const scanCommands = defineCommands(
   { group: "generic", flags: slowReadFlags },
@@ -132,29 +137,58 @@ function isPastPrefix(next: Key, prefix: Key): boolean {
 
 export interface ScanSource<T> {
   readonly nameOf: (item: T) => Key;
+  /** Returns the elements of the reply that describe an item. */
+  readonly textsOf: (item: T) => readonly (Key | Uint8Array)[];
+  /** Reads all items, if the key is small enough to be returned in one call. */
+  readonly whole: () => Steps<readonly T[] | undefined> | undefined;
   /** Returns the page that starts at `from`. The empty string selects the first page. */
   readonly page: (from: Key, limit: number) => MemberPage<T>;
 }
 
-/** Scans one page of a key's elements. `open` returns undefined if the key does not exist. */
-export function scanKeyElementsPage<T>(
-  { session }: RespClient,
+/** Returns the handler of HSCAN, SSCAN or ZSCAN. `open` returns undefined if the key does not exist. */
+export function elementScanHandler<T>(
+  open: (view: ReadView, keys: KeyOperationContext, key: Key) => ScanSource<T> | undefined,
+): CommandHandler {
+  return (client, args, reply) => {
+    const { cursors } = client.session.keys().watcher;
+    return readInSlices(client, reply, (view, at) => {
+      const cursor = cursorOf(argumentAt(args, 1));
+      const key = keyArgumentAt(args, 0);
+      const of = at.space.hashFields(key);
+      return scanElements(open(view, at, key), args, {
+        from: () => cursors.find(cursor, of),
+        cursorAt: (next) => cursors.add(of, next),
+      });
+    });
+  };
+}
+
+function* scanElements<T>(
+  source: ScanSource<T> | undefined,
   args: readonly Buffer[],
-  open: () => ScanSource<T> | undefined,
-): { readonly cursor: string; readonly items: readonly T[] } {
-  const cursor = cursorOf(argumentAt(args, 1));
-  const scanned = open();
-  if (scanned === undefined) return { cursor: "0", items: [] };
+  cursors: { readonly from: () => Key; readonly cursorAt: (next: Key) => number },
+): Steps<SteppedReply> {
+  if (source === undefined) return scanReply(0, []);
   const { match, count } = scanOptions(args, { from: 2, withType: false });
-  const {
-    space,
-    watcher: { cursors },
-  } = session.keys();
-  const of = space.hashFields(keyArgumentAt(args, 0));
-  const { items, next } = scanned.page(cursors.find(cursor, of), count);
-  return {
-    cursor: next === undefined ? "0" : String(cursors.add(of, next)),
-    items: items.filter((item) => match === undefined || globMatches(match, scanned.nameOf(item))),
+  const from = cursors.from();
+  const reading = from === "" ? source.whole() : undefined;
+  const all = reading && (yield* reading);
+  const { items, next } = all ? { items: all, next: undefined } : source.page(from, count);
+  const found = items.filter(
+    (item) => match === undefined || globMatches(match, source.nameOf(item)),
+  );
+  return scanReply(next === undefined ? 0 : cursors.cursorAt(next), found.flatMap(source.textsOf));
+}
+
+function scanReply(cursor: number, texts: readonly (Key | Uint8Array)[]): SteppedReply {
+  return (reply) => {
+    reply.array(2);
+    reply.text(String(cursor));
+    reply.array(texts.length);
+    for (const text of texts) {
+      if (typeof text === "string") reply.binary(text);
+      else reply.bulk(text);
+    }
   };
 }
 
@@ -162,49 +196,36 @@ export function scanKeyElementsPage<T>(
  * Returns all elements, or undefined if any is long. Redis honours COUNT in that case, and programs
  * rely on it for paging.
  */
-export function collectElementsIfAllSmall<T>(
+export function* collectElementsIfAllSmall<T>(
   elements: Iterable<T | undefined>,
   bytesOf: (item: T) => number,
-) {
+): Steps<T[] | undefined> {
+  const meter = new StepMeter();
   const items: T[] = [];
   for (const item of elements) {
-    if (item === undefined) continue;
-    if (bytesOf(item) > SHORT_BYTES_MAX) return undefined;
-    items.push(item);
+    if (item === undefined) {
+      if (meter.add(0)) yield;
+    } else if (bytesOf(item) > SHORT_BYTES_MAX) return undefined;
+    else items.push(item);
   }
   return items;
 }
 
-export function handleHscanCommand(
-  client: RespClient,
-  args: readonly Buffer[],
-  reply: ReplyWriter,
-): void {
-  const { session } = client;
-  const key = keyArgumentAt(args, 0);
-  const { cursor, items } = scanKeyElementsPage<HashField>(client, args, () => {
-    const length = countHashFields(session.view(), session.keys(), key);
-    const whole = (): HashField[] | undefined => {
-      const fields = iterateHashFields(session.view(), session.keys(), { key, limit: length });
-      return collectElementsIfAllSmall(fields, ([name, value]) =>
-        Math.max(name.length, value.length),
-      );
-    };
-    const page = (from: Key, limit: number): MemberPage<HashField> => {
-      const all = from === "" && length <= UNPAGED_SCAN_ELEMENTS_MAX && whole();
-      if (all) return { items: all, next: undefined };
-      return scanHashFields(session.view(), session.keys(), { key, from, limit });
-    };
-    return length === 0 ? undefined : { nameOf: ([name]) => name, page };
-  });
-  reply.array(2);
-  reply.text(cursor);
-  reply.array(2 * items.length);
-  for (const [name, value] of items) {
-    reply.binary(name);
-    reply.bulk(value);
-  }
-}
+export const handleHscanCommand = elementScanHandler<HashField>((view, at, key) => {
+  const length = countHashFields(view, at, key);
+  if (length === 0) return undefined;
+  return {
+    nameOf: ([name]) => name,
+    textsOf: (field) => field,
+    whole: () =>
+      length > UNPAGED_SCAN_ELEMENTS_MAX
+        ? undefined
+        : collectElementsIfAllSmall(iterateHashFields(view, at, key), ([name, value]) =>
+            Math.max(name.length, value.length),
+          ),
+    page: (from, limit) => scanHashFields(view, at, { key, from, limit }),
+  };
+});
 
 /** Parses MATCH, COUNT and TYPE, starting at `args[from]`. */
 function scanOptions(

@@ -1,7 +1,7 @@
 /** Implements the set commands of Redis 7. */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { finishSteps, mapInSteps } from "../../../base/steps.ts";
+import { mapInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { addManyToSet } from "../../../models/keys/bulk-adds.ts";
 import { removeManyFromSet } from "../../../models/keys/bulk-removals.ts";
@@ -43,7 +43,8 @@ import {
   parsePositiveIntegerAt,
   parseRandomMemberCount,
 } from "./member-arguments.ts";
-import { collectElementsIfAllSmall, scanKeyElementsPage } from "./scan.ts";
+import { collectElementsIfAllSmall, elementScanHandler } from "./scan.ts";
+import type { ScanSource } from "./scan.ts";
 import {
   arrayReply,
   keyArguments,
@@ -130,7 +131,7 @@ export const setCommands = defineCommands(
       flags: slowReadFlags,
       since: "2.8.0",
       summary: "Iterates over a set; returns some members and a cursor",
-      run: sscan,
+      run: elementScanHandler(openScan),
     },
     sinter: {
       arity: -2,
@@ -260,26 +261,26 @@ function firstMemberReply([member]: readonly Key[]): SteppedReply {
   return (reply) => (member === undefined ? reply.null() : reply.binary(member));
 }
 
-function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { cursor, items } = scanKeyElementsPage<Key>(client, args, () => {
-    const set = setAt(client, args);
-    return (
-      set && {
-        nameOf: (member) => member,
-        page: (from, limit) => {
-          if (set.size > INTSET_MEMBERS_MAX || from !== "") return set.page(from, limit);
-          const all = collectElementsIfAllSmall(set.members(), (member) => member.length);
-          // Redis 7.0 returns only integer sets in one call, and clients expect that version's
-          // paging.
-          if (all?.every(isIntegerMember) !== true) return set.page(from, limit);
-          return { items: finishSteps(collectMembersWithinLimit(all)), next: undefined };
-        },
-      }
-    );
-  });
-  reply.array(2);
-  reply.text(cursor);
-  reply.binaries(items);
+function openScan(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): ScanSource<Key> | undefined {
+  const set = readSet(view, keys, key);
+  return (
+    set && {
+      nameOf: (member) => member,
+      textsOf: (member) => [member],
+      whole: () => (set.size > INTSET_MEMBERS_MAX ? undefined : collectIntegers(set.members())),
+      page: (from, limit) => set.page(from, limit),
+    }
+  );
+}
+
+/** Redis 7.0 returns only integer sets in one call, and clients expect that version's paging. */
+function* collectIntegers(members: Iterable<Key | undefined>): Steps<Key[] | undefined> {
+  const all = yield* collectElementsIfAllSmall(members, (member) => member.length);
+  return all?.every(isIntegerMember) === true ? yield* collectMembersWithinLimit(all) : undefined;
 }
 
 function combining(operation: SetOperation): CommandHandler {

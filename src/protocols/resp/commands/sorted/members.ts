@@ -1,6 +1,7 @@
 /** Implements the commands on individual members of sorted sets. */
 import { keyFromBytes } from "../../../../base/key.ts";
-import { finishSteps, mapInSteps } from "../../../../base/steps.ts";
+import type { Key } from "../../../../base/key.ts";
+import { mapInSteps } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { addManyToSortedSet, FEW_ITEMS_MAX } from "../../../../models/keys/bulk-adds.ts";
 import { removeManyFromSortedSet } from "../../../../models/keys/bulk-removals.ts";
@@ -43,9 +44,10 @@ import { removeMembers } from "../change-members.ts";
 import { validateRandomMemberCount, parseRandomMemberCount } from "../member-arguments.ts";
 import {
   collectElementsIfAllSmall,
-  scanKeyElementsPage,
+  elementScanHandler,
   UNPAGED_SCAN_ELEMENTS_MAX,
 } from "../scan.ts";
+import type { ScanSource } from "../scan.ts";
 import { readSortedSetArgument, writeScoredMembersInSteps, writeScore } from "./replies.ts";
 
 export const sortedSetMemberCommands = defineCommands(
@@ -120,7 +122,7 @@ export const sortedSetMemberCommands = defineCommands(
       flags: slowReadFlags,
       since: "2.8.0",
       summary: "Iterates over a sorted set; returns some members and a cursor",
-      run: zscan,
+      run: elementScanHandler(openScan),
     },
   },
 );
@@ -207,18 +209,18 @@ function* zmscore(
 
 /** Returns the handler of ZRANK or ZREVRANK, which supports the WITHSCORE option of Redis 7.2. */
 function ranking(name: "zrank" | "zrevrank"): CommandHandler {
-  return (client, args, reply) => {
+  return slicedReadHandler(function* (view, keys, args) {
     const withScore = isKeyword(args[2], "WITHSCORE");
     if (args.length > (withScore ? 3 : 2)) throw arityError(name);
-    const member = keyArgumentAt(args, 1);
-    const set = readSortedSetArgument(client, args);
-    const score = set?.scoreOf(member);
-    if (!set || score === undefined) return withScore ? reply.nullArray() : reply.null();
-    const rank = finishSteps(set.rankOf(set.boundAt({ member, score }, "before")));
-    if (withScore) reply.array(2);
-    reply.integer(name === "zrank" ? rank : set.size - 1 - rank);
-    if (withScore) writeScore(reply, score);
-  };
+    const set = readSortedSet(view, keys, keyArgumentAt(args, 0));
+    const found = set && (yield* set.findRank(keyArgumentAt(args, 1), name === "zrevrank"));
+    return (out) => {
+      if (found === undefined) return withScore ? out.nullArray() : out.null();
+      if (withScore) out.array(2);
+      out.integer(found.rank);
+      if (withScore) writeScore(out, found.score);
+    };
+  });
 }
 
 function zrandmember(
@@ -238,21 +240,21 @@ function zrandmember(
   });
 }
 
-function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { cursor, items } = scanKeyElementsPage<ScoredMember>(client, args, () => {
-    const set = readSortedSetArgument(client, args);
-    return (
-      set && {
-        nameOf: ({ member }) => member,
-        page: (from, limit) => {
-          if (set.size > UNPAGED_SCAN_ELEMENTS_MAX || from !== "") return set.page(from, limit);
-          const all = collectElementsIfAllSmall(set.all(), ({ member }) => member.length);
-          return all ? { items: all, next: undefined } : set.page(from, limit);
-        },
-      }
-    );
-  });
-  reply.array(2);
-  reply.text(cursor);
-  reply.binaries(items.flatMap(({ member, score }) => [member, formatScore(score)]));
+function openScan(
+  view: ReadView,
+  keys: KeyOperationContext,
+  key: Key,
+): ScanSource<ScoredMember> | undefined {
+  const set = readSortedSet(view, keys, key);
+  return (
+    set && {
+      nameOf: ({ member }) => member,
+      textsOf: ({ member, score }) => [member, formatScore(score)],
+      whole: () =>
+        set.size > UNPAGED_SCAN_ELEMENTS_MAX
+          ? undefined
+          : collectElementsIfAllSmall(set.all(), ({ member }) => member.length),
+      page: (from, limit) => set.page(from, limit),
+    }
+  );
 }

@@ -1,16 +1,15 @@
 /** Implements the commands that pop members from sorted sets, including their blocking forms. */
-import type { Key } from "../../../../base/key.ts";
+import type { Steps } from "../../../../base/steps.ts";
 import { keyTypeCodes } from "../../../../models/keys/header.ts";
-import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
-import {
-  popFromSortedSet,
-  popFromSortedSetInSteps,
-} from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { SteppedTransaction } from "../../../../models/keys/hidden-collections.ts";
+import type { KeyOperationContext } from "../../../../models/keys/keys.ts";
+import { popFromSortedSetInSteps } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { SortedSetPopRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
 import { keySpecForNumKeysArgument } from "../../command-keys.ts";
-import type { CommandHandler, RespClient } from "../../command.ts";
+import type { CommandHandler } from "../../command.ts";
 import { syntaxError } from "../../reply-error.ts";
 import { arrayReply, writeAndReplyInSlices } from "../../sliced-commands.ts";
+import type { SteppedReply } from "../../sliced-commands.ts";
 import {
   defineCommands,
   firstKeyPositions,
@@ -19,9 +18,9 @@ import {
   keyArgumentsFrom,
   fastRemoveFlags,
 } from "../arguments.ts";
-import { replyOrBlock, parseBlockTimeoutAt } from "../blocking.ts";
+import { parseBlockTimeoutAt } from "../blocking.ts";
 import { parsePopCount } from "../member-arguments.ts";
-import { multiPopHandler } from "../multi-pop.ts";
+import { multiPopHandler, popFromFirstKey } from "../multi-pop.ts";
 import type { MultiPop } from "../multi-pop.ts";
 import { writeScoredMembersInSteps, writeScoredMember } from "./replies.ts";
 
@@ -73,50 +72,62 @@ export const sortedSetPopCommands = defineCommands(
   },
 );
 
-interface Popped {
-  readonly key: Key;
-  readonly entries: readonly ScoredMember[];
-}
-
-function popFrom({ session }: RespClient, request: SortedSetPopRequest): Popped | undefined {
-  const keys = session.keys();
-  const entries = session.write((tx) => popFromSortedSet(tx, keys, request));
-  return entries.length === 0 ? undefined : { key: request.key, entries };
-}
-
 function pop(end: SortedSetPopRequest["end"]): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw syntaxError();
     const request = { key: keyArgumentAt(args, 0), end, count: parsePopCount(args) };
-    if (args.length === 2) {
-      return writeAndReplyInSlices(client, reply, {
-        keys: [request.key],
-        *steps(tx, keys) {
-          const popped = yield* popFromSortedSetInSteps(tx, keys, request);
-          return (out) => writeScoredMembersInSteps(out, popped, true);
-        },
-      });
-    }
-    const entries = popFrom(client, request)?.entries ?? [];
-    reply.array(2 * entries.length);
-    for (const entry of entries) writeScoredMember(reply, entry);
+    const steps = args.length === 2 ? popPairs : popOne;
+    return writeAndReplyInSlices(client, reply, {
+      keys: [request.key],
+      steps: (tx, keys) => steps(tx, keys, request),
+    });
+  };
+}
+
+function* popPairs(
+  tx: SteppedTransaction,
+  keys: KeyOperationContext,
+  request: SortedSetPopRequest,
+): Steps<SteppedReply> {
+  const popped = yield* popFromSortedSetInSteps(tx, keys, request);
+  return (out) => writeScoredMembersInSteps(out, popped, true);
+}
+
+function* popOne(
+  tx: SteppedTransaction,
+  keys: KeyOperationContext,
+  request: SortedSetPopRequest,
+): Steps<SteppedReply> {
+  const popped = yield* popFromSortedSetInSteps(tx, keys, request);
+  return (out) => {
+    out.array(2 * popped.length);
+    for (const entry of popped) writeScoredMember(out, entry);
   };
 }
 
 function bpop(end: SortedSetPopRequest["end"]): CommandHandler {
   return (client, args, reply) => {
-    return replyOrBlock(client, args, {
+    return popFromFirstKey(client, reply, {
+      args,
       keys: keyArgumentsFrom(args.slice(0, -1), 0),
       type,
       timeoutMs: parseBlockTimeoutAt(args, args.length - 1),
-      attempt: (key) => popFrom(client, { key, end, count: 1 }),
-      answer: (popped) => {
-        if (popped === undefined) return reply.nullArray();
-        reply.array(3);
-        reply.binary(popped.key);
-        for (const entry of popped.entries) writeScoredMember(reply, entry);
-      },
+      pop: (tx, keys, key) => popOneWithKey(tx, keys, { key, end, count: 1 }),
     });
+  };
+}
+
+function* popOneWithKey(
+  tx: SteppedTransaction,
+  keys: KeyOperationContext,
+  request: SortedSetPopRequest,
+): Steps<SteppedReply | undefined> {
+  const entry = (yield* popFromSortedSetInSteps(tx, keys, request))[0];
+  if (entry === undefined) return undefined;
+  return (out) => {
+    out.array(3);
+    out.binary(request.key);
+    writeScoredMember(out, entry);
   };
 }
 

@@ -1,5 +1,4 @@
 /** Implements the commands on ranges of sorted sets. */
-import { finishSteps } from "../../../../base/steps.ts";
 import type { Steps } from "../../../../base/steps.ts";
 import { countSortedRange } from "../../../../models/keys/sorted/ranges.ts";
 import type {
@@ -31,7 +30,7 @@ import {
   slowRemoveFlags,
   slowWriteFlags,
 } from "../arguments.ts";
-import { readSortedSetArgument, writeScoredMembersInSteps } from "./replies.ts";
+import { writeScoredMembersInSteps } from "./replies.ts";
 import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
 import type { SteppedReply } from "../../sliced-commands.ts";
 import type { SlicedKeyWrite } from "../../../../engine/keys/sliced-key-writer.ts";
@@ -173,10 +172,18 @@ function zrangestore(
 
 function counting(by: ScoreOrLexRange["by"]): CommandHandler {
   return (client, args, reply) => {
-    const range = valueRangeOf(args, by, false);
-    const set = readSortedSetArgument(client, args);
-    reply.integer(finishSteps(countSortedRange(set, range)));
+    const request = { range: valueRangeOf(args, by, false), key: keyArgumentAt(args, 0) };
+    return readInSlices(client, reply, (view, keys) => countRange(view, keys, request));
   };
+}
+
+function* countRange(
+  view: ReadView,
+  keys: KeyOperationContext,
+  { key, range }: { readonly key: string; readonly range: ScoreOrLexRange },
+): Steps<SteppedReply> {
+  const count = yield* countSortedRange(readSortedSet(view, keys, key), range);
+  return (out) => out.integer(count);
 }
 
 function removing(by: SortedSetRange["by"]): CommandHandler {

@@ -48,6 +48,7 @@ import {
   streamWrite,
 } from "./stream-arguments.ts";
 import { readInSlices, writeInSlices } from "../../sliced-commands.ts";
+import type { CommandWrite } from "../../sliced-commands.ts";
 
 /** The maximum number of blocks that approximate trimming removes if no LIMIT is given. */
 const TRIMMED_BLOCKS_MAX = 100;
@@ -218,7 +219,11 @@ function* deleteListed(
   return yield* deleteEntries(tx, stream, yield* parseStreamIdsFrom(args, 1));
 }
 
-function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+function xsetid(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   const key = keyArgumentAt(args, 0);
   const id = parseStreamIdAt(args, 1);
   let entriesAdded: number | undefined;
@@ -233,7 +238,10 @@ function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
       if (id < maxDeletedId) throw xsetidTooSmallError("ID", "the provided max_deleted_entry_id");
     } else throw syntaxError();
   }
-  const keys = session.keys();
-  session.write((tx) => setStreamLastId(tx, keys, { key, id, entriesAdded, maxDeletedId }));
-  reply.ok();
+  const request = { key, id, entriesAdded, maxDeletedId };
+  const write: CommandWrite<void> = {
+    keys: [key],
+    steps: (tx, keys) => setStreamLastId(tx, keys, request),
+  };
+  return writeInSlices(client, write, () => reply.ok());
 }

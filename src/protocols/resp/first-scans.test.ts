@@ -1,0 +1,119 @@
+/** Tests that short commands pause when they are the first to scan many deleted rows. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { DeletedRowMeter, MANY_DELETED } from "../../../test/support/deleted-rows.ts";
+import { respDatabase } from "../../../test/support/resp-database.ts";
+import { CallGate } from "../../engine/common/call-gate.ts";
+import { RealClock } from "../../ports/real-clock.ts";
+import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
+
+const FIRST = 100_000;
+const KEPT = 100;
+/** The kept names lie between two runs of deleted ones. */
+const names = Array.from({ length: 2 * MANY_DELETED + KEPT }, (_, at) => String(FIRST + at));
+const kept = names.slice(MANY_DELETED, MANY_DELETED + KEPT);
+const removed = names.toSpliced(MANY_DELETED, KEPT);
+const [lowest, second] = kept as [string, string];
+const [nextToHighest, highest] = kept.slice(-2) as [string, string];
+const twice = (some: readonly string[]) => some.flatMap((name) => [name, name]);
+
+async function start(t: TestContext) {
+  const meter = new DeletedRowMeter(t);
+  const clock = new RealClock();
+  const database = await respDatabase(clock);
+  t.after(() => database.close());
+  const client = database.pipe();
+  const monotonic = clock.monotonic.bind(clock);
+  let skippedMs = 0;
+  let isSlow = false;
+  // While a call is measured, each step seems to use a whole slice.
+  clock.monotonic = () => monotonic() + (isSlow ? (skippedMs += TIME_SLICE_MS) : skippedMs);
+  const slowly = <T>(call: () => Promise<T>): Promise<T> => {
+    isSlow = true;
+    return call().finally(() => (isSlow = false));
+  };
+  const pauses = <T>(name: string, call: () => Promise<T>): Promise<T> =>
+    slowly(() => meter.assertPauses(name, call));
+  return {
+    client,
+    keys: database.engine.namespace("global", new CallGate(clock)).keys,
+    slowly,
+    pauses,
+    call: (command: string) => pauses(command, () => client.call(command)),
+    /** Sends short requests, because a long one would copy the remaining elements. */
+    inParts: async (command: string, items: readonly string[]) => {
+      for (let at = 0; at < items.length; at += 200)
+        await client.call(`${command} ${items.slice(at, at + 200).join(" ")}`);
+    },
+  };
+}
+
+async function startWithSortedSet(t: TestContext) {
+  const world = await start(t);
+  await world.inParts("ZADD k", twice(names));
+  await world.inParts("ZREM k", removed);
+  return world;
+}
+
+test("ranks, counts, scans and pops of a sorted set pause among deleted members", async (t) => {
+  const { call } = await startWithSortedSet(t);
+  const replies = {
+    [`ZRANK k ${lowest} WITHSCORE`]: ["0", lowest],
+    [`ZREVRANK k ${lowest}`]: String(KEPT - 1),
+    [`ZCOUNT k (${lowest} +inf`]: String(KEPT - 1),
+    "ZSCAN k 0": ["0", twice(kept)],
+    "ZPOPMIN k": [lowest, lowest],
+    "ZPOPMAX k": [highest, highest],
+    "BZPOPMIN missing k 0": ["k", second, second],
+    "BZPOPMAX k 0": ["k", nextToHighest, nextToHighest],
+  };
+  for (const [command, reply] of Object.entries(replies))
+    assert.deepEqual(await call(command), reply, command);
+  assert.ok(kept.includes(String(await call("ZRANDMEMBER k"))));
+  assert.ok(Number(await call("MEMORY USAGE k")) > 0);
+});
+
+test("clients that pop among deleted members get different ones", async (t) => {
+  const { client, keys, slowly } = await startWithSortedSet(t);
+  const pop = async () => String((await keys.sorted.popMin("k"))?.member);
+  const popOverResp = async () => ((await client.call("BZPOPMIN k 0")) as string[])[1];
+  const popped = await slowly(() => Promise.all([pop(), popOverResp(), pop()]));
+  assert.deepEqual(popped.sort(), kept.slice(0, 3));
+});
+
+test("the library's ranks, counts and pops pause among deleted members", async (t) => {
+  const { keys, pauses } = await startWithSortedSet(t);
+  const { sorted } = keys;
+  assert.equal(await pauses("rank", () => sorted.rank("k", lowest, { reverse: true })), KEPT - 1);
+  assert.equal(await pauses("count", () => sorted.count("k", { gt: Number(lowest) })), KEPT - 1);
+  assert.equal((await pauses("popMin", () => sorted.popMin("k")))?.score, Number(lowest));
+  assert.equal((await pauses("popMax", () => sorted.popMax("k")))?.score, Number(highest));
+  assert.equal((await pauses("take", () => sorted.take("k")))?.score, Number(second));
+});
+
+test("SSCAN of a small set pauses among deleted members", async (t) => {
+  const { call, inParts } = await start(t);
+  await inParts("SADD k", names);
+  await inParts("SREM k", removed);
+  assert.deepEqual(await call("SSCAN k 0"), ["0", kept]);
+});
+
+test("commands that read a small hash pause among deleted fields", async (t) => {
+  const { client, call, inParts } = await start(t);
+  await inParts("HSET k", twice(names));
+  await inParts("HDEL k", removed);
+  assert.deepEqual(await call("HSCAN k 0"), ["0", twice(kept)]);
+  assert.equal(await call("OBJECT ENCODING k"), "listpack");
+  assert.ok(await call("DUMP k"));
+  assert.equal(await client.call("RENAME k to"), "OK");
+  assert.deepEqual(await client.call("HGETALL to"), twice(kept));
+});
+
+test("XSETID pauses among deleted entries", async (t) => {
+  const { client, call, inParts } = await start(t);
+  await client.pipeline(...names.map((id) => `XADD k ${id} f v`));
+  await inParts("XDEL k", removed);
+  assert.match(String(await call(`XSETID k ${nextToHighest}`)), /smaller than the target/);
+  assert.equal(await call(`XSETID k ${highest}`), "OK");
+});
