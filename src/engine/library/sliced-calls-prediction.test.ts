@@ -49,3 +49,14 @@ test("few calls, one slow call or a few groups predict no long commit", () => {
     undefined,
   );
 });
+
+test("a commit of over twice the limit is sliced after a fifth of the limit", () => {
+  assert.equal(
+    msUntilSliced(1_000, () => 0.125),
+    10,
+  );
+  assert.equal(
+    msUntilSliced(780, () => 0.125),
+    undefined,
+  );
+});

@@ -31,6 +31,11 @@ const SAMPLE_CALLS = { alone: 64, besideOther: 16 };
 /** The first calls are slower than the others, so a prediction must exceed the limit by this factor. */
 const PREDICTION_MARGIN = 6;
 /**
+ * The smaller margin of a prediction from a `sample` of this share of the limit. A commit of that
+ * length would be undone at the limit anyway, and would then lose more work.
+ */
+const WARM_PREDICTION = { sample: 1 / 5, margin: 2 };
+/**
  * Shares of the limit. If other commits have just taken `recent`, this one may take only `allowed`,
  * because their times would add up. It predicts that after `sample`.
  */
@@ -141,8 +146,10 @@ export class SlicedCalls<T = void> {
     const isAlone = this.#options.model.sliced.ended === undefined;
     // A group does the work of its later calls too, so it predicts nothing.
     if (steps < at || at < (isAlone ? SAMPLE_CALLS.alone : SAMPLE_CALLS.besideOther)) return false;
-    const hasSample = isCrowded && ms - longestMs >= CROWDED.sample * slicedCallLimits.ms;
-    const limitMs = (hasSample ? CROWDED.allowed : PREDICTION_MARGIN) * slicedCallLimits.ms;
+    const sample = (ms - longestMs) / slicedCallLimits.ms;
+    const margin = sample >= WARM_PREDICTION.sample ? WARM_PREDICTION.margin : PREDICTION_MARGIN;
+    const share = isCrowded && sample >= CROWDED.sample ? CROWDED.allowed : margin;
+    const limitMs = share * slicedCallLimits.ms;
     return ((ms - longestMs) / at) * this.length >= limitMs;
   }
 
