@@ -64,6 +64,8 @@ export const announcedCapabilities = [
   /** A long commit extends its timeout on the other shards. */
   "longCommits",
   "memoryReports",
+  /** One message deletes a shard's copies of all bucket definitions of a namespace. */
+  "namespaceDrops",
   /** The key of a parked event's row has its due time. */
   "parkedByDueTime",
   /** One call deletes the points of many measurements, or searches many series for empty ones. */

@@ -192,6 +192,8 @@ export class BucketDefinitionService {
     const dropped = tryInOwnTransaction(this.#deps, context, async (transaction, pause) => {
       const steps = drop(transaction);
       while (runSlice(steps, this.#deps.clock).done !== true) await pause();
+      // No bucket is left at the commit, because one that is created meanwhile is a conflict.
+      transaction.atCommit((tx) => this.#buckets.router?.droppingAll(tx, namespace.id), 0);
     });
     return dropped.then((result) => (result ? undefined : andThen(context.room(), atOnce)));
   }

@@ -8,6 +8,7 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import type { BucketCheckResult } from "../../models/documents/check-bucket.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import type {
@@ -117,6 +118,8 @@ export interface DocumentRouter {
   creating<T>(context: SessionCallContext, bucket: string, create: () => T): T;
   /** Called when the creation of a bucket has been applied. */
   created(bucket: Bucket): void;
+  /** Called in the operation that commits the drop of all buckets of a namespace. */
+  droppingAll(operation: Transaction, namespaceId: number): void;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
   openFeed(context: SessionCallContext, request: WatchRequest): Promise<ChangeFeed>;
   /** Resolves when the other shards have built their parts of an index. */

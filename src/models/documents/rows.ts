@@ -116,6 +116,10 @@ export function bucketDefinitionRange(namespaceId?: number): RowRange {
   );
 }
 
+export function namespaceIdOfDefinitionKey(row: Key): number {
+  return readKeyU32(row, bucketKind.length);
+}
+
 export function parseBucketDefinitionKey(row: Key): {
   readonly namespaceId: number;
   readonly name: string;

@@ -130,6 +130,19 @@ export class BucketLayoutIndex implements DerivedState {
     if (row !== undefined) this.#add(name, asBuffer(row));
   }
 
+  /** Records the deletion of all definitions of a namespace. */
+  removeNamespace(namespaceId: number): void {
+    this.finishLoading();
+    for (const [id, { namespaces }] of this.#groups) {
+      const buckets = namespaces.get(namespaceId);
+      if (buckets === undefined) continue;
+      for (const { uuid } of buckets.values()) this.#byUuid.delete(uuid);
+      buckets.clear();
+      namespaces.delete(namespaceId);
+      if (namespaces.size === 0) this.#groups.delete(id);
+    }
+  }
+
   /** Definitions are only written one by one, never deleted as a range. */
   readonly onWrite = (key: Key): void => {
     if (key.startsWith(definitions.start)) this.#lost.add(key);

@@ -7,10 +7,14 @@ import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buck
 import { removeCollatedIdIndexes } from "../../../test/support/stale-indexes.ts";
 import { must } from "../../base/assert.ts";
 import { hashedKeyPattern, shardOfDocument } from "../../models/documents/placement.ts";
-import { bucketDefinitionRange } from "../../models/documents/rows.ts";
+import { bucketDefinitionKey, bucketDefinitionRange } from "../../models/documents/rows.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/messages/run-event-tag.ts";
 import { CatalogFeed } from "../links/catalog-feed.ts";
+import { CatalogCopy } from "../links/catalog-copy.ts";
+import { MoveGate } from "../routing/move-gate.ts";
 import { PART_DEFINITIONS_MAX } from "./catalog-replicator.ts";
 import { DefinitionInbox, OPERATION_DEFINITIONS_MAX } from "./definition-inbox.ts";
+import { WorkflowBucketList } from "./workflow-bucket-list.ts";
 
 test("a definition applies on all shards when it is acknowledged", async (t) => {
   const db = await BucketShards.divided(t, 30);
@@ -225,4 +229,81 @@ test("a first watch visits no other buckets, and waits only for the lease of its
   const scopes = ["", "global", "global\0b99", "global\0absent", "other"];
   assert.deepEqual(scopes.map(isSharded), [true, true, true, false, false]);
   assert.ok(lookups.mock.callCount() < 30, `${lookups.mock.callCount()} lookups`);
+});
+
+for (const isSupported of [true, false]) {
+  const sent = isSupported ? "as one namespace" : "one by one to an earlier release";
+  test(`dropDatabase visits no definition in its commit, and sends them ${sent}`, async (t) => {
+    const db = await BucketShards.start(t, { balancer: "off" });
+    const { all } = db;
+    for (const name of ["a", "divided", "kept"])
+      await db.run({ insert: name, documents: keyedDocuments(9) });
+    await db.move("a", 2);
+    await db.move("kept", 2);
+    await db.divide("divided");
+    await db.run({ renameCollection: "global.kept", to: "other.kept", $db: "admin" });
+    await defineBuckets(all, { count: 2_100, shard: 1 });
+    await all.time.advance(1_000);
+    const { links, documents } = all.shards(0);
+    links.shardSupports = (shard, name) => isSupported || shard !== 2 || name !== "namespaceDrops";
+    const visits = t.mock.method(documents.layouts, "update");
+    const messages = t.mock.method(CatalogCopy.prototype, "publish");
+    await db.run({ dropDatabase: 1 });
+    assert.equal(visits.mock.callCount(), 0);
+    const [message, audience] = must(messages.mock.calls[0]).arguments;
+    assert.equal((message[1] as { rows: Set<string> }).rows.size, isSupported ? 0 : 2_102);
+    assert.deepEqual(new Set(audience?.holders), new Set([1, 2]));
+    for (const process of [1, 2]) assert.deepEqual(await db.find("a", {}, process), []);
+    await db.run({ insert: "b7", documents: keyedDocuments(2) });
+    await db.move("b7", 1);
+    await all.restart(2);
+    await all.time.advance(1_000);
+    assert.equal(definitionsOn(db, 0).length, 2);
+    for (const shard of [1, 2]) assert.deepEqual(definitionsOn(db, shard), definitionsOn(db, 0));
+    assert.deepEqual(db.stored(), [0, 2, 9]);
+    assert.deepEqual(
+      Array.from(documents.layouts.all(), ({ name }) => name),
+      ["kept", "b7"],
+    );
+  });
+}
+
+test("a dropDatabase that the meta shard loses leaves all definitions", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  const { all } = db;
+  await db.run({ insert: "a", documents: keyedDocuments(5) });
+  await db.move("a", 2);
+  await defineBuckets(all, { count: 300, shard: 1 });
+  await all.time.advance(2_000);
+  must(all.storages[0]).disk.failNext("write", "EIO");
+  assert.notEqual((await db.ask({ dropDatabase: 1 }))["errmsg"], undefined);
+  for (let step = 0; step < 50; step++) await all.time.advance(100);
+  await all.restart(1);
+  assert.deepEqual(await db.find("a", {}, 1), keyedDocuments(5));
+  assert.equal([...all.shards(0).documents.layouts.all()].length, 301);
+  for (const shard of [0, 1, 2]) assert.equal(definitionsOn(db, shard).length, 301);
+});
+
+test("dropDatabase releases the calls that a move holds, and unlists workflow buckets", async (t) => {
+  const db = await BucketShards.start(t, { balancer: "off" });
+  const { all } = db;
+  await defineBuckets(all, { count: 300, shard: 1 });
+  const workflow = `${WORKFLOW_TOPIC_PREFIX}old`;
+  const sends = t.mock.method(WorkflowBucketList.prototype, "send").mock;
+  const holds = t.mock.method(MoveGate.prototype, "hold").mock;
+  const { shard, buckets } = all.engine(0).documents.shardParts.parts;
+  const held = shard.execute((tx) => {
+    const { catalog } = buckets;
+    catalog.create(tx, { namespaceId: 0, name: workflow, uuid: Buffer.alloc(16) });
+    const move = { shards: [2], id: catalog.allocateId(tx), indexIds: [], phase: "held" } as const;
+    catalog.save(tx, { ...must(catalog.find(tx, 0, "b0")), placement: { shards: [1], move } });
+  });
+  await all.until(held);
+  const gates = holds.calls.map((call) => call.this as MoveGate);
+  const areHeld = () => gates.map((gate) => !!gate.held("bucket", bucketDefinitionKey(0, "b0")));
+  assert.deepEqual(areHeld(), [true, true, true]);
+  await db.run({ dropDatabase: 1 });
+  assert.deepEqual(areHeld(), [false, false, false]);
+  const unlisted = new Map([[bucketDefinitionKey(0, workflow), false]]);
+  assert.deepEqual(sends.calls.at(-1)?.arguments, [unlisted]);
 });

@@ -32,11 +32,13 @@ import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
+import type { WriteObserver } from "../../shard/write-overlay.ts";
 import { executeWithoutQuotas, withoutQuotas } from "../links/local-shard.ts";
 import { BucketLayoutIndex } from "./bucket-layout-index.ts";
 import type { BucketLayout } from "./bucket-layout-index.ts";
 import { DefinitionInbox } from "./definition-inbox.ts";
 import type { DocumentShardDependencies } from "./document-shard-dependencies.ts";
+import { PlacedDefinitions } from "./placed-definitions.ts";
 import { readStoredPlacement } from "./stored-placement.ts";
 import { isWorkflowBucketKey, WorkflowBucketList } from "./workflow-bucket-list.ts";
 import type { WorkflowBucketChanges } from "./workflow-bucket-list.ts";
@@ -59,6 +61,15 @@ interface Update {
   readonly isAll: boolean;
   /** The updates from the first part to the last are together the full catalog. */
   readonly part?: "first" | "last";
+  /** The id of a namespace whose definitions are all deleted before `rows` is applied. */
+  readonly dropped?: number;
+}
+
+/** The shards that a change concerns in addition to those of its rows. */
+interface FurtherAudience {
+  /** The shards that have a bucket which the change starts to watch. */
+  readonly watchedOn: readonly number[];
+  readonly droppedLayouts: readonly BucketLayout[];
 }
 
 interface Messages {
@@ -67,6 +78,7 @@ interface Messages {
 
 const definitions = bucketDefinitionRange();
 const catalogRows = () => [watchedScopesKey, historyPlacementsKey, definitions];
+const noLayouts: readonly BucketLayout[] = [];
 const storing = "Storing definitions of buckets";
 
 export class CatalogReplicator {
@@ -82,13 +94,15 @@ export class CatalogReplicator {
   readonly #host: Host;
   readonly #copy: CatalogCopy<Messages>;
   /** On the meta shard, the definitions that the other shards get, by row key. */
-  readonly #rows: Rows = new Map();
+  readonly #rows = new PlacedDefinitions();
   readonly #inbox: DefinitionInbox;
   #scopes: readonly WatchedScope[] = [];
   #histories: readonly HistoryPlacement[] = [];
   #isStoring = false;
   /** Whether a rollback may have undone definitions since the last snapshot began. */
   #needsSnapshot = false;
+  /** The id of the namespace whose buckets the running operation has all dropped. */
+  #dropped: number | undefined;
 
   constructor(host: Host) {
     this.#host = host;
@@ -113,7 +127,7 @@ export class CatalogReplicator {
       isSnapshot: ([, { isAll, part }]) => isAll || part === "last",
       isEmpty: () =>
         host.parts.changes.histories.isEmpty &&
-        (feed.isSource ? this.#rows.size === 0 : !this.#isBehind && !this.#hasStored()),
+        (feed.isSource ? this.#rows.isEmpty : !this.#isBehind && !this.#hasStored()),
       apply: { update: (update) => this.#receive(update) },
     });
   }
@@ -147,12 +161,21 @@ export class CatalogReplicator {
     return this.#isBehind || this.layouts.hasRemote;
   }
 
+  /** Lets copying() handle the namespace as a whole, instead of each of its deleted definitions. */
+  droppingAll(operation: Transaction, namespaceId: number): void {
+    this.#dropped = namespaceId;
+    operation.onUndone(() => (this.#dropped = undefined));
+  }
+
   /**
    * Returns a function that sends the operation's catalog changes to the other shards, if it has
    * any. Runs on the meta shard; see CrossShardHooks.copying().
    */
   copying(operation: OperationTransaction): (() => Promise<void>) | undefined {
-    let rows: Rows | undefined;
+    const dropped = this.#dropped;
+    this.#dropped = undefined;
+    const droppedLayouts = dropped === undefined ? noLayouts : this.#removeLayouts(dropped);
+    let rows: Rows | undefined = dropped === undefined ? undefined : new Map();
     let workflows: WorkflowBucketChanges | undefined;
     const note = (key: Key): void => {
       if (key === watchedScopesKey || key === historyPlacementsKey) rows ??= new Map();
@@ -171,7 +194,8 @@ export class CatalogReplicator {
       if ((!placed && !isPlaced(old)) || isSameBucketDefinition(old, row)) return;
       (rows ??= new Map()).set(key, placed);
     };
-    operation.showTo({ wantedRows: catalogRows, put: note, delete: note, deleteRange: () => {} });
+    const observer = { wantedRows: catalogRows, put: note, delete: note, deleteRange: () => {} };
+    operation.showTo(dropped === undefined ? observer : withoutDeletionsIn(dropped, observer));
     if (rows === undefined) return undefined;
     // `#rows` must be complete before the update is applied to it.
     this.layouts.finishLoading();
@@ -180,11 +204,31 @@ export class CatalogReplicator {
     const update = { rows, scopes: readWatchedScopes(operation), histories, isAll: false };
     const watchedOn = this.#holdersOfNewScopes(update.scopes);
     return async () => {
+      const deleted = dropped === undefined ? [] : this.workflowBuckets.deletionsIn(dropped);
+      const listed = new Map([...deleted, ...(workflows ?? [])]);
       await Promise.all([
-        this.#send(update, watchedOn),
-        workflows && this.workflowBuckets.send(workflows),
+        this.#send(this.#withDrop(update, dropped), { watchedOn, droppedLayouts }),
+        listed.size > 0 && this.workflowBuckets.send(listed),
       ]);
     };
+  }
+
+  /** Returns the removed layouts that other shards know. */
+  #removeLayouts(namespaceId: number): readonly BucketLayout[] {
+    const placed = this.layouts.layoutsIn(namespaceId).filter((layout) => layout.isPlaced);
+    this.layouts.removeNamespace(namespaceId);
+    return placed;
+  }
+
+  /** Adds the drop of a namespace to an update. An earlier release needs each deletion as a row. */
+  #withDrop(update: Update, dropped: number | undefined): Update {
+    if (dropped === undefined) return update;
+    const { links } = this.#host;
+    if (links.others.every((shard) => links.shardSupports(shard, "namespaceDrops")))
+      return this.#rows.deleteNamespace(dropped) ? { ...update, dropped } : update;
+    const rows: Rows = new Map(update.rows);
+    for (const key of this.#rows.keysIn(dropped)) if (!rows.has(key)) rows.set(key, undefined);
+    return { ...update, rows };
   }
 
   /** Returns the layouts of the buckets in a scope. */
@@ -236,20 +280,19 @@ export class CatalogReplicator {
     ];
   }
 
-  async #send(update: Update, watchedOn: readonly number[]): Promise<void> {
+  async #send(update: Update, { watchedOn, droppedLayouts }: FurtherAudience): Promise<void> {
     this.#updateGate(update);
-    const holders = new Set([...watchedOn, ...this.#leaseHoldersOf(update.rows)]);
+    const droppedOn = droppedLayouts.flatMap((layout) => leaseHolderOf(layout) ?? []);
+    const holders = new Set([...watchedOn, ...droppedOn, ...this.#leaseHoldersOf(update.rows)]);
     const hasSameScopes = JSON.stringify(update.scopes) === JSON.stringify(this.#scopes);
-    const concerned = hasSameScopes ? this.#shardsOf(update.rows) : undefined;
+    const concerned = hasSameScopes ? this.#shardsOf(update.rows, droppedLayouts) : undefined;
     this.#scopes = update.scopes;
     const isSame =
       hasSameScopes && JSON.stringify(update.histories) === JSON.stringify(this.#histories);
     this.#histories = update.histories ?? [];
-    if (update.rows.size === 0 && (isSame || !this.wasSent)) return;
-    for (const [key, row] of update.rows) {
-      if (row === undefined) this.#rows.delete(key);
-      else this.#rows.set(key, row);
-    }
+    const hasDefinitions = update.rows.size > 0 || update.dropped !== undefined;
+    if (!hasDefinitions && (isSame || !this.wasSent)) return;
+    for (const [key, row] of update.rows) this.#rows.set(key, row);
     await this.#copy.publish(["update", update], { concerned, holders });
   }
 
@@ -258,13 +301,15 @@ export class CatalogReplicator {
    * calls, and the owner refuses an outdated route. Returns undefined if a bucket is divided,
    * because any process then runs parts of its calls.
    */
-  #shardsOf(rows: Rows): Set<number> | undefined {
+  #shardsOf(rows: Rows, dropped: readonly BucketLayout[]): Set<number> | undefined {
+    // The index of layouts does not have the target of a move.
+    if (dropped.some(({ isDivided, isMoving }) => isDivided || isMoving)) return undefined;
     const placements = new Set<BucketPlacement | undefined>();
     for (const [key, row] of rows)
       placements.add(readStoredPlacement(this.#rows.get(key))).add(readStoredPlacement(row));
     const layouts = [...placements].flatMap((placement) => [placement, placement?.move]);
     if (layouts.some((layout) => layout?.key !== undefined)) return undefined;
-    return new Set(layouts.flatMap((layout) => layout?.shards ?? []));
+    return new Set([...layouts, ...dropped].flatMap((layout) => layout?.shards ?? []));
   }
 
   /** Returns the shards that have a bucket which `rows` changes. */
@@ -281,9 +326,11 @@ export class CatalogReplicator {
     return holders;
   }
 
-  #updateGate({ rows, isAll, part }: Update): void {
+  #updateGate({ rows, isAll, part, dropped }: Update): void {
     const { gate } = this.#host.traffic;
     if (isAll || part === "first") gate.release("bucket");
+    if (dropped !== undefined)
+      gate.releaseWithPrefix("bucket", bucketDefinitionRange(dropped).start);
     for (const [key, row] of rows) {
       if (isBlockedByMove({ placement: readStoredPlacement(row) })) gate.hold("bucket", key);
       else gate.release("bucket", key);
@@ -306,6 +353,7 @@ export class CatalogReplicator {
     if (this.#needsSnapshot) return;
     const { shard } = this.#host;
     if (isAll || part === "first") this.#inbox.beginSnapshot();
+    if (update.dropped !== undefined) this.#inbox.dropNamespace(update.dropped);
     for (const change of rows) this.#inbox.add(change);
     if (isAll || part === "last") this.#inbox.endSnapshot();
     this.#scopes = scopes;
@@ -371,6 +419,21 @@ export class CatalogReplicator {
 
 export function isRemoteBucket(bucket: Bucket): boolean {
   return !isOnlyOnShard(bucket, META_SHARD) || bucket.placement?.move !== undefined;
+}
+
+/** Hides the deleted definitions of a namespace. A staged commit then does not visit them. */
+function withoutDeletionsIn(namespaceId: number, observer: WriteObserver): WriteObserver {
+  const { start, end } = bucketDefinitionRange(namespaceId);
+  return {
+    ...observer,
+    wantedRows: () => [
+      watchedScopesKey,
+      historyPlacementsKey,
+      { start: definitions.start, end: start },
+      { start: end, end: definitions.end },
+    ],
+    delete: (key) => void (key.startsWith(start) || observer.delete(key)),
+  };
 }
 
 /** Leases do not cover divided buckets, whose shards must agree on the definition. */

@@ -3,8 +3,9 @@
  * operations of limited size.
  *
  *   receiving  The parts of a snapshot arrive. Changes between them replace earlier rows.
+ *   dropping   The stored definitions of dropped namespaces are scanned, and added as deletions.
  *   comparing  The stored definitions are scanned. Unchanged ones leave the inbox, and those that
- *              the snapshot lacks are added as deletions. Only a snapshot has these two phases.
+ *              the snapshot lacks are added as deletions. Only a snapshot is received and compared.
  *   linking    Rows whose old or new definitions share an id are linked.
  *   storing    next() returns some rows, together with all rows that are linked to them.
  *
@@ -17,8 +18,9 @@ import type { Key } from "../../base/key.ts";
 import { pushToMapList } from "../../base/maps.ts";
 import { decodeBucket } from "../../models/documents/bucket.ts";
 import { bucketAndIndexIdsOf } from "../../models/documents/placement-rules.ts";
-import { bucketDefinitionRange } from "../../models/documents/rows.ts";
+import { bucketDefinitionRange, namespaceIdOfDefinitionKey } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 
 /** The number of definitions that a step links, or an operation stores beside their linked ones. */
 export const OPERATION_DEFINITIONS_MAX = 256;
@@ -37,6 +39,8 @@ export class DefinitionInbox {
   /** For each id, the first key that was found to use it. */
   readonly #keyById = new Map<number, Key>();
   readonly #links = new Map<Key, Key[]>();
+  /** For each dropped namespace, the key at which the scan of its stored definitions continues. */
+  readonly #dropFrom = new Map<number, Key>();
   #isReceiving = false;
   #compareFrom: Key | undefined;
 
@@ -51,11 +55,13 @@ export class DefinitionInbox {
 
   /** Whether next() must be called again. */
   get hasWork(): boolean {
-    return !this.#isReceiving && (this.#compareFrom !== undefined || this.#rows.size > 0);
+    if (this.#isReceiving) return false;
+    return this.#compareFrom !== undefined || this.#rows.size + this.#dropFrom.size > 0;
   }
 
   beginSnapshot(): void {
     this.#clear();
+    this.#dropFrom.clear();
     this.#isReceiving = true;
   }
 
@@ -69,9 +75,18 @@ export class DefinitionInbox {
     this.#unlinked.add(key);
   }
 
-  /** Does one step of comparing and linking. Returns false if more steps are needed. */
+  /** Deletes all definitions of a namespace, except those that are added later. */
+  dropNamespace(namespaceId: number): void {
+    for (const [key, row] of this.#rows) {
+      if (row !== undefined && namespaceIdOfDefinitionKey(key) === namespaceId)
+        this.add([key, undefined]);
+    }
+    this.#dropFrom.set(namespaceId, bucketDefinitionRange(namespaceId).start);
+  }
+
+  /** Does one step of dropping, comparing and linking. Returns false if more steps are needed. */
   prepare(): boolean {
-    return this.#isReceiving || (this.#compareSome() && this.#linkSome());
+    return this.#isReceiving || (this.#dropSome() && this.#compareSome() && this.#linkSome());
   }
 
   /** Returns the rows for the next operation. Until the phase of storing, there are none. */
@@ -93,6 +108,23 @@ export class DefinitionInbox {
 
   #clear(): void {
     for (const each of [this.#rows, this.#unlinked, this.#keyById, this.#links]) each.clear();
+  }
+
+  /**
+   * Returns whether all dropped namespaces have been scanned. No row may leave the inbox before that,
+   * because the scan would delete a definition that has arrived after the drop.
+   */
+  #dropSome(): boolean {
+    const [first] = this.#dropFrom;
+    if (first === undefined) return true;
+    const [namespaceId, from] = first;
+    const scan = new TombstoneLimitedScan(from, bucketDefinitionRange(namespaceId).end);
+    const page = [...scan.rows(this.#tip, COMPARED_DEFINITIONS_MAX)];
+    for (const [key] of page) if (!this.#rows.has(key)) this.add([key, undefined]);
+    const next = page.length < COMPARED_DEFINITIONS_MAX ? scan.next : `${page.at(-1)?.[0]}\0`;
+    if (next === undefined) this.#dropFrom.delete(namespaceId);
+    else this.#dropFrom.set(namespaceId, next);
+    return this.#dropFrom.size === 0;
   }
 
   /** Returns whether the comparison is complete. */

@@ -31,6 +31,7 @@ import { isOnlyOnShard } from "../../models/documents/placement.ts";
 import type { BucketShardLayout } from "../../models/documents/placement.ts";
 import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import { BucketCopier } from "./bucket-copier.ts";
 import type { PlacementServices } from "../placement/placement-services.ts";
 import { MovableBuckets, reportLargeBuckets } from "./movable-buckets.ts";
@@ -277,6 +278,10 @@ export class ShardedDocumentService implements DocumentRouter {
   newLayout(namespaceId: number): BucketShardLayout | undefined {
     const shard = this.#host.itemPlacer.shardForNew(namespaceId);
     return shard === META_SHARD ? undefined : { shards: [shard] };
+  }
+
+  droppingAll(operation: Transaction, namespaceId: number): void {
+    if (this.placer !== undefined) this.#host.catalog.droppingAll(operation, namespaceId);
   }
 
   created(bucket: Bucket): void {

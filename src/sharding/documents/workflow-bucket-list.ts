@@ -4,7 +4,11 @@
  * because it does not copy the definitions of its own buckets.
  */
 import type { Key } from "../../base/key.ts";
-import { bucketDefinitionKey, parseBucketDefinitionKey } from "../../models/documents/rows.ts";
+import {
+  bucketDefinitionKey,
+  namespaceIdOfDefinitionKey,
+  parseBucketDefinitionKey,
+} from "../../models/documents/rows.ts";
 import { isWorkflowTopic } from "../../engine/operations/run-operations.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import type { CatalogCopy } from "../links/catalog-copy.ts";
@@ -48,6 +52,12 @@ export class WorkflowBucketList {
   lacks(namespaceId: number, name: string): boolean {
     if (!isWorkflowTopic(name) || !this.#copy.isUsable) return false;
     return !this.#keys.has(bucketDefinitionKey(namespaceId, name));
+  }
+
+  /** Returns the changes that delete the listed buckets of a namespace. */
+  deletionsIn(namespaceId: number): WorkflowBucketChanges {
+    const keys = [...this.#keys].filter((key) => namespaceIdOfDefinitionKey(key) === namespaceId);
+    return new Map(keys.map((key) => [key, false]));
   }
 
   send(changes: WorkflowBucketChanges): Promise<void> {

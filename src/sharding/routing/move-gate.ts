@@ -45,6 +45,11 @@ export class MoveGate {
     }
   }
 
+  releaseWithPrefix(kind: Kind, prefix: string): void {
+    for (const unit of this.#holds[kind].keys())
+      if (typeof unit === "string" && unit.startsWith(prefix)) this.release(kind, unit);
+  }
+
   track<T>(call: Promise<T>, kind: Kind, unit?: Unit): Promise<T> {
     const end = (): void => void this.#running.delete(call);
     this.#running.set(call, [kind, unit]);
