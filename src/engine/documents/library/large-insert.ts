@@ -2,7 +2,9 @@
 import type { CallGate } from "../../common/call-gate.ts";
 import { OWN_TRANSACTION_BYTES_MIN } from "../change-first-match.ts";
 import type { BucketCall } from "./bucket-call-executor.ts";
-import { documentsIn, encodeReply } from "./run-call.ts";
+import { listReply } from "./list-reply.ts";
+import type { BucketReply } from "./list-reply.ts";
+import { documentsIn } from "./run-call.ts";
 import type { BucketCallContext } from "./run-call.ts";
 
 const SMALL_CALL_BYTES = 32 * 1024;
@@ -19,8 +21,8 @@ const ROUTED_DOCUMENTS_MIN = 5_000;
 export function insertInSlices(
   { documents, context, gate }: BucketCallContext & { readonly gate: CallGate },
   { bucket, args }: BucketCall,
-  defer?: () => Promise<Buffer | undefined> | undefined,
-): Promise<Buffer | undefined> | undefined {
+  defer?: () => Promise<BucketReply> | undefined,
+): Promise<BucketReply> | undefined {
   if (args.length < SMALL_CALL_BYTES) return undefined;
   const { shard, buckets } = documents.shardParts.parts;
   // The function of an exclusive transaction may be waiting for a call behind the gate.
@@ -44,10 +46,10 @@ export function insertInSlices(
     pausesIfLarge: isRouted ? mayPause : { after },
     ...(!isRouted && { gate }),
   };
-  const insert = async (): Promise<Buffer> => {
+  const insert = async (): Promise<BucketReply> => {
     // A write would create a namespace that does not exist.
     void context.namespace;
-    return encodeReply({ ids: (await documents.insert(context, request)).ids });
+    return listReply("ids", (await documents.insert(context, request)).ids);
   };
   const room = context.room();
   if (!isRouted)

@@ -21,6 +21,8 @@ import type {
 } from "./bucket-call-executor.ts";
 import type { BucketCallGuard } from "./bucket-call-guard.ts";
 import { insertInSlices } from "./large-insert.ts";
+import { encodeReplyAtOnce, encodeReplyInSlices } from "./list-reply.ts";
+import type { BucketReply } from "./list-reply.ts";
 import { encodeChange, openCursor, runBucketCall } from "./run-call.ts";
 import type { BucketCallContext } from "./run-call.ts";
 import { waitInTime } from "./wait-in-time.ts";
@@ -38,8 +40,8 @@ export interface LocalBucketCallDependencies extends BucketCallContext {
   readonly writes: (call: BucketCall<BucketCallName> | BucketCursorCall) => boolean;
 }
 
-type LaterAnswer = Promise<Buffer | undefined> | undefined;
-type Answer = MaybePromise<Buffer | undefined>;
+type LaterAnswer = Promise<BucketReply> | undefined;
+type Answer = MaybePromise<BucketReply>;
 
 export class LocalBucketCallExecutor implements BucketCallExecutor {
   readonly #deps: LocalBucketCallDependencies;
@@ -62,7 +64,8 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
       if (delayed !== undefined) await delayed;
       const answer = await (isWrite ? this.#write(call) : this.#readOne(call));
       await context.settled();
-      return answer;
+      // This pauses last, because settled() must follow the call in the same tick.
+      return encodeReplyInSlices(answer, this.#parts.clock, context.transaction);
     } catch (error) {
       await context.settled();
       throw use.errorOf(error);
@@ -96,7 +99,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
     };
     const busy = this.#order.gateFor(context, call.bucket, false);
     if (busy === undefined) return run(call);
-    return waitInTime<BucketCallName, Buffer | undefined>(this.#parts.clock, {
+    return waitInTime<BucketCallName, BucketReply>(this.#parts.clock, {
       call,
       wait: (start) => busy.pass(start),
       run: async (own) => this.#deps.use.refusal() ?? run(own),
@@ -121,14 +124,14 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   #writeLater(context: SessionCallContext, call: BucketCall<BucketCallName>): LaterAnswer {
     const busy = this.#order.gateFor(context, call.bucket, true);
     if (busy === undefined) return undefined;
-    const run = async (own: typeof call): Promise<Buffer | undefined> => {
+    const run = async (own: typeof call): Promise<BucketReply> => {
       const answer =
         this.#deps.use.refusal() ??
         this.#insertInSlices(context, call) ??
         this.#run(context, own, this.#pausesIfLarge());
       return this.#holdBucket(context, call, answer);
     };
-    const wait = (start: () => Promise<Buffer | undefined>) => writeInTurn(busy, context, start);
+    const wait = (start: () => Promise<BucketReply>) => writeInTurn(busy, context, start);
     return waitInTime(this.#parts.clock, { call, wait, run });
   }
 
@@ -333,7 +336,7 @@ export class TransactionBucketCallExecutor implements SyncBucketCallExecutor {
   }
 
   call(call: BucketCall<BucketCallName>): Buffer | undefined {
-    return this.#within(() => runBucketCall(this.#target, call));
+    return encodeReplyAtOnce(this.#within(() => runBucketCall(this.#target, call)));
   }
 
   *read(call: BucketCursorCall): Generator<DocumentBatch, undefined> {

@@ -22,6 +22,8 @@ import type { DocumentService } from "../document-service.ts";
 import { andThen } from "../maybe-promise.ts";
 import { BucketCallArguments } from "./call-arguments.ts";
 import type { BucketCall, BucketCallName, BucketCursorCall } from "./bucket-call-executor.ts";
+import { listReply } from "./list-reply.ts";
+import type { BucketReply } from "./list-reply.ts";
 import { runSearchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 
 /** The document service and the session context in which a call runs. */
@@ -36,7 +38,7 @@ interface RunningCall extends BucketCallContext {
   readonly args: BucketCallArguments;
 }
 
-type Run = (call: RunningCall) => MaybePromise<Buffer | undefined>;
+type Run = (call: RunningCall) => MaybePromise<BucketReply>;
 
 const nothing: BsonDocument = new Map();
 
@@ -44,7 +46,7 @@ const nothing: BsonDocument = new Map();
 export function runBucketCall(
   target: BucketCallContext,
   call: BucketCall<BucketCallName>,
-): MaybePromise<Buffer | undefined> {
+): MaybePromise<BucketReply> {
   const { bucket, operation } = call;
   const { documents, context, pausesIfLarge } = target;
   // An insert stores its documents as they are, so they are not decoded.
@@ -70,7 +72,7 @@ const calls: Readonly<Record<Exclude<BucketCallName, "insert" | "insertMany">, R
   distinct: (call) => {
     const { documents, context } = call;
     const request = { ...findRequest(call), path: call.args.text("field") ?? "" };
-    return andThen(documents.distinct(context, request), (values) => encodeReply({ values }));
+    return andThen(documents.distinct(context, request), (values) => listReply("values", values));
   },
   updateOne: (call) => update(call, { change: "update", isMulti: false }),
   updateMany: (call) => update(call, { change: "update", isMulti: true }),
@@ -126,7 +128,7 @@ export const bucketCallNames = [
   ...Object.keys(calls),
 ] as readonly BucketCallName[];
 
-export function encodeReply(fields: Readonly<Record<string, BsonValue>>): Buffer {
+function encodeReply(fields: Readonly<Record<string, BsonValue>>): Buffer {
   return encodeDocument(new Map(Object.entries(fields)));
 }
 
@@ -188,9 +190,9 @@ function findRequest({ bucket, args, pausesIfLarge }: CallInput, limit?: number)
 function insert(
   { documents, context, pausesIfLarge }: BucketCallContext,
   { bucket, args: bytes }: BucketCall,
-): MaybePromise<Buffer> {
+): MaybePromise<BucketReply> {
   const request = { bucket, documents: documentsIn(bytes), isAtomic: true, pausesIfLarge };
-  return andThen(documents.insert(context, request), ({ ids }) => encodeReply({ ids }));
+  return andThen(documents.insert(context, request), ({ ids }) => listReply("ids", ids));
 }
 
 function update(
