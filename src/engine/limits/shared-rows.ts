@@ -1,6 +1,7 @@
 /** Attributes the rows whose keys do not lead to a namespace: batches and the change history. */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
-import { sizesOfChangesInRow } from "../../models/documents/changes.ts";
+import { namespaceSizesInRow } from "../../models/documents/change-chunks.ts";
 import {
   changeLogRange,
   historyChangePrefix,
@@ -23,7 +24,7 @@ export const sharedRowRanges: readonly { readonly start: Key; readonly end: Key 
 /** `view` is the state that has the row. */
 export function sharesOfRow(view: Pick<ReadView, "get">, [key, value]: Row): readonly RowShare[] {
   if (key.startsWith(changeLogRange.start) || key.startsWith(historyChangePrefix))
-    return sizesOfChangesInRow(value);
+    return namespaceSizesInRow(asBuffer(value));
   const id = namespaceIdOfBatchRow(view, key);
   return id === undefined ? [] : [[id, key.length + value.length]];
 }

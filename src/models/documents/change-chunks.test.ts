@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { encodeObject } from "../../../test/support/documents-fixture.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
+import { namespaceSizesInRow, packChanges } from "./change-chunks.ts";
 import { ChangeLog } from "./change-log.ts";
 import { encodeWatchedScope } from "./change-scope.ts";
 import {
@@ -10,6 +11,7 @@ import {
   lastChangeStoredAt,
   nextChangeNumber,
   oldestChangeNumber,
+  prepareChange,
   readChangesFrom,
 } from "./changes.ts";
 import type { StoredChange } from "./changes.ts";
@@ -92,4 +94,20 @@ test("no chunk is stored if a node of an earlier release has joined before the c
   isUpgraded = false;
   await transaction.commit();
   assert.deepEqual([rowCount(), idsFrom(2)], [COUNT + 1, ids]);
+});
+
+test("namespaceSizesInRow() returns one size for each run of changes of a namespace", () => {
+  const runs = ["n", "nn", "m", "", "n", "ü"].map((namespace) => {
+    const changes = (["insert", "replace", "insert"] as const).map((kind, id) => {
+      return prepareChange({ ...insertOf(id), kind, namespace, bucket: "b".repeat(id + 1) });
+    });
+    return { namespace, changes, bytes: Buffer.concat(changes.map(({ row }) => row)).length };
+  });
+  const chunks = packChanges(runs.flatMap(({ changes }) => changes));
+  assert.deepEqual(
+    chunks.map(({ row }) => namespaceSizesInRow(row)),
+    [runs.map(({ namespace, bytes }) => [namespace, bytes])],
+  );
+  const { row } = prepareChange(insertOf(1));
+  assert.deepEqual(namespaceSizesInRow(row), [["n", row.length]]);
 });

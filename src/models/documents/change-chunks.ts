@@ -65,12 +65,10 @@ export function gapRow(marker: Buffer, count: number): Buffer {
 export function representativeChange(row: Buffer): Buffer | undefined {
   if (!isChunk(row)) return row;
   const { bytes } = readField(row, "z") as Binary;
-  // The kind, the namespace and the bucket are consecutive strings, each with a one-letter name.
-  const afterString = (at: number): number => at + 7 + bytes.readInt32LE(at + 3);
-  const start = afterString(SECOND_NAME_AT - 1);
-  const length = afterString(afterString(start)) - start;
+  const start = afterString(bytes, SECOND_NAME_AT - 1);
+  const length = afterString(bytes, afterString(bytes, start)) - start;
   for (let at = 0; at < bytes.length; at += bytes.readInt32LE(at)) {
-    const names = afterString(at + SECOND_NAME_AT - 1);
+    const names = afterString(bytes, at + SECOND_NAME_AT - 1);
     if (bytes.readInt32LE(at + SECOND_NAME_AT + 6) === RENAME_MARK) return undefined;
     for (let i = 0; i < length; i++) if (bytes[names + i] !== bytes[start + i]) return undefined;
   }
@@ -99,6 +97,11 @@ const CHUNK_MARK = "q".charCodeAt(0);
 /** The first bytes of the kind of a rename, which concerns a second bucket. */
 const RENAME_MARK = Buffer.from("rename").readInt32LE();
 
+/** The kind, the namespace and the bucket are consecutive strings, each with a one-letter name. */
+function afterString(bytes: Buffer, at: number): number {
+  return at + 7 + bytes.readInt32LE(at + 3);
+}
+
 function isChunk(row: Buffer): boolean {
   return row[SECOND_NAME_AT] === CHUNK_MARK;
 }
@@ -115,6 +118,30 @@ export function changesInRow(row: Buffer): Buffer[] {
   for (let at = 0; at < bytes.length;)
     changes.push(bytes.subarray(at, (at += bytes.readInt32LE(at))));
   return changes;
+}
+
+/**
+ * Returns the size of each run of changes of one namespace in a row, with the namespace's path. A
+ * commit measures all its chunks without a pause, so this decodes only the first change of a run.
+ */
+export function namespaceSizesInRow(row: Buffer): [namespace: string, bytes: number][] {
+  if (!isChunk(row)) return [[readField(row, "n") as string, row.length]];
+  const { bytes } = readField(row, "z") as Binary;
+  const runs: [namespace: string, bytes: number][] = [];
+  for (let at = 0; at < bytes.length;) {
+    const start = at;
+    const first = afterString(bytes, at + SECOND_NAME_AT - 1);
+    const length = afterString(bytes, first) - first;
+    const hasSameNamespace = (change: number): boolean => {
+      const name = afterString(bytes, change + SECOND_NAME_AT - 1);
+      for (let i = 0; i < length; i++) if (bytes[name + i] !== bytes[first + i]) return false;
+      return true;
+    };
+    do at += bytes.readInt32LE(at);
+    while (at < bytes.length && hasSameNamespace(at));
+    runs.push([readField(bytes.subarray(start), "n") as string, at - start]);
+  }
+  return runs;
 }
 
 /** Returns a stored row with its changes replaced by the same number of others. */

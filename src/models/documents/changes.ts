@@ -246,11 +246,6 @@ export function bucketsOfStoredChange(bytes: Buffer): readonly QualifiedBucketNa
   return [{ namespace, bucket }, ...(to ? [{ namespace: to[0], bucket: to[1] }] : [])];
 }
 
-/** Returns the size of each change in a stored row, with the path of its namespace. */
-export function sizesOfChangesInRow(row: Uint8Array): [namespace: string, bytes: number][] {
-  return changesInRow(asBuffer(row)).map((it) => [readField(it, "n") as string, it.length]);
-}
-
 /** The offset of the time, which follows the BSON length, the type byte and the name "t". */
 const TIME_AT = 7;
 
