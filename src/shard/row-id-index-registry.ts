@@ -4,6 +4,7 @@
  */
 import type { Key } from "../base/key.ts";
 import { getOrCreate } from "../base/maps.ts";
+import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { OperationTransaction } from "./operation.ts";
 import { RowIdIndex, UPDATED_ROWS_MAX } from "./row-id-index.ts";
@@ -37,15 +38,27 @@ export class RowIdIndexRegistry {
     });
   }
 
+  /** Lets the indexes answer lookups without a scan after the staged writes are applied. */
+  *readStaged(staged: StagedWrites): Steps<void> {
+    for (const index of this.#indexes.values())
+      if (stagedKeysOf(index, staged) === undefined) yield* index.readStaged(staged);
+  }
+
   /** Returns the function to call after the operation is applied, if it writes indexed rows. */
   prepareUpdate(operation: OperationTransaction): (() => void) | undefined {
     if (this.#indexes.size === 0) return undefined;
     operation.peekUnstaged(this.#sink);
-    if (operation.staged !== undefined) this.#noteStaged(operation.staged);
+    const { staged } = operation;
     const written = this.#written;
-    if (written === undefined) return undefined;
+    if (written === undefined && staged === undefined) return undefined;
     this.#written = undefined;
-    const updates = Array.from(written, ([index, keys]) => index.prepareUpdate(keys));
+    const updates = Array.from(this.#indexes.values(), (index) => {
+      const keys = written?.get(index) ?? [];
+      if (staged === undefined) return index.prepareUpdate(keys);
+      const stagedKeys = stagedKeysOf(index, staged);
+      if (stagedKeys === undefined) return index.prepareLargeUpdate(staged, keys);
+      return index.prepareUpdate([...keys, ...stagedKeys]);
+    });
     return () => updates.forEach((update) => update());
   }
 
@@ -58,17 +71,18 @@ export class RowIdIndexRegistry {
   /** Indexed rows are deleted one by one. A deleted range would only leave unused ids behind. */
   readonly #sink: WriteSink = { put: this.#note, delete: this.#note, deleteRange: () => {} };
 
-  #noteStaged(staged: StagedWrites): void {
-    for (const index of this.#indexes.values()) {
-      const cursor = staged.index.openCursor(false);
-      cursor.seek({ start: index.rowPrefix, end: index.rowsEnd });
-      for (; cursor.key !== undefined; cursor.advance())
-        if (this.#keysOf(index).push(cursor.key) > UPDATED_ROWS_MAX) break;
-      cursor.close();
-    }
-  }
-
   #keysOf(index: RowIdIndex): Key[] {
     return getOrCreate((this.#written ??= new Map<RowIdIndex, Key[]>()), index, () => []);
   }
+}
+
+/** Returns the staged keys of the index's table, or undefined if there are over UPDATED_ROWS_MAX. */
+function stagedKeysOf(index: RowIdIndex, staged: StagedWrites): Key[] | undefined {
+  const keys: Key[] = [];
+  const cursor = staged.index.openCursor(false);
+  cursor.seek({ start: index.rowPrefix, end: index.rowsEnd });
+  for (; cursor.key !== undefined; cursor.advance())
+    if (keys.push(cursor.key) > UPDATED_ROWS_MAX) break;
+  cursor.close();
+  return keys.length > UPDATED_ROWS_MAX ? undefined : keys;
 }

@@ -101,6 +101,67 @@ test("RowIdIndex follows a record that a follower reports before it is visible",
   await shard.close();
 });
 
+/** These rows sort before "t:z", and the last one has the id 10. */
+function putMany(tx: Transaction): void {
+  for (let id = 10; id < 15 + UPDATED_ROWS_MAX; id++) tx.put(`t:n${99_999 - id}`, bytes(`${id}`));
+}
+
+test("RowIdIndex needs no scan for a new, moved or unknown id after a large commit", async (t) => {
+  const { shard } = await openWithThree();
+  const index = shard.idIndexes.of(table);
+  await index.load();
+  // The reload then stays at its beginning.
+  t.mock.method(index, "load", async () => {});
+  const transaction = shard.begin();
+  putMany(transaction);
+  swap(transaction);
+  transaction.atCommit((tx) => tx.put("t:y", bytes("4")));
+  await transaction.commit();
+  await shard.execute((tx) => {
+    tx.delete("t:a");
+    tx.put("t:z", bytes("2"));
+  });
+  const scans = t.mock.method(shard.tip, "range").mock;
+  const keys = [1, 2, 3, 4, 5, 10].map((id) => index.keyOf(id));
+  assert.deepEqual(keys, ["t:b", "t:z", undefined, "t:y", undefined, "t:n99989"]);
+  assert.equal(scans.callCount(), 0);
+  await shard.close();
+});
+
+for (const event of ["is lost", "has an id twice", "is followed by another"]) {
+  test(`RowIdIndex finds all ids if a large commit ${event}`, async (t) => {
+    const { shard, log } = await openWithThree();
+    const index = shard.idIndexes.of(table);
+    await index.load();
+    t.mock.method(index, "load", async () => {});
+    const commit = (write: (tx: Transaction) => void) => {
+      const transaction = shard.begin();
+      putMany(transaction);
+      write(transaction);
+      return transaction.commit();
+    };
+    const putFirst = (tx: Transaction): void => {
+      tx.delete("t:a");
+      tx.put("t:y", bytes("1"));
+      if (event === "has an id twice") tx.put("t:z", bytes("1"));
+    };
+    if (event === "is lost") {
+      log.failNext(new CronosError("IO", "Disk broke"));
+      await assert.rejects(commit(putFirst));
+    } else {
+      await commit(putFirst);
+      await shard.execute((tx) => {
+        tx.delete("t:z");
+        tx.put("t:x", bytes("4"));
+      });
+      if (event === "is followed by another") await commit(() => {});
+    }
+    const expected = event === "is lost" ? ["t:a", undefined] : ["t:y", "t:x"];
+    assert.deepEqual([index.keyOf(1), index.keyOf(4)], expected);
+    await shard.close();
+  });
+}
+
 test("RowIdIndex reports a damaged row in lookups, and not when it is loaded", async () => {
   const { shard } = await openWithThree();
   const idsOf = (row: Uint8Array) =>

@@ -1,7 +1,8 @@
 /**
  * Finds the row that defines an id, for rows whose key is a name, such as namespaces and buckets.
  * The index is only in memory, and is loaded in steps. A lookup that misses before the last step
- * continues the loading at once, unless the id is still in the row that had it before a reload.
+ * continues the loading at once, unless the id is still in the row that had it before a reload. After
+ * a staged commit no lookup does that, because the commit has read its ids in steps beforehand.
  *
  * Invariant: each id that a row at the tip defines leads to that row. After lost writes, an id that
  * no row defines may still lead to the key of its lost row.
@@ -10,13 +11,14 @@ import type { LogIndex } from "../base/ids.ts";
 import { keyAfterPrefix } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
 import { tryOrUndefined } from "../base/or-undefined.ts";
-import { asOneStep } from "../base/steps.ts";
+import { asOneStep, StepMeter } from "../base/steps.ts";
 import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
 import { runInSlices } from "../ports/run-slice.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import { TombstoneLimitedScan } from "../store/tombstone-limited-scan.ts";
 import type { DerivedState, Rebuild } from "./shard-options.ts";
+import type { StagedWrites } from "./staged-writes.ts";
 
 const LOADED_ROWS_PER_STEP = 128;
 /** If more rows change at once, the index is loaded again in steps. */
@@ -37,6 +39,8 @@ export interface IndexedShard {
   readonly isClosed: boolean;
 }
 
+type KeysById = ReadonlyMap<number, Key>;
+
 export class RowIdIndex implements DerivedState {
   readonly rowPrefix: Key;
   readonly rowsEnd: Key;
@@ -44,8 +48,14 @@ export class RowIdIndex implements DerivedState {
   readonly #shard: IndexedShard;
   readonly #clock: Clock;
   #keys = new Map<number, Key>();
-  /** The index from before a reload, until that is complete. Each entry must be checked. */
-  #former: ReadonlyMap<number, Key> | undefined;
+  /**
+   * Until a reload is complete, the previous index and the ids of the staged writes that have caused
+   * the reload. Each entry must be checked.
+   */
+  #former: readonly KeysById[] = [];
+  /** Whether `#former` and `#keys` together have all ids, so that a miss needs no scan. */
+  #isFormerComplete = false;
+  readonly #stagedIds = new WeakMap<StagedWrites, KeysById>();
   /** The ids that were found in several rows. */
   readonly #ambiguous = new Set<number>();
   /** The rows that were replicated or lost, each with the newest record that has written it. */
@@ -65,10 +75,16 @@ export class RowIdIndex implements DerivedState {
   }
 
   keyOf(id: number): Key | undefined {
-    const former = this.#former?.get(id);
-    if (former !== undefined && tryOrUndefined(() => this.#idsAt(former))?.includes(id) === true)
-      return former;
-    while (this.#loadFrom !== undefined && !this.#keys.has(id)) this.#loadStep(this.#loadFrom);
+    let mustScan = !this.#isFormerComplete;
+    for (const former of this.#former) {
+      const key = former.get(id);
+      const ids = key === undefined ? [] : tryOrUndefined(() => this.#idsAt(key));
+      // The scan reports the damaged row.
+      if (ids === undefined) mustScan = true;
+      else if (ids.includes(id)) return key;
+    }
+    if (mustScan)
+      while (this.#loadFrom !== undefined && !this.#keys.has(id)) this.#loadStep(this.#loadFrom);
     return this.#keys.get(id);
   }
 
@@ -99,12 +115,51 @@ export class RowIdIndex implements DerivedState {
     };
   }
 
+  /** Reads the ids that staged writes define, for prepareLargeUpdate(). */
+  *readStaged(staged: StagedWrites): Steps<void> {
+    const keys = new Map<number, Key>();
+    const meter = new StepMeter();
+    const cursor = staged.index.openCursor(false);
+    cursor.seek({ start: this.rowPrefix, end: this.rowsEnd });
+    for (; cursor.key !== undefined; cursor.advance()) {
+      const { key, value } = cursor;
+      const ids = value ? tryOrUndefined(() => this.#table.idsOf(value)) : [];
+      // Only a scan handles a damaged row, or an id of several rows.
+      if (ids === undefined || ids.some((id) => keys.has(id))) return cursor.close();
+      for (const id of ids) keys.set(id, key);
+      if (meter.add(value?.length ?? 0)) yield;
+    }
+    cursor.close();
+    this.#stagedIds.set(staged, keys);
+  }
+
+  /** Works like prepareUpdate() for over UPDATED_ROWS_MAX staged writes, and the other `keys`. */
+  prepareLargeUpdate(staged: StagedWrites, keys: readonly Key[]): () => void {
+    const added = this.#stagedIds.get(staged);
+    const update = this.prepareUpdate(keys);
+    return () => {
+      const wasExact = this.#loadFrom === undefined && this.#ambiguous.size === 0;
+      this.#startAgain();
+      if (wasExact && added !== undefined) {
+        this.#former = [...this.#former, added];
+        this.#isFormerComplete = true;
+      }
+      update();
+      void this.load();
+    };
+  }
+
   reload(): void {
-    this.#former ??= this.#keys;
+    this.#startAgain();
+    void this.load();
+  }
+
+  #startAgain(): void {
+    if (this.#former.length === 0) this.#former = [this.#keys];
+    this.#isFormerComplete = false;
     this.#keys = new Map();
     this.#ambiguous.clear();
     this.#loadFrom = this.rowPrefix;
-    void this.load();
   }
 
   readonly onWrite = (start: Key, end: Key | undefined, index: LogIndex): void => {
@@ -172,6 +227,6 @@ export class RowIdIndex implements DerivedState {
       count++;
     }
     if (count < limit) this.#loadFrom = scan.next;
-    if (this.#loadFrom === undefined) this.#former = undefined;
+    if (this.#loadFrom === undefined) this.#former = [];
   }
 }

@@ -140,6 +140,7 @@ export class Shard {
       clock,
       store,
       longWrites: this.longWrites,
+      idIndexes: this.idIndexes,
       layerFlushed: () => this.#layerFlushed(),
     });
     this.#store = store;

@@ -5,6 +5,7 @@ import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Store } from "../store/store.ts";
 import type { LongWriteTracker } from "./long-writes.ts";
+import type { RowIdIndexRegistry } from "./row-id-index-registry.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 
 /** Fewer writes are applied within about 30 ms, which is not worth the flush that staging causes. */
@@ -14,6 +15,7 @@ export interface CommitStagerDependencies {
   readonly clock: Clock;
   readonly store: Store;
   readonly longWrites: LongWriteTracker;
+  readonly idIndexes: Pick<RowIdIndexRegistry, "readStaged">;
   /** Resolves when the next flush of a memtable, if any, has succeeded or failed. */
   readonly layerFlushed: () => Promise<void>;
 }
@@ -33,9 +35,10 @@ export class CommitStager {
     apply: (staged: StagedWrites) => Promise<T>,
     owner?: PauseOwner,
   ): Promise<T> {
-    const { clock, longWrites } = this.#deps;
+    const { clock, longWrites, idIndexes } = this.#deps;
     return longWrites.run(async () => {
       const staged = await runInSlices(steps, clock, owner);
+      await runInSlices(idIndexes.readStaged(staged), clock, owner);
       if (this.inspect !== undefined) await runInSlices(this.inspect(staged), clock, owner);
       await this.whenStackable();
       return apply(staged);
