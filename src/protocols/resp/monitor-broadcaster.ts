@@ -20,6 +20,18 @@ const escapes: ReadonlyMap<number, string> = new Map(
     .map(([character, shown]) => [character.charCodeAt(0), shown]),
 );
 
+/** How each byte is shown. An unprintable one without an escape of its own is \xHH. */
+const shownBytes: readonly string[] = Array.from({ length: 256 }, (_, byte) => {
+  const isPrintable = byte >= 0x20 && byte < 0x7f;
+  const plain = isPrintable
+    ? String.fromCharCode(byte)
+    : `\\x${byte.toString(16).padStart(2, "0")}`;
+  return escapes.get(byte) ?? plain;
+});
+const shownWidths = Uint8Array.from(shownBytes, ({ length }) => length);
+const SPACE = 0x20;
+const QUOTE = 0x22;
+
 interface Monitor {
   readonly connection: { push(bytes: Buffer): void };
   onReset(run: () => void): void;
@@ -80,11 +92,8 @@ export class MonitorBroadcaster {
     if (spec.flags.includes("admin") || spec.flags.includes("skip-monitor")) return;
     const ms = this.#clock.now();
     const time = `${Math.floor(ms / 1_000)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}000`;
-    const words = redactSecrets([name, ...args])
-      .map(quoteArgument)
-      .join(" ");
-    const database = databaseNumberFromPath(namespace);
-    const line = Buffer.from(`+${time} [${database} ${address}] ${words}\r\n`, "latin1");
+    const start = `+${time} [${databaseNumberFromPath(namespace)} ${address}]`;
+    const line = formatLine(start, redactSecrets([name].concat(args)));
     this.others?.show(line);
     this.show(line);
   }
@@ -94,17 +103,41 @@ export class MonitorBroadcaster {
   }
 }
 
-/** Quotes an argument, and escapes unprintable bytes as \xHH. */
-export function quoteArgument(word: Buffer): string {
-  const more = word.length - SHOWN_BYTES_MAX;
-  const shown = more > 0 ? word.subarray(0, SHOWN_BYTES_MAX) : word;
-  let text = "";
-  for (const byte of shown) {
-    text +=
-      escapes.get(byte) ??
-      (byte >= 0x20 && byte < 0x7f
-        ? String.fromCharCode(byte)
-        : `\\x${byte.toString(16).padStart(2, "0")}`);
+/** Quotes and escapes the words. The line is built as bytes, because a command can have megabytes. */
+function formatLine(start: string, words: readonly Buffer[]): Buffer {
+  let size = start.length + 2;
+  for (const word of words) {
+    const shown = Math.min(word.length, SHOWN_BYTES_MAX);
+    size += 3 + noteOfOmission(word).length;
+    for (let at = 0; at < shown; at++) size += shownWidths[word[at] as number] as number;
   }
-  return more > 0 ? `"${text}... (${more} more bytes)"` : `"${text}"`;
+  const line = Buffer.allocUnsafe(size);
+  let end = line.write(start, "latin1");
+  for (const word of words) {
+    line[end++] = SPACE;
+    line[end++] = QUOTE;
+    end = writeEscaped(word, line, end);
+    if (word.length > SHOWN_BYTES_MAX) end += line.write(noteOfOmission(word), end, "latin1");
+    line[end++] = QUOTE;
+  }
+  line.write("\r\n", end, "latin1");
+  return line;
+}
+
+/** Returns the position after the written bytes. */
+function writeEscaped(word: Buffer, line: Buffer, from: number): number {
+  let end = from;
+  for (let at = 0, shown = Math.min(word.length, SHOWN_BYTES_MAX); at < shown; at++) {
+    const byte = word[at] as number;
+    if (shownWidths[byte] === 1) line[end++] = byte;
+    else {
+      const text = shownBytes[byte] as string;
+      for (let index = 0; index < text.length; index++) line[end++] = text.charCodeAt(index);
+    }
+  }
+  return end;
+}
+
+function noteOfOmission({ length }: Buffer): string {
+  return length > SHOWN_BYTES_MAX ? `... (${length - SHOWN_BYTES_MAX} more bytes)` : "";
 }
