@@ -20,6 +20,8 @@
  */
 import { globMatches, globMatchesAllAfter, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import { isNoOpRule, isNoOpRuleInAnyVersion } from "./unimplemented-commands.ts";
@@ -141,6 +143,25 @@ export class UserPermissions {
       if (furthest === undefined || obstacle.passed > furthest.passed) furthest = obstacle;
     }
     return furthest?.denial;
+  }
+
+  /**
+   * Reduces the keys of a large request to a few for which denial() returns the same: the first, and
+   * the first that each rule set denies. A role allows all keys or none, so the first decides for it.
+   */
+  *decidingUses(uses: Iterable<RequestedKeyAccess>): Steps<RequestedKeyAccess[]> {
+    const deciding: RequestedKeyAccess[] = [];
+    const meter = new StepMeter();
+    let allowing = this.#sets;
+    for (const use of uses) {
+      if (deciding.length === 0 || !allowing.every((set) => set.mayUse(use))) {
+        deciding.push(use);
+        allowing = allowing.filter((set) => set.mayUse(use));
+        if (allowing.length === 0) break;
+      }
+      if (meter.add(use.key.length)) yield;
+    }
+    return deciding;
   }
 
   /** Returns true if any rule set allows the channel or channel pattern. */

@@ -76,12 +76,22 @@ export function keyAccessesOfCommand(
   command: CommandAccessTraits,
   keys: readonly Key[],
 ): readonly RequestedKeyAccess[] {
-  if (command.name === "sort") {
-    return keys.map((key, at) => ({ key, ...(at > 0 && at === keys.length - 1 ? write : read) }));
-  }
+  return keys.map(keyAccessMapper(command, keys.length));
+}
+
+/** Returns a function that gives the access to the key at a position, of `count` keys in all. */
+export function keyAccessMapper(
+  command: CommandAccessTraits,
+  count: number,
+): (key: Key, at: number) => RequestedKeyAccess {
+  if (command.name === "sort")
+    return (key, at) => ({ key, ...(at > 0 && at === count - 1 ? write : read) });
   const same = usualUse(command);
   const [first, others] = useByPosition.get(command.name) ?? [same, same];
-  return keys.map((key, at) => ({ key, ...(at === 0 ? first : others) }));
+  return (key, at) => {
+    const { reads, writes } = at === 0 ? first : others;
+    return { key, reads, writes };
+  };
 }
 
 function usualUse({ name, writes, getsOld = false, getsOnly = false }: CommandAccessTraits): Use {

@@ -3,11 +3,12 @@
  * that the command uses, and engine/auth decides. The error messages are the same as in Redis.
  */
 import { keyFromBytes } from "../../base/key.ts";
+import type { UserPermissions } from "../../engine/auth/access.ts";
 import type { AccessRequest, AccessDenial } from "../../engine/auth/access-request.ts";
 import { permissionsImplyingConsume } from "../../engine/operations/event-operations.ts";
 import { beginExclusiveAccessRequest } from "../../engine/auth/exclusive-request.ts";
-import { keyAccessesOfCommand } from "../../engine/auth/key-use.ts";
-import type { CommandAccessTraits } from "../../engine/auth/key-use.ts";
+import { keyAccessMapper } from "../../engine/auth/key-use.ts";
+import type { CommandAccessTraits, RequestedKeyAccess } from "../../engine/auth/key-use.ts";
 import {
   functionLibraryAccessRequest,
   scriptFlushAccessRequest,
@@ -20,12 +21,14 @@ import { firstDescendants } from "../../engine/keys/tree-check.ts";
 import type { TreeGuard } from "../../engine/keys/tree-check.ts";
 import { firstDenial } from "../../engine/operations/authorize.ts";
 import type { Session } from "../../engine/sessions/session.ts";
+import { runInSlices } from "../../ports/run-slice.ts";
 import { aclRuleCategoriesOf } from "./categories.ts";
 import { formatClientInfo } from "./client-line.ts";
 import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { commandKeys } from "./command-keys.ts";
 import { isKeyword } from "./commands/arguments.ts";
 import { permissionsByCommand } from "./event-request.ts";
+import { ARGUMENTS_AT_ONCE_MAX } from "./parser.ts";
 import { redisAclCategoriesByCommand } from "../../engine/operations/redis-categories.ts";
 import { ReplyError, TransactionAbortError } from "./reply-error.ts";
 import { resolveSubcommand } from "./subcommands.ts";
@@ -51,6 +54,31 @@ const inNamespace: ReadonlySet<string> = new Set([
   "cluster|getkeysinslot",
   "watch",
 ]);
+
+interface CheckedKeys {
+  readonly access: UserPermissions;
+  readonly spec: CommandSpec;
+  /** The few keys that decide for these permissions. */
+  readonly uses: readonly RequestedKeyAccess[];
+}
+
+/** The results of checkManyKeysInSlices(), by the arguments of their commands. */
+const checkedKeys = new WeakMap<readonly Buffer[], CheckedKeys>();
+
+/**
+ * Returns a promise if the command has too many keys to check in one step. It decides nothing, but
+ * later checks of the command are short, unless the user's permissions have changed meanwhile.
+ */
+export function checkManyKeysInSlices(
+  { account: { access }, session }: RespClient,
+  { spec, args }: Pick<CommandToAuthorize, "spec" | "args">,
+): Promise<void> | undefined {
+  if (args.length <= ARGUMENTS_AT_ONCE_MAX || access.isUnrestricted) return undefined;
+  const steps = access.decidingUses(keyUsesOf(spec, args));
+  return runInSlices(steps, session.sliceClock, session.transaction).then((uses) => {
+    checkedKeys.set(args, { access, spec, uses });
+  });
+}
 
 /** Throws NOPERM if the client's user may not run the command. */
 export function checkCommandAccess(
@@ -114,7 +142,10 @@ export function findClientCommandDenial(
 ): AccessDenial | undefined {
   const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
-  const attempt = { spec, args, session, events: server.engine.encoded };
+  const checked = args.length > ARGUMENTS_AT_ONCE_MAX ? checkedKeys.get(args) : undefined;
+  const uses =
+    checked?.access === account.access && checked.spec === spec ? checked.uses : undefined;
+  const attempt = { spec, args, session, events: server.engine.encoded, uses };
   if (spec.group !== "namespace" || client.queue !== undefined || session.context.isAtomic)
     return findAccountCommandDenial(account, attempt);
   // The handler checks the rest of a large tree in slices, with namespaceTreeGuard().
@@ -185,6 +216,8 @@ export interface CommandToAuthorize {
   readonly args: readonly Buffer[];
   readonly session: Pick<Session, "namespaceName" | "namespacesBelow">;
   readonly events: Pick<EncodedEventsApi, "topicOfDelivery">;
+  /** If set, these keys are checked instead of all those in the arguments. */
+  readonly uses?: readonly RequestedKeyAccess[] | undefined;
 }
 
 /** Returns why the account may not run the command, or undefined if it is allowed. */
@@ -223,18 +256,13 @@ function requestFor(attempt: CommandToAuthorize): AccessRequest {
   const name = spec.name.toLowerCase();
   const requestedSpec = resolveSubcommand(spec, args);
   const writes = requestedSpec.flags.includes("write");
-  const keys =
-    isPubSub || spec.group === "event" ? [] : commandKeys(requestedSpec, args).map(keyFromBytes);
   const command = requestedSpec.name.toLowerCase();
   return {
     command,
     categories: aclRuleCategoriesOf(requestedSpec),
     firstArgument: supportsFirstArgumentAclRules(spec) ? args[0]?.toString("latin1") : undefined,
     keys: [],
-    uses: keyAccessesOfCommand(
-      { name: command, writes, ...parseOptionsAffectingKeyAccess(name, args) },
-      keys,
-    ),
+    uses: attempt.uses ?? [...keyUsesOf(spec, args)],
     ranges: spec.findRange === undefined ? [] : [spec.findRange(args)],
     reads: !writes,
     writes,
@@ -243,6 +271,19 @@ function requestFor(attempt: CommandToAuthorize): AccessRequest {
     ...namespacesOf(requestedSpec, attempt),
     ...(command === "event.unsubscribe" ? permissionsImplyingConsume : {}),
   };
+}
+
+function* keyUsesOf(spec: CommandSpec, args: readonly Buffer[]): Generator<RequestedKeyAccess> {
+  if (spec.group === "pubsub" || spec.group === "event") return;
+  const requested = resolveSubcommand(spec, args);
+  const keys = commandKeys(requested, args);
+  const traits = {
+    name: requested.name.toLowerCase(),
+    writes: requested.flags.includes("write"),
+    ...parseOptionsAffectingKeyAccess(spec.name.toLowerCase(), args),
+  };
+  const accessOf = keyAccessMapper(traits, keys.length);
+  for (let at = 0; at < keys.length; at++) yield accessOf(keyFromBytes(keys[at] as Buffer), at);
 }
 
 /** Finds the options of SET and BITFIELD that decide whether the key is read or written. */

@@ -24,6 +24,7 @@ import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { sentBytesOf } from "../sent-bytes.ts";
 import { SuspendableSocket } from "../suspendable-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
+import { checkManyKeysInSlices } from "./access.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
 import { ConnectedClient } from "./client.ts";
 import { CommandTracer } from "./command-spans.ts";
@@ -371,7 +372,13 @@ export class RespServerConnection implements ClientConnection {
     }
     const request: RespRequest = { name, spec, args, counts: undefined };
     if (this.#forwarder?.intercept(request) === true) return;
-    const turn = this.#turns.admit(spec, this.#timer.lastReading);
+    const checking = spec && checkManyKeysInSlices(this.client, { spec, args });
+    if (checking === undefined) return this.#runInTurn(request);
+    return this.#wait(checking, () => this.#runInTurn(request));
+  }
+
+  #runInTurn(request: RespRequest): void {
+    const turn = this.#turns.admit(request.spec, this.#timer.lastReading);
     if (turn === undefined) return this.#runWhenAllowed(request);
     return this.#wait(turn, () => {
       this.#turns.resume();
