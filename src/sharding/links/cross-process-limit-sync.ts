@@ -51,6 +51,8 @@ export class CrossProcessLimitSync {
   #reportedCaches = new WeakMap<KeyCache, { usage: CacheUsage; report: number }>();
   /** The subjects whose `elsewhere` includes the reports that arrived before their limits did. */
   readonly #known = new WeakSet<LimitSubject>();
+  /** The subjects as of the last change, to find those that a reload of many limits removes. */
+  readonly #subjects: Set<LimitSubject>;
   /** The last reported usage of the other processes, by process and subject. Earlier releases omit fields. */
   readonly #held: Map<string, Partial<Held>>[];
   #isScheduled = false;
@@ -59,6 +61,7 @@ export class CrossProcessLimitSync {
   constructor(own: LocalShardServices, limits: LimitEnforcer) {
     this.#own = own;
     this.#limits = limits;
+    this.#subjects = new Set(limits.subjects);
     const { links } = own;
     this.#held = createPerShardArray(() => new Map());
     this.#service = links.offer<Calls>("limits", {
@@ -71,7 +74,10 @@ export class CrossProcessLimitSync {
         }
       },
     });
-    links.onUp(() => {
+    links.onUp((other) => {
+      // The other process could not withdraw its usage meanwhile, and now reports all of it again.
+      const held = this.#held[other];
+      for (const name of held?.keys() ?? []) if (this.#find(name) === undefined) held?.delete(name);
       this.#reported = new WeakMap();
       this.#reportedCaches = new WeakMap();
       limits.changedSubjects.addAll();
@@ -90,9 +96,11 @@ export class CrossProcessLimitSync {
       limits.caches.recount();
     });
     limits.onChange((changed) => {
-      for (const subject of changed === undefined ? limits.subjects : [changed])
+      for (const subject of changed === undefined ? limits.subjects : [changed]) {
+        this.#subjects.add(subject);
         if (!this.#known.has(subject)) this.#sumElsewhere(subject);
-      if (changed !== undefined && limits.find(changed) === undefined) this.#withdraw(changed);
+      }
+      this.#withdrawRemoved(changed === undefined ? [...this.#subjects] : [changed]);
       // A process of an earlier release adds up the reports only when it receives one.
       this.#reported = new WeakMap();
       this.#reportedCaches = new WeakMap();
@@ -163,11 +171,17 @@ export class CrossProcessLimitSync {
   }
 
   /**
-   * Makes the other processes forget this one's usage of a removed subject, which would be outdated
-   * if its limits were set again. Only the sender can tell which of its reports came before that.
+   * Makes the other processes forget this one's usage of removed subjects, which would be outdated
+   * if their limits were set again. Only the sender can tell which of its reports came before that.
    */
-  #withdraw(subject: LimitSubject): void {
-    const uses = [{ subject: nameOf(subject), ...nothingHeld, taken: [], refused: [] }];
+  #withdrawRemoved(subjects: readonly LimitSubject[]): void {
+    const uses: UsageReport[] = [];
+    for (const subject of subjects) {
+      if (this.#limits.find(subject) === subject) continue;
+      this.#subjects.delete(subject);
+      uses.push({ subject: nameOf(subject), ...nothingHeld, taken: [], refused: [] });
+    }
+    if (uses.length === 0) return;
     for (const other of this.#own.links.others) this.#service.notify(other, "used", uses);
   }
 
