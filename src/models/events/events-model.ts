@@ -41,6 +41,7 @@ import { CrashMarkerFile } from "./deliveries/crash-marker-file.ts";
 import { DueEventScheduler } from "./publish/firing.ts";
 import type { Group } from "./groups/group.ts";
 import { GroupRegistry } from "./groups/groups.ts";
+import { LostGroupRows } from "./groups/lost-group-rows.ts";
 import { LeaseStore } from "./deliveries/leases.ts";
 import { LongReadRunner } from "./topics/long-reads.ts";
 import type { EventMetricsListener } from "./topics/listener.ts";
@@ -186,6 +187,8 @@ export class EventsModel implements DerivedState {
   readonly #successors: WaitingReplacementTracker;
   readonly #unflushedBytesMax: number | undefined;
   readonly #changedTopics = new ChangedTopicTracker();
+  /** It is undefined on a follower, whose onWrite() gets the writes that it applies. */
+  #lostRows: LostGroupRows | undefined = new LostGroupRows();
   readonly #following: FollowerTopicLoader;
 
   constructor(options: EventsModelOptions) {
@@ -495,9 +498,13 @@ export class EventsModel implements DerivedState {
 
   /** Rebuilds the in-memory state after the shard rolled back the writes that onWrite() has got. */
   rebuild(view: ReadView): void {
+    // A rebuild that throws may leave groups partly loaded, so the next one reads all their rows.
+    const lost = this.#lostRows;
+    this.#lostRows = undefined;
     const topics = reloadRolledBackTopics(view, {
       ...this,
       changedTopics: this.#changedTopics,
+      lost,
       firing: this.#firing,
       onRemoved: (topic) => this.#topicRemoved(topic),
     });
@@ -509,9 +516,13 @@ export class EventsModel implements DerivedState {
     this.results.waiters.wakeAll();
     for (const group of groups) this.dispatcher.applyLimits(group);
     this.#changedTopics.forget(Number.POSITIVE_INFINITY);
+    this.#lostRows = new LostGroupRows();
   }
 
-  readonly onWrite: WriteListener = (...write) => this.#changedTopics.add(...write);
+  readonly onWrite: WriteListener = (start, end, index) => {
+    this.#changedTopics.add(start, end, index);
+    this.#lostRows?.add(start, end);
+  };
 
   rebuildGradually(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
     return this.#following.begin(snapshot, index, keepOldRows);
@@ -519,6 +530,7 @@ export class EventsModel implements DerivedState {
 
   /** Makes a new follower's first refresh load all topics as of record `index`. */
   followFrom(index: LogIndex): void {
+    this.#lostRows = undefined;
     this.#following.startFrom(index);
   }
 

@@ -5,6 +5,7 @@
 import type { ReadView } from "../../store/base-tree.ts";
 import type { ChangedTopicTracker } from "./changed-topic-tracker.ts";
 import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
+import type { LostGroupRows } from "./groups/lost-group-rows.ts";
 import type { DueEventScheduler } from "./publish/firing.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { TopicLifecycle } from "./topic-lifecycle.ts";
@@ -14,6 +15,7 @@ import type { Topic } from "./topics/topic.ts";
 interface ReloadDependencies {
   /** Has the lost writes. The caller clears it when everything is rebuilt. */
   readonly changedTopics: ChangedTopicTracker;
+  readonly lost: LostGroupRows | undefined;
   readonly catalog: TopicCatalog;
   readonly lifecycle: TopicLifecycle;
   readonly dispatcher: DeliveryDispatcher;
@@ -24,7 +26,7 @@ interface ReloadDependencies {
 
 /** Returns the topics that were loaded. If it throws, it can be called again. */
 export function reloadRolledBackTopics(view: ReadView, deps: ReloadDependencies): Topic[] {
-  const { changedTopics, catalog, lifecycle, dispatcher, firing, schedules } = deps;
+  const { changedTopics, lost, catalog, lifecycle, dispatcher, firing, schedules } = deps;
   const { updated, added, removed } = catalog.load(view, changedTopics.catalogRows());
   for (const { id } of added) changedTopics.addTopic(id, 0);
   for (const topic of removed) deps.onRemoved(topic);
@@ -36,7 +38,7 @@ export function reloadRolledBackTopics(view: ReadView, deps: ReloadDependencies)
   ]);
   const topics = Array.from(ids).flatMap((id) => catalog.byId(id) ?? []);
   for (const topic of topics) {
-    if (topic.away === undefined) lifecycle.loadTopic(view, topic);
+    if (topic.away === undefined) lifecycle.loadTopic(view, topic, { lost });
     for (const partition of topic.partitions) firing.arm(partition);
     if (!changedTopics.hasSchedulesOf(topic.id)) continue;
     schedules.forgetTopic(topic.id);

@@ -15,7 +15,7 @@ import type { DedupIndexMaintainer } from "./dedup/dedup-index-maintainer.ts";
 import type { DeliveryDispatcher } from "./deliveries/dispatcher.ts";
 import type { DueEventScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
-import type { GroupRegistry } from "./groups/groups.ts";
+import type { GroupRegistry, KnownGroupRows } from "./groups/groups.ts";
 import { isSingleEventDelivery, putLease } from "./deliveries/lease-row.ts";
 import type { LeaseStore } from "./deliveries/leases.ts";
 import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
@@ -68,6 +68,8 @@ interface OpenTopicOptions {
 interface PreloadedRows extends Pick<PreloadedTopic, "groups"> {
   readonly backlog?: Topic["backlog"];
 }
+
+type KnownRows = KnownGroupRows & Pick<PreloadedRows, "backlog">;
 
 export class TopicLifecycle {
   /** Called when a topic was created or loaded, and whenever Partition.onChanged is. */
@@ -181,19 +183,19 @@ export class TopicLifecycle {
   }
 
   /** Works like loadForReads(), and queues the work that the topic's rows call for. */
-  loadTopic(view: ReadView, topic: Topic, preloaded?: PreloadedRows): void {
-    this.loadForReads(view, topic, preloaded);
+  loadTopic(view: ReadView, topic: Topic, known?: KnownRows): void {
+    this.loadForReads(view, topic, known);
     this.#parts.successors.load(view, topic);
     this.#parts.runs.timers.load(view, topic);
   }
 
   /** Builds the in-memory state of a topic's partitions and groups from their rows. */
-  loadForReads(view: ReadView, topic: Topic, preloaded?: PreloadedRows): void {
+  loadForReads(view: ReadView, topic: Topic, known?: KnownRows): void {
     const { groups, consumers } = this.#parts;
     this.connectPartitions(topic);
     for (const partition of topic.partitions) restorePartitionCounters(view, partition);
-    this.#parts.largeBatches.load(view, topic, preloaded?.backlog);
-    for (const removedGroup of groups.load(view, topic, preloaded?.groups)) {
+    this.#parts.largeBatches.load(view, topic, known?.backlog);
+    for (const removedGroup of groups.load(view, topic, known)) {
       consumers.end(removedGroup, `Group ${removedGroup.name} could not be stored`);
     }
   }

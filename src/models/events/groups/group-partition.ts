@@ -36,6 +36,7 @@ import { EventRangeList } from "./event-range-list.ts";
 import type { GroupEventRange } from "./event-range-list.ts";
 import type { EventSortKey } from "./event-order-heap.ts";
 import { LateEventTracker } from "./late-event-tracker.ts";
+import type { LostGroupRows } from "./lost-group-rows.ts";
 import type { GroupWithRowWatcher } from "./row-watcher.ts";
 
 /** The maximum number of due events that are read ahead into the in-memory queue. */
@@ -148,11 +149,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     this.#onWork();
   }
 
-  /** Resets the in-memory state to a stored position. */
-  moveTo(position: StoredGroupPosition, view: ReadView): void {
-    this.retries.reset(view);
-    this.parked.reset(view);
-    this.#leftOut.reset(view);
+  /** Resets the in-memory state to a stored position. A rollback passes the rows that it has `lost`. */
+  moveTo(position: StoredGroupPosition, view: ReadView, lost?: LostGroupRows): void {
+    this.retries.reset(view, lost);
+    this.parked.reset(view, lost);
+    this.#leftOut.reset(view, lost);
     this.startAt(position, view);
   }
 

@@ -10,6 +10,7 @@ import { keyTagIfDeadLettersBlock } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
 import type { GroupPartitionQueues } from "./group-partition.ts";
+import type { LostGroupRows } from "./lost-group-rows.ts";
 import type { PreloadedGroup } from "./preloaded-group.ts";
 import type { GroupRow } from "./group.ts";
 import { Group } from "./group.ts";
@@ -79,6 +80,14 @@ export function checkGroupName(name: string): void {
     `Group must be a string of 1 to ${GROUP_NAME_CHARACTERS_MAX} characters: ` +
       `got ${JSON.stringify(name)}`,
   );
+}
+
+/** What spares GroupRegistry.load() from reading all rows of the groups. */
+export interface KnownGroupRows {
+  /** The groups by id, of a topic that is being opened. */
+  readonly groups?: ReadonlyMap<number, PreloadedGroup>;
+  /** After a rollback, the groups in memory differ from the view only in these rows. */
+  readonly lost?: LostGroupRows | undefined;
 }
 
 export class GroupRegistry {
@@ -332,11 +341,8 @@ export class GroupRegistry {
     });
   }
 
-  /**
-   * Reloads the topic's groups from their rows, and returns the groups that no longer exist. A topic
-   * that is being opened may come with `preloaded` groups, by id.
-   */
-  load(view: ReadView, topic: Topic, preloaded?: ReadonlyMap<number, PreloadedGroup>): Group[] {
+  /** Reloads the topic's groups from their rows, and returns the groups that no longer exist. */
+  load(view: ReadView, topic: Topic, rows: KnownGroupRows = {}): Group[] {
     const groups = this.of(topic);
     const known = new Map(groups);
     groups.clear();
@@ -354,11 +360,13 @@ export class GroupRegistry {
       group.isIndexed = row.indexed ?? false;
       group.deadTally = undefined;
       group.limits = row.limits ?? {};
-      const loaded = preloaded?.get(row.id);
-      group.deadLetters = loaded?.deadLettersIn(topic) ?? countDeadLetters(view, topic, group.id);
-      if (loaded === undefined) group.postponedKeys.load(view);
-      else group.postponedKeys = loaded.postponedKeys;
-      this.#loadPositions(view, group, loaded);
+      const preloaded = rows.groups?.get(row.id);
+      const lost = group === before ? rows.lost : undefined;
+      if (preloaded !== undefined) {
+        group.deadLetters = preloaded.deadLettersIn(topic);
+        group.postponedKeys = preloaded.postponedKeys;
+      } else readDeadLettersAndPostponedKeys(view, group, lost);
+      this.#loadPositions(view, group, { preloaded, lost });
     }
     if (groups.size > 0) restoreCancelledCounts(view, topic, [...groups.values()]);
     this.#updateOrderedFlag(topic);
@@ -385,7 +393,11 @@ export class GroupRegistry {
     topic.hasOrderedGroup = groups.some(({ limits }) => limits.perKey?.ordered === true);
   }
 
-  #loadPositions(view: ReadView, group: Group, preloaded: PreloadedGroup | undefined): void {
+  #loadPositions(
+    view: ReadView,
+    group: Group,
+    { preloaded, lost }: { preloaded: PreloadedGroup | undefined; lost: LostGroupRows | undefined },
+  ): void {
     const { topic } = group;
     // A rollback removes the partitions of a priority whose first events were lost.
     const partitions = new Set(topic.partitions);
@@ -399,7 +411,7 @@ export class GroupRegistry {
       if (known !== undefined && kept === undefined) this.#removePosition(group, known);
       if (value === undefined) continue;
       const at = kept ?? this.#addPosition(group, partition, queues);
-      if (queues === undefined) at.moveTo(decodeGroupPosition(value), view);
+      if (queues === undefined) at.moveTo(decodeGroupPosition(value), view, kept && lost);
       else at.startAt(decodeGroupPosition(value), view);
     }
   }
@@ -439,6 +451,14 @@ export class GroupRegistry {
 
 function nameKey(namespaceId: number, name: string): string {
   return `${namespaceId} ${name}`;
+}
+
+function readDeadLettersAndPostponedKeys(view: ReadView, group: Group, lost?: LostGroupRows): void {
+  const { topic, id } = group;
+  if (lost?.hasNoneUnder(deadLettersPrefix(topic.id, id)) !== true)
+    group.deadLetters = countDeadLetters(view, topic, id);
+  if (lost?.hasNoneUnder(postponedEventKeysPrefix(topic.id, id)) !== true)
+    group.postponedKeys.load(view);
 }
 
 function restoreCancelledCounts(view: ReadView, topic: Topic, groups: readonly Group[]): void {

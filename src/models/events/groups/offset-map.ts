@@ -7,6 +7,12 @@ export class OffsetMap<Value> {
   /** Created on first use, because each group has two mostly empty maps for each partition. */
   #chunks: Map<number, Map<number, Value>> | undefined;
 
+  get size(): number {
+    let size = 0;
+    for (const chunk of this.#chunks?.values() ?? []) size += chunk.size;
+    return size;
+  }
+
   get(offset: number): Value | undefined {
     return this.#chunks?.get(chunkOf(offset))?.get(offset);
   }

@@ -11,6 +11,7 @@ import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import { skippedEventsPrefix, readSkippedEventOffset } from "../topics/rows.ts";
+import type { LostGroupRows } from "./lost-group-rows.ts";
 
 const nothing = Buffer.alloc(1);
 
@@ -23,8 +24,9 @@ export class EventOffsetsToSkip {
     this.#prefix = skippedEventsPrefix(topicId, groupId, partition);
   }
 
-  /** Reloads the offsets from the stored rows. */
-  reset(view: ReadView): void {
+  /** Reloads the offsets from the stored rows, unless a rollback has `lost` none of them. */
+  reset(view: ReadView, lost?: LostGroupRows): void {
+    if (lost?.hasNoneUnder(this.#prefix) === true) return;
     this.#offsets?.clear();
     finishSteps(this.load(new SteppedRowReader(() => view)));
   }

@@ -11,6 +11,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import type { EventSortKey } from "./event-order-heap.ts";
 import { decodeFailedEvent } from "./retry.ts";
+import type { LostGroupRows } from "./lost-group-rows.ts";
 import { OffsetMap } from "./offset-map.ts";
 import type { RetryRowRef, RetryOrParkedQueue } from "./retry-queue.ts";
 import { parkedEventsPrefix, prefixUpperBound } from "../topics/rows.ts";
@@ -102,15 +103,29 @@ export class ParkedEventQueue implements RetryOrParkedQueue {
     return this.#keys?.nextReady(limiter);
   }
 
-  /** Rebuilds the state from the stored rows, treating all events as undelivered. */
-  reset(view: ReadView): void {
+  /**
+   * Rebuilds the state from the stored rows, treating all events as undelivered. After a rollback,
+   * it usually reads only the `lost` rows.
+   */
+  reset(view: ReadView, lost?: LostGroupRows): void {
     this.group.order?.invalidate();
-    this.#keys?.clear();
+    this.#cursors = undefined;
+    for (const row of this.#inFlight ?? []) this.#count(row, 1);
     this.#inFlight = undefined;
+    const changed = lost?.under(this.#prefix);
+    if (changed !== undefined && this.#reread(view, changed)) return this.#keys?.markWakeUpsReady();
+    this.#keys?.clear();
     this.#rowsByOffset.clear();
     this.#rows = 0;
-    this.#cursors = undefined;
     finishSteps(this.load(new SteppedRowReader(() => view)));
+  }
+
+  /** Returns false if an event has several rows, as it may after a seek: only one of them is known. */
+  #reread(view: ReadView, rows: ReadonlySet<Key>): boolean {
+    if (this.#rows !== this.#rowsByOffset.size) return false;
+    for (const row of rows) if (this.find(offsetOf(row)) === row) this.removed(row);
+    for (const row of rows) if (view.get(row) !== undefined) this.added(row);
+    return this.#rows === this.#rowsByOffset.size;
   }
 
   /** Reads the stored rows into an empty queue. */

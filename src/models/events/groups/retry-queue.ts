@@ -7,6 +7,7 @@ import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
+import type { LostGroupRows } from "./lost-group-rows.ts";
 import { OffsetMap } from "./offset-map.ts";
 import { decodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
@@ -102,16 +103,30 @@ export class RetryQueue implements RetryOrParkedQueue {
     return this.#queue.length > 0;
   }
 
-  /** Rebuilds the state from the stored rows, treating all retries as undelivered. */
-  reset(view: ReadView): void {
+  /**
+   * Rebuilds the state from the stored rows, treating all retries as undelivered. After a rollback,
+   * it usually reads only the `lost` rows.
+   */
+  reset(view: ReadView, lost?: LostGroupRows): void {
     this.group.order?.invalidate();
     this.#queue.length = 0;
     this.#held?.clear();
-    this.#times.clear();
     this.#read = this.#prefix;
     this.#inFlight = 0;
+    this.nextAt = 0;
+    const changed = lost?.under(this.#prefix);
+    if (changed !== undefined && this.#reread(view, changed)) return;
+    this.#times.clear();
     this.#rows = 0;
     finishSteps(this.load(new SteppedRowReader(() => view)));
+  }
+
+  /** Returns false if an event has several rows, as it may after a seek: only one of them is known. */
+  #reread(view: ReadView, rows: ReadonlySet<Key>): boolean {
+    if (this.#rows !== this.#times.size) return false;
+    for (const key of rows) if (this.find(readRetryKey(key).offset) === key) this.removed(key);
+    for (const key of rows) if (view.get(key) !== undefined) this.added(key);
+    return this.#rows === this.#times.size;
   }
 
   /** Reads the stored rows into an empty queue. */
