@@ -47,7 +47,7 @@ import type { ChangePreparerDependencies } from "./prepared-change.ts";
 import { changeInSteps, finishDraftedChange } from "./stepped-change.ts";
 import { currentLookups, locateIds } from "./located-ids.ts";
 import type { LocatedIds } from "./located-ids.ts";
-import { MoveTracker } from "./move-tracker.ts";
+import { eventBytesIn, MoveTracker } from "./move-tracker.ts";
 import type { EditSource } from "./move-tracker.ts";
 import { rescheduleEach } from "./reschedule-each.ts";
 import { SameIdStateReader, UNFILTERED_EVENTS_MAX } from "./same-id-states.ts";
@@ -301,8 +301,8 @@ export class CancelRescheduleService {
       const { partition, offset } = location;
       if (!this.#moves.isObserved(partition.topic)) return false;
       const block = blocks.find(tx, partition, offset);
-      const event = block?.event(offset - block.firstOffset);
-      if (event === undefined || event.length === 0) return false;
+      const event = block && eventBytesIn(block, offset);
+      if (event === undefined || event.start === event.end) return false;
       return this.#moves
         .observersOf(partition.topic, event)
         .some((it) => it instanceof TrackedChange && it.willCancel(location, event));

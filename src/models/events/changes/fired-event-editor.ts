@@ -20,7 +20,8 @@ import { isUnfinished } from "./event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
-import type { EditedEvent, EditHook } from "./move-tracker.ts";
+import { eventBytesIn } from "./move-tracker.ts";
+import type { EditedEvent, EditHook, EventBytes } from "./move-tracker.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { deleteDeadLettersOfChanged } from "../groups/requeued-dead-letters.ts";
 import { findBlock } from "../topics/lookup.ts";
@@ -222,22 +223,26 @@ export class FiredEventEditor {
     const isRunning = (offset: number): boolean =>
       groups.some((group) => this.#states.holderOf(group, offset)?.isAcknowledged === false);
     const states: EventState[] = [];
-    const inRows = new Map<number, Buffer>();
+    const inRows = new Map<number, EventBytes>();
     for (const change of changes) {
       const event = change.block === undefined ? this.#eventOf(change) : undefined;
-      if (event !== undefined) inRows.set(change.offset, Buffer.from(event));
+      if (event !== undefined)
+        inRows.set(change.offset, { bytes: Buffer.from(event), start: 0, end: event.length });
       states.push(change.state ?? (isRunning(change.offset) ? "running" : "ready"));
       if (this.#countChecks(groups.length || 1)) yield;
     }
-    function* events(): Generator<EditedEvent> {
+    function forEach(visit: (event: EditedEvent) => void): void {
       for (const [at, { offset, block }] of changes.entries()) {
-        const bytes = block?.event(offset - block.firstOffset) ?? inRows.get(offset);
-        if (bytes === undefined) continue;
-        yield { partition, offset, bytes, state: must(states[at]), copyOffset: copyOffsets?.[at] };
+        const event = block ? eventBytesIn(block, offset) : inRows.get(offset);
+        if (event === undefined) continue;
+        const { bytes, start, end } = event;
+        const state = must(states[at]);
+        visit({ partition, offset, bytes, start, end, state, copyOffset: copyOffsets?.[at] });
       }
     }
-    const kind = copyOffsets === undefined ? "cancel" : "reschedule";
-    this.#hooks.onEdited(this.#tx, { topic: partition.topic, kind, events });
+    const hasCopies = copyOffsets !== undefined;
+    const kind = hasCopies ? "reschedule" : "cancel";
+    this.#hooks.onEdited(this.#tx, { topic: partition.topic, kind, hasCopies, forEach });
   }
 
   *#publish(

@@ -7,14 +7,31 @@ import { must } from "../../../base/assert.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { eventIdOf } from "../messages/stored-event.ts";
+import { findEventIdByteRange } from "../messages/stored-event.ts";
+import type { EventBlock } from "../topics/block.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { EventState } from "./event-state.ts";
 
-/** An event as it was before the edit. */
-export interface EditedEvent extends EventLocation {
+/** An encoded event in its block. A Buffer for each event would slow down a large edit. */
+export interface EventBytes {
   readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+export function eventBytesIn(block: EventBlock, offset: number): EventBytes {
+  const start = block.start(offset - block.firstOffset);
+  return { bytes: block.bytes, start, end: start + block.length(offset - block.firstOffset) };
+}
+
+export function idOfEventBytes({ bytes, start, end }: EventBytes): string {
+  const id = findEventIdByteRange(bytes, start, end);
+  return bytes.toString("utf8", id.start, id.end);
+}
+
+/** An event as it was before the edit. */
+export interface EditedEvent extends EventLocation, EventBytes {
   readonly state: EventState;
   /** The offset of the copy, if the event had fired and was rescheduled. */
   readonly copyOffset?: number | undefined;
@@ -25,8 +42,9 @@ export type EditKind = "cancel" | "replace" | "reschedule";
 export interface EventEdit {
   readonly topic: Partition["topic"];
   readonly kind: EditKind;
+  readonly hasCopies: boolean;
   /** It is called only if the topic is observed, after the operation. So it must not read rows. */
-  events(): Iterable<EditedEvent>;
+  forEach(visit: (event: EditedEvent) => void): void;
 }
 
 export interface EditHook {
@@ -38,6 +56,8 @@ export type EditOrder = "earlier" | "own" | "later";
 
 export interface EditContext {
   readonly kind: EditKind;
+  /** Whether the events have a `copyOffset`. */
+  readonly hasCopies: boolean;
   readonly order: EditOrder;
   /** Whether an observer makes the edit. It then does not count an event that is taken. */
   readonly isByObserver: boolean;
@@ -47,6 +67,8 @@ export interface MoveObserver {
   readonly topic: Topic;
   /** If it is set, only the events with these ids are reported. */
   readonly ids?: ReadonlySet<string> | undefined;
+  /** Returns true only if onEdited() would change nothing for any event of the edit. */
+  ignores(context: EditContext): boolean;
   /**
    * Returns true if the observer is a cancel that *takes* the event: in the order of the calls, the
    * event no longer exists for later observers. These get `isTaken`.
@@ -107,18 +129,19 @@ export class MoveTracker {
   }
 
   /** Returns the observers that may select the event, in the order of the calls. */
-  observersOf(topic: Partition["topic"], event: Buffer): readonly MoveObserver[] {
+  observersOf(topic: Partition["topic"], event: EventBytes): readonly MoveObserver[] {
     const ofTopic = this.#byTopic.get(topic);
     if (ofTopic === undefined) return [];
     const { ofAllEvents, byId } = ofTopic;
-    const ofId = byId.size === 0 ? undefined : byId.get(eventIdOf(event));
+    const ofId = byId.size === 0 ? undefined : byId.get(idOfEventBytes(event));
     if (ofId === undefined || ofAllEvents.length === 0) return ofId ?? ofAllEvents;
     return [...ofAllEvents, ...ofId].sort((a, b) => this.#positionOf(a) - this.#positionOf(b));
   }
 
   /** Must be called when the edit is applied. */
-  report({ topic, kind, events }: EventEdit, source: EditSource): void {
-    if (!this.isObserved(topic)) return;
+  report({ topic, kind, hasCopies, forEach }: EventEdit, source: EditSource): void {
+    const ofTopic = this.#byTopic.get(topic);
+    if (ofTopic === undefined) return;
     const isByObserver = typeof source !== "string";
     const own = isByObserver ? this.#positionOf(source) : 0;
     const orderFor = (observer: MoveObserver): EditOrder => {
@@ -126,13 +149,22 @@ export class MoveTracker {
       if (observer === source) return "own";
       return this.#positionOf(observer) < own ? "later" : "earlier";
     };
-    for (const event of events()) {
+    const withContext = (observer: MoveObserver) => {
+      return { observer, context: { kind, hasCopies, order: orderFor(observer), isByObserver } };
+    };
+    const { ofAllEvents, byId } = ofTopic;
+    const ofAll = ofAllEvents.map(withContext);
+    // If one observer needs the edit, all get it, because an earlier one may take its events.
+    if (byId.size === 0 && ofAll.every(({ observer, context }) => observer.ignores(context)))
+      return;
+    forEach((event) => {
+      const observers = byId.size === 0 ? ofAllEvents : this.observersOf(topic, event);
       let isTaken = false;
-      for (const observer of this.observersOf(topic, event.bytes)) {
-        const context = { kind, order: orderFor(observer), isByObserver };
+      for (const { observer, context } of observers === ofAllEvents
+        ? ofAll
+        : observers.map(withContext))
         isTaken = observer.onEdited(event, context, isTaken) || isTaken;
-      }
-    }
+    });
   }
 
   #positionOf(observer: MoveObserver): number {

@@ -29,6 +29,7 @@ import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { createCancelOrRescheduleEntry } from "../topics/history-entry.ts";
+import { eventBytesIn } from "./move-tracker.ts";
 import type { EditedEvent, EditHook, EventEdit } from "./move-tracker.ts";
 import { PendingEventSet, spansOfOffsets, spansWithout } from "./pending-event-set.ts";
 import type { BlockEdit, PartitionEdits } from "./pending-event-set.ts";
@@ -221,13 +222,16 @@ export function editOfPending(
   { partition, blocks }: EditedBlocks,
   kind: EventChange["kind"],
 ): EventEdit {
-  function* events(): Generator<EditedEvent> {
+  function forEach(visit: (event: EditedEvent) => void): void {
     for (const { block, isChanged } of blocks.values()) {
-      for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1))
-        yield { partition, offset: block.firstOffset + k, bytes: block.event(k), state: "pending" };
+      for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
+        const offset = block.firstOffset + k;
+        const { bytes, start, end } = eventBytesIn(block, offset);
+        visit({ partition, offset, bytes, start, end, state: "pending", copyOffset: undefined });
+      }
     }
   }
-  return { topic: partition.topic, kind, events };
+  return { topic: partition.topic, kind, hasCopies: false, forEach };
 }
 
 export function countCancelled(tx: Transaction, partition: Partition, count: number): void {

@@ -46,13 +46,17 @@ export class TaskMoves implements MoveObserver {
     );
   }
 
+  ignores({ kind }: EditContext): boolean {
+    return kind !== "reschedule";
+  }
+
   onEdited(event: EditedEvent, { kind }: EditContext): boolean {
-    const { partition, offset, copyOffset, bytes } = event;
+    const { partition, offset, copyOffset, bytes, start, end } = event;
     if (kind !== "reschedule") return false;
     const isOld =
       offset < (this.#ends.get(partition) ?? 0) ||
-      (readOrigin(bytes, 0, bytes.length) ?? Infinity) <= this.#cutoff;
-    if (!isOld || this.#matches?.(bytes, 0, bytes.length) === false) return false;
+      (readOrigin(bytes, start, end) ?? Infinity) <= this.#cutoff;
+    if (!isOld || this.#matches?.(bytes, start, end) === false) return false;
     // Each event has one note, however often it moves while the task is paused.
     if (copyOffset !== undefined) this.unexamined.delete(event);
     this.unexamined.add({ partition, offset: copyOffset ?? offset });

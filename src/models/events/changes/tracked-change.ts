@@ -12,12 +12,12 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
-import { eventIdOf } from "../messages/stored-event.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
 import { EventCountsByState } from "./event-state.ts";
 import { LocationSet } from "./location-set.ts";
-import type { EditContext, EditedEvent, MoveObserver } from "./move-tracker.ts";
+import { idOfEventBytes } from "./move-tracker.ts";
+import type { EditContext, EditedEvent, EventBytes, MoveObserver } from "./move-tracker.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 import type { EventSelection } from "./select.ts";
 
@@ -80,8 +80,8 @@ export class TrackedChange implements MoveObserver {
   }
 
   /** Returns whether the change is a cancel that would count the event if it were replaced now. */
-  willCancel(location: EventLocation, bytes: Buffer): boolean {
-    return this.#isCancel && this.mayChange(location) && this.#selects(bytes);
+  willCancel(location: EventLocation, event: EventBytes): boolean {
+    return this.#isCancel && this.mayChange(location) && this.#selects(event);
   }
 
   /** Returns the number of unknown ids, given those for which the change has found no event. */
@@ -92,25 +92,37 @@ export class TrackedChange implements MoveObserver {
     return count;
   }
 
+  ignores(context: EditContext): boolean {
+    if (context.order === "own") return false;
+    return this.#follows(context) ? !context.hasCopies : this.#loses(context);
+  }
+
   onEdited(event: EditedEvent, context: EditContext, isTaken: boolean): boolean {
-    const { partition, copyOffset, bytes, state } = event;
-    const { kind, order, isByObserver } = context;
+    const { partition, copyOffset, state } = event;
+    const { order } = context;
     if (!this.mayChange(event)) return false;
     if (order === "own") {
       this.#finish(event, !isTaken);
       if (isTaken) this.taken.add(state);
       return false;
     }
-    if (kind === "reschedule" && (this.#isCancel || order === "earlier")) {
+    if (this.#follows(context)) {
       if (copyOffset !== undefined) this.#copies.add({ partition, offset: copyOffset });
-      return order === "later" && this.#selects(bytes);
+      return order === "later" && this.#selects(event);
     }
-    // A cancel in one operation counts its events itself, and no event is cancelled twice.
-    const isLost = kind === "cancel" && (order === "earlier" || (this.#isCancel && !isByObserver));
-    if (isLost || !this.#selects(bytes)) return false;
+    if (this.#loses(context) || !this.#selects(event)) return false;
     this.#finish(event, !isTaken);
     if (!isTaken) this.overtaken.add(state);
     return this.#isCancel;
+  }
+
+  #follows({ kind, order }: EditContext): boolean {
+    return kind === "reschedule" && (this.#isCancel || order === "earlier");
+  }
+
+  /** A cancel in one operation counts its events itself, and no event is cancelled twice. */
+  #loses({ kind, order, isByObserver }: EditContext): boolean {
+    return kind === "cancel" && (order === "earlier" || (this.#isCancel && !isByObserver));
   }
 
   get #isCancel(): boolean {
@@ -120,16 +132,16 @@ export class TrackedChange implements MoveObserver {
   #finish(event: EditedEvent, isChanged: boolean): void {
     this.#done.add(event);
     if (this.#options.selection.kind !== "ids") return;
-    const id = eventIdOf(event.bytes);
+    const id = idOfEventBytes(event);
     this.#isChangedById.set(id, isChanged || this.#isChangedById.get(id) === true);
   }
 
-  #selects(bytes: Buffer): boolean {
+  #selects(event: EventBytes): boolean {
     const { selection, isRun } = this.#options;
     const isSelected =
       selection.kind === "ids"
-        ? selection.ids.has(eventIdOf(bytes))
-        : selection.matches(bytes, 0, bytes.length);
-    return isSelected && !(this.topic.jobs.hasRunRows === true && isRun(eventIdOf(bytes)));
+        ? selection.ids.has(idOfEventBytes(event))
+        : selection.matches(event.bytes, event.start, event.end);
+    return isSelected && !(this.topic.jobs.hasRunRows === true && isRun(idOfEventBytes(event)));
   }
 }
