@@ -10,6 +10,7 @@
 import { isCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
+import { finishSteps } from "../base/steps.ts";
 import type { Steps } from "../base/steps.ts";
 import type { Clock } from "../ports/clock.ts";
 import { runSlice } from "../ports/run-slice.ts";
@@ -37,6 +38,7 @@ const BUILDING_MAX = 2;
 const RANGE_ROWS_MAX = 16_384;
 /** With more drafts, an operation's writes are collected once. A transaction may have one for each call. */
 const DIRECT_OBSERVERS_MAX = 4;
+export const DECLARED_ROWS_PER_STEP = 4096;
 
 export interface DraftDependencies {
   readonly clock: Clock;
@@ -90,6 +92,7 @@ export class WriteDraft implements ReadView {
   readonly #allowance: RemovalAllowance;
   #bytes = 0;
   #staged: StagedWrites | undefined;
+  #declared: { readonly tx: Transaction; readonly rows: number } | undefined;
 
   /** Receives the writes of operations. */
   readonly observer: WriteObserver = {
@@ -231,9 +234,27 @@ export class WriteDraft implements ReadView {
     return true;
   }
 
+  /**
+   * Makes a pausable operation depend on the draft's rows, once. A caller that can pause should run
+   * this before isValidAfter(), which otherwise does it in one step.
+   */
+  *declareRows(tx: Transaction): Steps<void> {
+    if (tx.dependOnRows === undefined) return;
+    if (this.#declared?.tx === tx && this.#declared.rows === this.#keys.size) return;
+    let page: Key[] = [];
+    for (const key of this.#keys.keys()) {
+      if (page.push(key) < DECLARED_ROWS_PER_STEP) continue;
+      tx.dependOnRows(page);
+      page = [];
+      yield;
+    }
+    tx.dependOnRows(page);
+    this.#declared = { tx, rows: this.#keys.size };
+  }
+
   /** Returns whether applyTo() would succeed after the writes of an operation or a dry run. */
   isValidAfter(tx: Transaction): boolean {
-    tx.dependOnRows?.(this.#keys.keys());
+    finishSteps(this.declareRows(tx));
     if (!(tx instanceof OperationTransaction)) return false;
     const dropped = this.#dropped.length;
     if (this.isValid) tx.showTo(this.observer);

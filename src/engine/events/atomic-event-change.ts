@@ -114,6 +114,7 @@ export class AtomicEventChange implements CommitPreparation {
     const isLarge = this.#wasLarge || this.isNeeded;
     if (this.#sizeError !== undefined || !isLarge) return undefined;
     const isMostlyKnown = this.#publishedEvents - this.#publishedAtDraft <= UNDRAFTED_EVENTS_MAX;
+    if (isMostlyKnown && this.#prepared !== undefined) yield* this.#prepared.draft.declareRows(tx);
     const isUseful =
       isMostlyKnown &&
       this.#prepared !== undefined &&

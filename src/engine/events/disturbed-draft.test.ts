@@ -6,11 +6,14 @@ import { collectItems } from "../../../test/support/library-database.ts";
 import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { seeds } from "../../../test/support/torture.ts";
 import { must } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
 import { BatchCoordinator } from "../../models/events/results/batches.ts";
 import type { EventChange } from "../../models/events/changes/pending-event-editor.ts";
 import { decodeDueSpan } from "../../models/events/topics/due-index.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
+import { PausableOperation } from "../../shard/pausable-operation.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { DECLARED_ROWS_PER_STEP } from "../../shard/write-draft.ts";
 import { open } from "../open/open.ts";
 
 const HOUR_MS = 3_600_000;
@@ -141,3 +144,29 @@ for (const seed of seeds(1, 20)) {
     });
   }
 }
+
+test("a sliced commit declares the rows of its draft once, in steps", async (t) => {
+  const db = await openWithChildren(t);
+  const change = db.atomicEventChange({ namespaceId: 0, selector: { topic: "t", prefix: "e" } });
+  await change.prepare();
+  // The commit has work left for the events that fire, so it is sliced.
+  await db.clock.advance(1000);
+  const commits = sliceCommits(t);
+  const rowsBySlice = new Map<number, number>();
+  const all: Key[] = [];
+  const { dependOnRows } = PausableOperation.prototype;
+  function countRows(this: PausableOperation, keys: Iterable<Key>): void {
+    const rows = [...keys];
+    all.push(...rows);
+    rowsBySlice.set(commits.slices, (rowsBySlice.get(commits.slices) ?? 0) + rows.length);
+    dependOnRows.call(this, rows);
+  }
+  t.mock.method(PausableOperation.prototype, "dependOnRows", countRows);
+  const sliced = db.slicedEventCall([0, "t"], (tx) => change.steps(tx));
+  assert.equal(await (db.shardParts.shard as Shard).execute(sliced), COUNT);
+  change.release();
+  assert.equal(commits.adopted, 1);
+  assert.ok(all.length > 2 * COUNT && all.length < new Set(all).size + 10, `${all.length} rows`);
+  // A slice may also declare the rows of a few topics.
+  assert.ok(Math.max(...rowsBySlice.values()) < DECLARED_ROWS_PER_STEP + 10);
+});
