@@ -13,6 +13,7 @@ import { must } from "../../../base/assert.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
+import { CleanupQueue } from "../../../ports/cleanup-queue.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -40,6 +41,7 @@ import type { EventCreationOrder } from "../dedup/known-id.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { LongReadRunner, EventLoopYield } from "../topics/long-reads.ts";
 import { findStoredEvent, RecentBlocks } from "../topics/lookup.ts";
+import { reportCancelled } from "./pending-event-editor.ts";
 import type { EventChange } from "./pending-event-editor.ts";
 import type { MatchingOffsets } from "./pending-scan.ts";
 import { ChangePreparer } from "./prepared-change.ts";
@@ -64,6 +66,7 @@ import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
 
 const SLICE_EVENTS = 256;
+export const FORGOTTEN_IDS_PER_SLICE = 4096;
 
 interface ChangeRun extends ChangeSearch {
   readonly change: EventChange;
@@ -73,7 +76,7 @@ interface ChangeRun extends ChangeSearch {
   readonly holdsLocks: boolean;
 }
 
-type Hooks = Omit<StepHooks, "onCancelled" | "onEdited">;
+type Hooks = Omit<StepHooks, "onCancelled" | "forgetIds" | "onEdited">;
 
 interface TimeOfIds {
   readonly ids: readonly string[];
@@ -137,12 +140,22 @@ export class CancelRescheduleService {
     this.#backlog = options.backlog;
     const onCancelled = (location: EventLocation, block: EventBlock): void =>
       this.#forgetId(location, block);
+    // This may come late, because an entry of the dedup index is only a hint.
+    const forgetting = new CleanupQueue(options.clock, {
+      operation: "forgetting the ids of cancelled events",
+      costMax: FORGOTTEN_IDS_PER_SLICE,
+    });
+    const forgetIds: StepHooks["forgetIds"] = (partition, edit) => {
+      const count = edit.isChanged.reduce((sum, flag) => sum + flag, 0);
+      forgetting.add(() => reportCancelled(partition, edit, { onCancelled }), count);
+    };
     const onEdited = this.#reportAs("later");
-    this.#hooks = { ...options, onCancelled, onEdited };
+    this.#hooks = { ...options, onCancelled, forgetIds, onEdited };
     this.#backgroundHooks = { ...this.#hooks, onEdited: this.#reportAs("earlier") };
     this.preparer = new ChangePreparer({
       ...options,
       onCancelled,
+      forgetIds,
       onEdited,
       finish: (tx, events, change) =>
         finishDraftedChange(new ChangeStep(tx, change, this.#hooks), events),

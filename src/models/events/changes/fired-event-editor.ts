@@ -20,6 +20,7 @@ import { isUnfinished } from "./event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredEventStateReader } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
+import type { BlockEdit } from "./pending-event-set.ts";
 import { eventBytesIn } from "./move-tracker.ts";
 import type { EditedEvent, EditHook, EventBytes } from "./move-tracker.ts";
 import type { Delivery, Group } from "../groups/group.ts";
@@ -62,6 +63,8 @@ export interface FiredEventEditorHooks extends EditHook {
   revoke(delivery: Delivery): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
   onCancelled(location: EventLocation, block: EventBlock): void;
+  /** See PendingEventEditorHooks.forgetIds(). */
+  forgetIds(partition: Partition, edit: BlockEdit): void;
   /** Publishes encoded events without checking for duplicate ids, and returns their offsets. */
   publish(
     tx: Transaction,
@@ -363,11 +366,7 @@ export class FiredEventEditor {
       isChanged[(offsets[end] as number) - block.firstOffset] = 1;
     }
     editAndStoreBlock(this.#tx, partition, { block, isChanged, change: { kind: "cancel" } });
-    this.#tx.onDurable(() => {
-      for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
-        this.#hooks.onCancelled({ partition, offset: block.firstOffset + k }, block);
-      }
-    });
+    this.#tx.onDurable(() => this.#hooks.forgetIds(partition, { block, isChanged }));
     return end;
   }
 }

@@ -62,6 +62,8 @@ export interface PendingEventEditorHooks extends EditHook {
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
   onCancelled(place: EventLocation, block: EventBlock): void;
+  /** Calls onCancelled() for the edit's events. After many others in this turn, it does so later. */
+  forgetIds(partition: Partition, edit: BlockEdit): void;
   /** Adds the events that the operation has cancelled to the metrics, if it becomes durable. */
   reportCancelCount(tx: Transaction, count: number): void;
   readonly history: HistoryRecorder;
@@ -153,7 +155,9 @@ export class PendingEventEditor {
     });
     if (change.kind === "cancel") {
       countCancelled(tx, partition, offsets.length);
-      tx.onDurable(() => reportCancelled(edits, hooks));
+      tx.onDurable(() => {
+        for (const edit of edits.blocks.values()) hooks.forgetIds(partition, edit);
+      });
     } else {
       for (const span of spansOfOffsets(Float64Array.from(waiting), WAITING_REPLACEMENT_DUE_TIME))
         putDueSpan(tx, partition, span);
@@ -243,12 +247,10 @@ export function countCancelled(tx: Transaction, partition: Partition, count: num
 }
 
 export function reportCancelled(
-  { partition, blocks }: EditedBlocks,
-  hooks: PendingEventEditorHooks,
+  partition: Partition,
+  { block, isChanged }: BlockEdit,
+  hooks: Pick<PendingEventEditorHooks, "onCancelled">,
 ): void {
-  for (const { block, isChanged } of blocks.values()) {
-    for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
-      hooks.onCancelled({ partition, offset: block.firstOffset + k }, block);
-    }
-  }
+  for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1))
+    hooks.onCancelled({ partition, offset: block.firstOffset + k }, block);
 }

@@ -424,7 +424,7 @@ function* forgetIds(
 ): Steps<void> {
   for (const { partition, blocks } of written) {
     for (const edit of blocks) {
-      reportCancelled({ partition, blocks: [edit] }, hooks);
+      reportCancelled(partition, edit, hooks);
       yield;
     }
   }
