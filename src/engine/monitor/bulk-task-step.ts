@@ -16,7 +16,7 @@ import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
 import { scanEventSlice, scanLocations } from "../../models/events/monitor/event-scan.ts";
 import type { EventScanMatch } from "../../models/events/monitor/event-scan.ts";
 import { scanRunSlice } from "../../models/events/monitor/run-scan.ts";
-import { RecentBlocks } from "../../models/events/topics/lookup.ts";
+import { RequeuedLetterFinder } from "../../models/events/groups/requeued-dead-letters.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { deleteKey } from "../../models/keys/generic.ts";
@@ -327,12 +327,12 @@ function lettersStep(
       action === "retry"
         ? ({ kind: "redriven", at: clock.now() } as const)
         : ({ kind: "purged" } as const);
-    const blocks = new RecentBlocks();
+    const requeued = new RequeuedLetterFinder();
     for (const { letter, replaced } of letters) {
       const { history, results } = model;
       redriveOrPurgeDeadLetter(
         tx,
-        { group: letter.group, letter, replaced, blocks, history, results },
+        { group: letter.group, letter, replaced, requeued, history, results },
         how,
       );
     }

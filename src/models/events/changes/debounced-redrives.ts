@@ -48,15 +48,13 @@ export class DebouncedRedrives {
    * must purge, and admits no further one with its id.
    */
   admit(group: Group, letter: LocatedDeadLetter): readonly LocatedDeadLetter[] | undefined {
-    const { partition, offset, failed } = letter;
+    const { failed } = letter;
     if (!wasDebounced(failed.event) || group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX))
       return [];
     const id = eventIdOf(failed.event);
-    const same = getOrCreate(this.#ids, `${group.id} ${id}`, () => this.#read(group, id));
+    const same = getOrCreate(this.#ids, `${group.id} ${id}`, () => this.#read(group, letter, id));
     // A seek may have queued the dead letter's own event again.
-    const isOther = (it: EventLocation) =>
-      it.partition.number !== partition || it.offset !== offset;
-    const others = same.unfinished.filter(isOther);
+    const others = same.unfinished.filter((it) => !isEventOf(letter, it));
     if (same.isRedriven || others.some((it) => !this.#blocks(group, letter, it))) return undefined;
     const hasNewer = same.letters.some((other) => isOlder(letter, other));
     // A newer dead letter stays while a blocked event is unfinished, so this one must go first.
@@ -80,9 +78,12 @@ export class DebouncedRedrives {
     );
   }
 
-  #read(group: Group, id: string): SameIdEvents {
+  #read(group: Group, letter: LocatedDeadLetter, id: string): SameIdEvents {
     const same: SameIdEvents = { unfinished: [], letters: [], isRedriven: false };
-    for (const location of this.#locate(group.topic, id)) {
+    const locations = this.#locate(group.topic, id);
+    // Most ids have no other event, and the state of the dead letter's own does not matter.
+    if (locations.every((it) => isEventOf(letter, it))) return same;
+    for (const location of locations) {
       const { offset } = location;
       const partition = location.partition.number;
       if (this.#isUnfinished(group, location)) same.unfinished.push(location);
@@ -99,6 +100,10 @@ export class DebouncedRedrives {
     const state = at.whereIs(this.#view, this.#states.find(location));
     return state !== "acknowledged" && state !== "dead";
   }
+}
+
+function isEventOf(letter: LocatedDeadLetter, { partition, offset }: EventLocation): boolean {
+  return partition.number === letter.partition && offset === letter.offset;
 }
 
 function isOlder(letter: LocatedDeadLetter, other: LocatedDeadLetter): boolean {

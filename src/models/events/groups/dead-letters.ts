@@ -24,11 +24,10 @@ import {
 import { eventIdOf } from "../messages/stored-event.ts";
 import { isNoResponseError } from "./unanswered.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
-import { RecentBlocks } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { LocatedDeadLetter } from "./dead-index.ts";
-import { isDeadLetterRequeued } from "./requeued-dead-letters.ts";
+import { RequeuedLetterFinder } from "./requeued-dead-letters.ts";
 import { markRedrivenRunEvent } from "../run-data/redriven-event.ts";
 
 /** The limits on the dead letters that one operation changes, and on the rows that it examines. */
@@ -186,7 +185,7 @@ export function redriveOrPurgeDeadLetters(
   if (next !== undefined) return { letters: [], next };
   const part = readPart(tx, filter, { after, isContinued });
   const byId = new Map(groups.map((group) => [group.id, group]));
-  const blocks = new RecentBlocks();
+  const requeued = new RequeuedLetterFinder();
   const admitted = part.letters.flatMap((letter) => {
     const group = byId.get(letter.groupId);
     const replaced = group === undefined || admit === undefined ? [] : admit(group, letter);
@@ -194,7 +193,7 @@ export function redriveOrPurgeDeadLetters(
   });
   for (const { group, letter, replaced } of admitted) {
     if (group === undefined) tx.delete(letter.key);
-    else redriveOrPurgeDeadLetter(tx, { group, letter, replaced, blocks, ...hooks }, change);
+    else redriveOrPurgeDeadLetter(tx, { group, letter, replaced, requeued, ...hooks }, change);
   }
   const letters = admitted.map(({ letter }) => letter);
   return { letters, next: part.next };
@@ -242,7 +241,7 @@ interface ChangedDeadLetter extends DeadLetterHooks {
   readonly letter: LocatedDeadLetter;
   /** The older dead letters of a debounced job, which are purged. */
   readonly replaced?: readonly LocatedDeadLetter[];
-  readonly blocks?: RecentBlocks;
+  readonly requeued?: RequeuedLetterFinder;
 }
 
 export function redriveOrPurgeDeadLetter(
@@ -253,14 +252,14 @@ export function redriveOrPurgeDeadLetter(
     history,
     results,
     replaced = [],
-    blocks = new RecentBlocks(),
+    requeued = new RequeuedLetterFinder(),
   }: ChangedDeadLetter,
   change: DeadLetterChange,
 ): void {
   for (const older of replaced)
     redriveOrPurgeDeadLetter(
       tx,
-      { group, letter: older, history, results, blocks },
+      { group, letter: older, history, results, requeued },
       { kind: "purged" },
     );
   const { partition, offset, failed } = letter;
@@ -272,7 +271,7 @@ export function redriveOrPurgeDeadLetter(
   if (change.kind === "purged") {
     return results.purged(tx, group, { partition: at.partition, offset });
   }
-  if (isDeadLetterRequeued(tx, { group, letter, blocks })) return;
+  if (requeued.isRequeued(tx, group, letter)) return;
   const key = at.retries.keyAt(change.at, offset);
   const event = markRedrivenRunEvent(group.topic.name, failed.event);
   tx.put(

@@ -7,10 +7,11 @@ import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../run-data/run-types.ts";
-import { findFiredSpan } from "../topics/fired-search.ts";
+import type { FiredSpan } from "../topics/due-span.ts";
+import { findFiredSpan, findFiredSpanNear } from "../topics/fired-search.ts";
 import type { FiredEventLocation, GroupEventState } from "../topics/group-partition-state.ts";
-import { findStoredEvent } from "../topics/lookup.ts";
-import type { RecentBlocks } from "../topics/lookup.ts";
+import { findStoredEvent, RecentBlocks } from "../topics/lookup.ts";
+import type { Partition } from "../topics/partition.ts";
 import { deadLetterKey, readDeadLetterKey } from "../topics/rows.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
 import type { LocatedDeadLetter } from "./dead-index.ts";
@@ -18,19 +19,31 @@ import type { Group } from "./group.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import { decodeFailedEvent } from "./retry.ts";
 
-/** Whether the group will deliver the dead letter's event anyway, or is delivering it. */
-export function isDeadLetterRequeued(
-  tx: Transaction,
-  { group, letter, blocks }: { group: Group; letter: LocatedDeadLetter; blocks: RecentBlocks },
-): boolean {
-  const { partition, offset, failed } = letter;
-  const at = group.partitions.get(partition);
-  if (at === undefined || !mayHaveRequeuedLetters(group) || at.lag === 0) return false;
-  const block = blocks.find(tx, at.partition, offset);
-  // The search for an event that retention has removed would read the whole fired log.
-  const isStored = block?.isGone(offset - block.firstOffset) === false;
-  const span = isStored ? findFiredSpan(tx, at.partition, { due: failed.due, offset }) : undefined;
-  return isUnfinishedState(at.whereIs(tx, { span, offset }));
+/** It serves one operation. Its dead letters come in offset order, so they share most reads. */
+export class RequeuedLetterFinder {
+  readonly #blocks = new RecentBlocks();
+  readonly #lastSpans = new Map<Partition, FiredSpan>();
+
+  /** Whether the group will deliver the dead letter's event anyway, or is delivering it. */
+  isRequeued(tx: Transaction, group: Group, letter: LocatedDeadLetter): boolean {
+    const { offset } = letter;
+    const at = group.partitions.get(letter.partition);
+    if (at === undefined || !mayHaveRequeuedLetters(group) || at.lag === 0) return false;
+    const block = this.#blocks.find(tx, at.partition, offset);
+    // The search for an event that retention has removed would read the whole fired log.
+    const isStored = block?.isGone(offset - block.firstOffset) === false;
+    const span = isStored ? this.#findSpan(tx, at.partition, letter) : undefined;
+    return isUnfinishedState(at.whereIs(tx, { span, offset }));
+  }
+
+  #findSpan(tx: Transaction, partition: Partition, { offset, failed }: LocatedDeadLetter) {
+    const near = this.#lastSpans.get(partition);
+    const span =
+      (near && findFiredSpanNear(tx, partition, { near, offset })) ??
+      findFiredSpan(tx, partition, { due: failed.due, offset });
+    if (span !== undefined) this.#lastSpans.set(partition, span);
+    return span;
+  }
 }
 
 /** Deletes the dead letters of events that have succeeded. */
