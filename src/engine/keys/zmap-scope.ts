@@ -20,6 +20,7 @@ import {
 import type { ValueIncrementer } from "../../models/zmap/numbers.ts";
 import type { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { resolveKeySelector } from "../../models/zmap/scan.ts";
+import type { KeySelectorQuery } from "../../models/zmap/scan.ts";
 import {
   modifyZMapValueWithoutRead,
   deleteZMapKey,
@@ -48,10 +49,8 @@ export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): 
       tx.savepoint(() => deleteZMapRange(tx, space, range));
     },
     range: (range) => finishSteps(readZMapEntries(tx, space, range)),
-    key: (key, selector) => {
-      const found = resolveKeySelector(tx, space, { key: toBinaryKey(key), selector });
-      return found === undefined ? undefined : keyToBytes(found);
-    },
+    key: (key, selector) =>
+      finishSteps(readZMapKey(tx, space, { key: toBinaryKey(key), selector })),
     mutate: (key, kind, param) => {
       modifyZMapValueWithoutRead(tx, space, {
         key: toBinaryKey(key),
@@ -64,8 +63,32 @@ export function createTransactionZMapApi(tx: Transaction, space: ZMapKeyspace): 
   };
 }
 
-/** Implements range(). */
-export function* readZMapEntries(
+/** The operations that run in steps, because they scan. */
+export function isSteppedZMapRead(name: string): name is "range" | "key" {
+  return name === "range" || name === "key";
+}
+
+export function startZMapRead(
+  view: ReadView,
+  space: ZMapKeyspace,
+  { name, args }: { readonly name: "range" | "key"; readonly args: readonly unknown[] },
+): Steps<unknown> {
+  // The casts are safe because the arguments were checked against the table of operations.
+  if (name === "range") return readZMapEntries(view, space, args[0] as ZMapRange);
+  const [key, selector] = args as Parameters<ZMapScope["key"]>;
+  return readZMapKey(view, space, { key: toBinaryKey(key), selector });
+}
+
+function* readZMapKey(
+  view: ReadView,
+  space: ZMapKeyspace,
+  query: KeySelectorQuery,
+): Steps<Buffer | undefined> {
+  const found = yield* resolveKeySelector(view, space, query);
+  return found === undefined ? undefined : keyToBytes(found);
+}
+
+function* readZMapEntries(
   view: ReadView,
   space: ZMapKeyspace,
   range: ZMapRange,

@@ -6,8 +6,8 @@ import type { Shard } from "../../shard/shard.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { ZMapApi, ZMapRange } from "../keys/zmap-api.ts";
-import { toBinaryKey, createTransactionZMapApi } from "../keys/zmap-scope.ts";
+import type { ZMapApi } from "../keys/zmap-api.ts";
+import { isSteppedZMapRead, toBinaryKey, createTransactionZMapApi } from "../keys/zmap-scope.ts";
 import type { ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import { orderedMapOperations } from "../operations/key-operations.ts";
 import { createApiFromOperations, createMethodInvoker } from "../operations/operation.ts";
@@ -36,11 +36,9 @@ export const createNamespaceZMapApi = createApiFromOperations<ZMapApi, Target>(
   orderedMapOperations,
   (name, { writes }) => {
     if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
-    if (name === "range") {
-      return (target, [range]) =>
-        forReading(target).runner.inSession((session) =>
-          readZMapInSlices(session, range as ZMapRange),
-        );
+    if (isSteppedZMapRead(name)) {
+      return (target, args) =>
+        forReading(target).runner.inSession((session) => readZMapInSlices(session, { name, args }));
     }
     const call = createMethodInvoker(name);
     const run = (target: Target, args: OperationArguments) => {

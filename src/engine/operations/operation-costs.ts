@@ -21,7 +21,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     "keys.list": "pop shift take wait length at set",
     "keys.sets": "has size",
     "keys.sorted": "add increment score size wait",
-    zmap: `get set delete deleteRange key mutate watch i64.get i64.set i64.increment f64.get f64.set
+    zmap: `get set delete deleteRange mutate watch i64.get i64.set i64.increment f64.get f64.set
       f64.increment d128.get d128.set d128.increment`,
     namespaces: "create exists setCache getCache",
     bucket: "insertOne listIndexes watch create describe put createView",
@@ -38,7 +38,7 @@ export const operationNamesByCost: Readonly<Record<OperationCost, readonly strin
     "keys.list": "push unshift range trim remove",
     "keys.sets": "add delete members",
     "keys.sorted": "addMany rank count popMin popMax take range delete deleteByScore deleteByRank",
-    zmap: "range",
+    zmap: "range key",
     namespaces: "list move remove purge",
     bucket: `insert insertMany find findOne aggregate count countDocuments distinct updateOne updateMany
       replaceOne deleteOne deleteMany findOneAndUpdate findOneAndReplace findOneAndDelete

@@ -3,8 +3,7 @@ import { translateKeyErrorsInSteps } from "../keys/scope-errors.ts";
 import type { SlicedKeyWrite } from "../keys/sliced-key-write.ts";
 import { finishKeyCall } from "../keys/stepped-call.ts";
 import type { SteppedKeyCall } from "../keys/stepped-call.ts";
-import type { ZMapEntry, ZMapRange } from "../keys/zmap-api.ts";
-import { readZMapEntries } from "../keys/zmap-scope.ts";
+import { startZMapRead } from "../keys/zmap-scope.ts";
 import type { Session } from "./session.ts";
 import { readKeysInSlices } from "./sliced-read.ts";
 import type { KeyRead } from "./sliced-read.ts";
@@ -45,10 +44,10 @@ function slicedWriteOf<T>(call: Extract<SteppedKeyCall<T>, { write: unknown }>):
 
 export function readZMapInSlices(
   session: Session,
-  range: ZMapRange,
-): ZMapEntry[] | Promise<ZMapEntry[]> {
+  call: Parameters<typeof startZMapRead>[2],
+): unknown {
   const space = session.zmap;
-  return readNewest(session, (view) => readZMapEntries(view, space, range));
+  return readNewest(session, (view) => startZMapRead(view, space, call));
 }
 
 /** A call of the library sees all earlier calls, even those that were not awaited. */

@@ -6,9 +6,11 @@
  * in the sampled keys. Keys that end in decimal numbers are then spread as evenly as those numbers.
  */
 import type { Key } from "../../base/key.ts";
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { ZMapKeyspace } from "./rows.ts";
-import { scanZMap } from "./scan.ts";
+import { firstZMapKey, scanZMap } from "./scan.ts";
 import type { ZMapKeyRange } from "./scan.ts";
 
 /** The maximum number of entries that are measured. */
@@ -21,19 +23,24 @@ const POSITION_BYTES = 8;
 const STEP_BYTES = 4096;
 
 /** Estimates the bytes of the keys and values with begin <= key < end, rounded down to 4 KiB. */
-export function estimateZMapRangeBytes(
+export function* estimateZMapRangeBytes(
   view: ReadView,
   space: ZMapKeyspace,
   range: ZMapKeyRange,
-): number {
+): Steps<number> {
+  const meter = new StepMeter();
   const sample: Key[] = [];
   let bytes = 0;
   let count = 0;
-  for (const { key, value } of scanZMap(view, space, range)) {
+  for (const entry of scanZMap(view, space, range)) {
+    if (meter.add(entry?.value.length ?? 0)) yield;
+    if (entry === undefined) continue;
+    const { key, value } = entry;
     bytes += key.length + value.length;
     if (count % SAMPLE_EVERY === 0) sample.push(key);
     if (++count < ENTRIES_MAX) continue;
-    bytes *= extrapolationFactor(sample, key, lastKey(view, space, range) ?? key);
+    const last = yield* firstZMapKey(view, space, { ...range, reverse: true });
+    bytes *= extrapolationFactor(sample, key, last ?? key);
     break;
   }
   return Math.floor(bytes / STEP_BYTES) * STEP_BYTES;
@@ -59,9 +66,4 @@ function extrapolationFactor(sample: readonly Key[], at: Key, last: Key): number
   };
   const done = keyPosition(at) - keyPosition(first);
   return done <= 0 ? 1 : Math.max(1, (keyPosition(last) - keyPosition(first)) / done);
-}
-
-function lastKey(view: ReadView, space: ZMapKeyspace, range: ZMapKeyRange): Key | undefined {
-  for (const { key } of scanZMap(view, space, { ...range, reverse: true })) return key;
-  return undefined;
 }

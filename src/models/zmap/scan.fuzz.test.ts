@@ -78,7 +78,7 @@ test("zmap: writes and reads agree with a sorted list", () => {
           assert.deepEqual(texts, expectedRange(entries, read));
         }
         for (const selector of keySelectors) {
-          const found = resolveKeySelector(store, space, { key: probe, selector });
+          const found = finishSteps(resolveKeySelector(store, space, { key: probe, selector }));
           assert.equal(found, select(entries, probe, selector));
         }
         const value = getZMapValue(store, space, probe);

@@ -5,7 +5,10 @@
  * byte.
  */
 import type { Key } from "../../base/key.ts";
+import { StepMeter } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { rangeWithStops } from "../../store/tombstone-limited-scan.ts";
 import { rowKeyWithoutHash, hasHashedRowKey, decodeZMapEntry } from "./rows.ts";
 import type { DecodedZMapEntry, ZMapKeyspace } from "./rows.ts";
 
@@ -25,18 +28,26 @@ export const keySelectors = [
 /** Selects a key by its position relative to a reference key. */
 export type KeySelector = (typeof keySelectors)[number];
 
-/** Lazily yields the entries of a range, in ascending or descending key order. */
+/**
+ * Lazily yields the entries of a range, in ascending or descending key order. Among many deleted
+ * rows it yields undefined, so that the caller can pause.
+ */
 export function* scanZMap(
   view: ReadView,
   space: ZMapKeyspace,
   options: ZMapKeyRange & { readonly reverse?: boolean },
-): Iterable<DecodedZMapEntry> {
+): Iterable<DecodedZMapEntry | undefined> {
   const { begin = "", end, reverse = false } = options;
   if (end !== undefined && begin >= end) return;
   const until = end === undefined ? space.end : space.until(end);
   let group: DecodedZMapEntry[] = [];
   let groupKey: Key | undefined;
-  for (const [row, bytes] of view.range(space.from(begin), until, { reverse })) {
+  for (const found of rangeWithStops(view, { start: space.from(begin), end: until }, { reverse })) {
+    if (found === undefined) {
+      yield undefined;
+      continue;
+    }
+    const [row, bytes] = found;
     const long = hasHashedRowKey(row);
     if (groupKey !== undefined && (!long || rowKeyWithoutHash(row) !== groupKey)) {
       yield* sorted(group, reverse);
@@ -57,6 +68,16 @@ export function* scanZMap(
   yield* sorted(group, reverse);
 }
 
+/** Returns the first key that scanZMap() would yield. */
+export function* firstZMapKey(...scan: Parameters<typeof scanZMap>): Steps<Key | undefined> {
+  const meter = new StepMeter();
+  for (const entry of scanZMap(...scan)) {
+    if (entry !== undefined) return entry.key;
+    if (meter.add(0)) yield;
+  }
+  return undefined;
+}
+
 export interface KeySelectorQuery {
   readonly key: Key;
   readonly selector: KeySelector;
@@ -69,9 +90,8 @@ export function resolveKeySelector(
   view: ReadView,
   space: ZMapKeyspace,
   selected: KeySelectorQuery,
-): Key | undefined {
-  for (const { key } of scanZMap(view, space, scanRangeForSelector(selected))) return key;
-  return undefined;
+): Steps<Key | undefined> {
+  return firstZMapKey(view, space, scanRangeForSelector(selected));
 }
 
 /** Returns the range and direction of a scan whose first result is the selected key. */
@@ -108,29 +128,33 @@ export interface RangeWithSelectors extends ZMapKeyRange {
 /**
  * Resolves both selectors to a half-open range. Returns undefined if the end selector finds no key.
  */
-export function resolveRangeSelectors(
+export function* resolveRangeSelectors(
   view: ReadView,
   space: ZMapKeyspace,
   range: RangeWithSelectors,
-): ZMapKeyRange | undefined {
+): Steps<ZMapKeyRange | undefined> {
   const { beginSelector = "first_greater_or_equal", endSelector = "first_greater_than" } = range;
   const { begin, end, within } = range;
   const first = within?.begin ?? "";
   const from =
     begin === undefined
       ? first
-      : (boundOf(view, space, { key: begin, selector: beginSelector, within }) ?? first);
+      : ((yield* boundOf(view, space, { key: begin, selector: beginSelector, within })) ?? first);
   if (end === undefined) return { begin: from };
-  const until = boundOf(view, space, { key: end, selector: endSelector, within });
+  const until = yield* boundOf(view, space, { key: end, selector: endSelector, within });
   // If the end selector finds no key, it points before the start of the map, so the range is empty.
   return until === undefined ? undefined : { begin: from, end: until };
 }
 
 /** Converts a selector to a range bound. Only the last_… selectors need to read the map. */
-function boundOf(view: ReadView, space: ZMapKeyspace, selected: KeySelectorQuery): Key | undefined {
+function* boundOf(
+  view: ReadView,
+  space: ZMapKeyspace,
+  selected: KeySelectorQuery,
+): Steps<Key | undefined> {
   if (selected.selector === "first_greater_or_equal") return selected.key;
   if (selected.selector === "first_greater_than") return `${selected.key}\0`;
-  return resolveKeySelector(view, space, selected);
+  return yield* resolveKeySelector(view, space, selected);
 }
 
 function sorted(group: DecodedZMapEntry[], reverse: boolean): DecodedZMapEntry[] {

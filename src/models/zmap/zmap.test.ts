@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../test/support/row-store.ts";
+import { finishSteps } from "../../base/steps.ts";
 import { estimateZMapRangeBytes } from "./estimate-size.ts";
 import { createAtomicMutation } from "./mutations.ts";
 import { UNHASHED_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
@@ -42,13 +43,13 @@ test("estimateZMapRangeBytes() returns 0 for a small range and is close for a la
   const store = new RowStore();
   const space = new ZMapKeyspace(1);
   store.run((tx) => setZMapValue(tx, space, { key: "a", value: Buffer.from("1") }));
-  assert.equal(estimateZMapRangeBytes(store, space, {}), 0);
+  assert.equal(finishSteps(estimateZMapRangeBytes(store, space, {})), 0);
   store.run((tx) => {
     for (let index = 0; index < 30_000; index++) {
       const key = `key-${String(index).padStart(5, "0")}`;
       setZMapValue(tx, space, { key, value: Buffer.alloc(91) });
     }
   });
-  const estimate = estimateZMapRangeBytes(store, space, { begin: "key" });
+  const estimate = finishSteps(estimateZMapRangeBytes(store, space, { begin: "key" }));
   assert.ok(estimate > 2_000_000 && estimate < 4_500_000, String(estimate));
 });

@@ -120,14 +120,13 @@ export function* getZMapRange(
   read: RangeReadRequest,
 ): Steps<DecodedZMapEntry[]> {
   const { limit = RANGE_LIMIT_DEFAULT, reverse = false } = read;
-  const range = resolveRangeSelectors(view, space, read);
+  const range = yield* resolveRangeSelectors(view, space, read);
   const entries: DecodedZMapEntry[] = [];
   if (range === undefined || limit <= 0) return entries;
   const meter = new StepMeter();
   for (const entry of scanZMap(view, space, { ...range, reverse })) {
-    entries.push(entry);
-    if (entries.length >= limit) break;
-    if (meter.add(entry.key.length + entry.value.length)) yield;
+    if (entry !== undefined && entries.push(entry) >= limit) break;
+    if (meter.add(entry === undefined ? 0 : entry.key.length + entry.value.length)) yield;
   }
   return entries;
 }

@@ -25,7 +25,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     hsetnx hget hlen hstrlen hexists hincrby hincrbyfloat
     scard sismember smove
     zincrby zcard zscore geodist
-    zset zget zdel zdelrange zgetkey zgetrangesize zmutate zwatch
+    zset zget zdel zdelrange zmutate zwatch
     zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
     begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
     script namespace
@@ -54,6 +54,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     xadd xtrim xdel xread xreadgroup xpending xack xclaim xautoclaim xinfo xgroup|delconsumer
     del unlink mset msetnx dump restore sort swapdb memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
+    zgetkey zgetrangesize
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list
     acl|dryrun info command|info command|docs config|get script|exists pubsub|numsub
     pubsub|shardnumsub command|getkeysandflags

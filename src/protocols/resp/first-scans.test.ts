@@ -38,6 +38,7 @@ async function start(t: TestContext) {
   return {
     client,
     keys: database.engine.namespace("global", new CallGate(clock)).keys,
+    zmap: database.engine.zmap(),
     slowly,
     pauses,
     call: (command: string) => pauses(command, () => client.call(command)),
@@ -116,4 +117,19 @@ test("XSETID pauses among deleted entries", async (t) => {
   await inParts("XDEL k", removed);
   assert.match(String(await call(`XSETID k ${nextToHighest}`)), /smaller than the target/);
   assert.equal(await call(`XSETID k ${highest}`), "OK");
+});
+
+test("reads of an ordered map pause among deleted keys", async (t) => {
+  const { client, zmap, call, pauses } = await start(t);
+  await client.pipeline(...names.map((name) => `ZSET ${name} ${"v".repeat(100)}`));
+  await client.pipeline(...removed.map((name) => `ZDEL ${name}`));
+  const keysOf = (reply: unknown) => (reply as string[][]).map(([key]) => key);
+  assert.deepEqual(keysOf(await call("ZGETRANGE * * LIMIT 1000")), kept);
+  const fromLast = "ZGETRANGE 9 * BEGIN_KEY_SELECTOR last_less_than LIMIT 1";
+  assert.deepEqual(keysOf(await call(fromLast)), [highest]);
+  assert.equal(await call("ZGETKEY 0"), lowest);
+  assert.equal(await call("ZGETRANGESIZE * *"), "8192");
+  assert.equal(String(await pauses("key", () => zmap.key("9", "last_less_than"))), highest);
+  const [last] = await pauses("range", () => zmap.range({ reverse: true, limit: 1 }));
+  assert.equal(String(last?.key), highest);
 });

@@ -16,8 +16,7 @@ import type { ListedKey } from "../../models/keys/list-keys-by-prefix.ts";
 import { getStrings, setString } from "../../models/keys/strings.ts";
 import { createTransactionKeysApi } from "../../engine/keys/keys-scope.ts";
 import { findSteppedKeyCall } from "../../engine/keys/stepped-key-calls.ts";
-import type { ZMapRange } from "../../engine/keys/zmap-api.ts";
-import { createTransactionZMapApi } from "../../engine/keys/zmap-scope.ts";
+import { createTransactionZMapApi, isSteppedZMapRead } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { callKeyOnShard, readZMapInSlices } from "../../engine/sessions/sliced-calls.ts";
 import { readKeysInSlices } from "../../engine/sessions/sliced-read.ts";
@@ -49,7 +48,7 @@ export const keyOperations = {
     );
   },
   callMap(session: Session, method: string, args: readonly unknown[]): unknown {
-    if (method === "range") return readZMapInSlices(session, args[0] as ZMapRange);
+    if (isSteppedZMapRead(method)) return readZMapInSlices(session, { name: method, args });
     const space = session.zmap;
     return session.write((tx) =>
       createMethodInvoker(method)(createTransactionZMapApi(tx, space), args),

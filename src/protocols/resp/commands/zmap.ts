@@ -16,10 +16,12 @@ import {
   setZMapValue,
 } from "../../../models/zmap/zmap.ts";
 import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { RespClient } from "../command.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { arrayReply, readInSlices } from "../sliced-commands.ts";
+import type { SteppedReply } from "../sliced-commands.ts";
 import {
   argumentAt,
   defineCommands,
@@ -109,11 +111,7 @@ export const zmapCommands = defineCommands(
       summary: "Estimates the size of a range, in bytes",
       keys: "none",
       findRange: halfOpenRange,
-      run: ({ session }, args, reply) => {
-        const space = session.zmap;
-        const range = { begin: endAt(args, 0), end: endAt(args, 1) };
-        reply.integer(estimateZMapRangeBytes(session.view(), space, range));
-      },
+      run: getRangeSize,
     },
     ZMUTATE: {
       arity: 4,
@@ -208,23 +206,38 @@ function rangeOptions(args: readonly Buffer[]): RangeOptions {
   return options;
 }
 
-function getKey(
-  { session, account }: RespClient,
+function getRangeSize(
+  client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
-): void {
+): void | Promise<void> {
+  const space = client.session.zmap;
+  return readInSlices(client, reply, function* (view) {
+    const bytes = yield* estimateZMapRangeBytes(view, space, halfOpenRange(args));
+    return (out) => out.integer(bytes);
+  });
+}
+
+function getKey(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void | Promise<void> {
   if (args.length > 3) throw arityError("ZGETKEY");
   let selector: KeySelector = "first_greater_or_equal";
   if (args.length > 1) {
     if (optionAt(args, 1) !== "KEY_SELECTOR") throw unknownArgument(args, 1);
     selector = selectorAt(args, 2);
   }
-  const space = session.zmap;
+  const space = client.session.zmap;
   const key = keyArgumentAt(args, 0);
-  const within = account.access.readableRangeAround(key);
-  const found = resolveKeySelector(session.view(), space, { key, selector, within });
-  if (found === undefined) reply.null();
-  else reply.binary(found);
+  const query = { key, selector, within: client.account.access.readableRangeAround(key) };
+  return readInSlices(client, reply, (view) => keyReply(resolveKeySelector(view, space, query)));
+}
+
+function* keyReply(search: Steps<Key | undefined>): Steps<SteppedReply> {
+  const found = yield* search;
+  return (out) => (found === undefined ? out.null() : out.binary(found));
 }
 
 function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
