@@ -25,6 +25,11 @@ export class TombstoneLimitedScan {
     this.#reverse = reverse;
   }
 
+  /** The deleted row at which rows() has stopped, if any. */
+  get stoppedAt(): Key | undefined {
+    return this.#reverse && this.next !== undefined ? this.#end : this.next;
+  }
+
   /** Returns the rows up to the next stop. */
   rows(
     view: ReadView,
@@ -97,6 +102,20 @@ export function* withoutStops<T>(items: Iterable<T | undefined>): Steps<T[]> {
     else if (meter.add(0)) yield;
   }
   return found;
+}
+
+/** Maps the items of a scan with stops, and ends a step at each stop and after many items. */
+export function* mapWithoutStops<T, R>(
+  items: Iterable<T | undefined>,
+  map: (item: T) => R,
+): Steps<R[]> {
+  const meter = new StepMeter();
+  const results: R[] = [];
+  for (const item of items) {
+    if (item !== undefined) results.push(map(item));
+    if (meter.add(0)) yield;
+  }
+  return results;
 }
 
 /** Runs steps inside of a scan with stops, whose consumer then sees each step as a stop. */

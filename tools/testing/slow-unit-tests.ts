@@ -162,6 +162,7 @@ export const slowUnitTests: readonly string[] = [
   "src/protocols/resp/dispatch.fuzz.test.ts",
   "src/protocols/resp/documents/change-cursor.test.ts",
   "src/protocols/resp/drafted-events.test.ts",
+  "src/protocols/resp/first-scans.test.ts",
   "src/protocols/resp/large-requests.test.ts",
   "src/protocols/resp/relay.test.ts",
   "src/protocols/resp/routing/atomic-event-changes.test.ts",

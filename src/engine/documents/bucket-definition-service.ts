@@ -1,5 +1,5 @@
 /** Creates, changes, renames and drops buckets. */
-import { finishSteps, mapInSteps } from "../../base/steps.ts";
+import { finishSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import { areEqual } from "../../bson/compare.ts";
 import type { BsonDocument } from "../../bson/types.ts";
@@ -89,7 +89,7 @@ export class BucketDefinitionService {
     const namespace = this.#buckets.namespaceOf(context);
     if (namespace === undefined) return [];
     return readInSlices(context, this.#deps.clock, (view) => {
-      return mapInSteps(this.#buckets.catalog.list(view, namespace.id), infoOf);
+      return this.#buckets.catalog.listInSteps(view, namespace.id, infoOf);
     });
   }
 

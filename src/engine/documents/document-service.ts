@@ -31,6 +31,7 @@ import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import { readShardIdentity } from "../layout/rows.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
@@ -298,7 +299,7 @@ export class DocumentService extends BucketDefinitionService {
     const names: string[] = [];
     const { start, end } = bucketDefinitionRange();
     for (let from = start; ;) {
-      const [first] = view.range(from, end, { limit: 1 });
+      const first = yield* new TombstoneLimitedScan(from, end).firstRow(view);
       if (first === undefined) return names.toSorted();
       const { namespaceId } = parseBucketDefinitionKey(first[0]);
       const name = this.#parts.namespaceName(namespaceId);

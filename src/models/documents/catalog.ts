@@ -15,6 +15,7 @@ import type { Random } from "../../ports/random.ts";
 import { deleteUnlessEmpty } from "../../shard/delete-unless-empty.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { mapWithoutStops, rangeWithStops } from "../../store/tombstone-limited-scan.ts";
 import {
   decodeBucket,
   encodeBucket,
@@ -112,6 +113,12 @@ export class BucketCatalog {
   *list(view: ReadView, namespaceId?: number): Iterable<Bucket> {
     const { start, end } = bucketDefinitionRange(namespaceId);
     for (const [key, bytes] of view.range(start, end)) yield this.#decode(key, bytes);
+  }
+
+  /** Works like Array.from(list(), map) for one namespace. */
+  listInSteps<T>(view: ReadView, namespaceId: number, map: (bucket: Bucket) => T): Steps<T[]> {
+    const rows = rangeWithStops(view, bucketDefinitionRange(namespaceId));
+    return mapWithoutStops(rows, ([key, bytes]) => map(this.#decode(key, bytes)));
   }
 
   /** Returns up to `limit` buckets of all namespaces, beginning behind the name of `after`. */

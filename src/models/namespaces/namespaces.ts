@@ -14,6 +14,7 @@ import type { Steps } from "../../base/steps.ts";
 import { deleteUnlessEmpty } from "../../shard/delete-unless-empty.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { rangeWithStops } from "../../store/tombstone-limited-scan.ts";
 import {
   BASE_NAMESPACE_IDS_END,
   baseNamespacePath,
@@ -102,7 +103,9 @@ export function* listNamespacesInSteps(view: ReadView, path?: string): Steps<str
     path === undefined ? ROOT_PARENT_ID : requireNamespaceId(view, path),
   );
   const names: string[] = [];
-  yield* forEachInSteps(view.range(start, end), ([key, bytes]) => {
+  yield* forEachInSteps(rangeWithStops(view, { start, end }), (row) => {
+    if (row === undefined) return 0;
+    const [key, bytes] = row;
     if (!decodeNamespace(bytes).isRemoved) names.push(namespaceNameFromKey(key));
     return key.length;
   });

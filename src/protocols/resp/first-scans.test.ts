@@ -5,6 +5,10 @@ import type { TestContext } from "node:test";
 import { DeletedRowMeter, MANY_DELETED } from "../../../test/support/deleted-rows.ts";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import { CallGate } from "../../engine/common/call-gate.ts";
+import { globalNamespace } from "../../engine/common/session-namespace.ts";
+import { bucketDefinitionKey } from "../../models/documents/rows.ts";
+import { scheduleKey } from "../../models/events/topics/rows.ts";
+import { childNamespaceKey, ROOT_PARENT_ID } from "../../models/namespaces/rows.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { TIME_SLICE_MS } from "../../ports/scheduler.ts";
 
@@ -38,7 +42,7 @@ async function start(t: TestContext) {
   return {
     client,
     keys: database.engine.namespace("global", new CallGate(clock)).keys,
-    zmap: database.engine.zmap(),
+    engine: database.engine,
     slowly,
     pauses,
     call: (command: string) => pauses(command, () => client.call(command)),
@@ -120,7 +124,8 @@ test("XSETID pauses among deleted entries", async (t) => {
 });
 
 test("reads of an ordered map pause among deleted keys", async (t) => {
-  const { client, zmap, call, pauses } = await start(t);
+  const { client, engine, call, pauses } = await start(t);
+  const zmap = engine.zmap();
   await client.pipeline(...names.map((name) => `ZSET ${name} ${"v".repeat(100)}`));
   await client.pipeline(...removed.map((name) => `ZDEL ${name}`));
   const keysOf = (reply: unknown) => (reply as string[][]).map(([key]) => key);
@@ -132,4 +137,37 @@ test("reads of an ordered map pause among deleted keys", async (t) => {
   assert.equal(String(await pauses("key", () => zmap.key("9", "last_less_than"))), highest);
   const [last] = await pauses("range", () => zmap.range({ reverse: true, limit: 1 }));
   assert.equal(String(last?.key), highest);
+});
+
+test("XINFO pauses among deleted consumers", async (t) => {
+  const { client, call } = await start(t);
+  await client.call("XGROUP CREATE k g 0 MKSTREAM");
+  for (const word of ["CREATECONSUMER", "DELCONSUMER"])
+    await client.pipeline(
+      ...names.slice(0, MANY_DELETED).map((name) => `XGROUP ${word} k g ${name}`),
+    );
+  assert.deepEqual(await call("XINFO CONSUMERS k g"), []);
+});
+
+test("lists of buckets, namespaces and schedules pause among deleted ones", async (t) => {
+  const { client, engine, call, pauses } = await start(t);
+  await client.pipeline("NAMESPACE CREATE n", "BUCKET.CREATE b");
+  await engine.events.schedule({ topic: "t", name: "s", cron: "0 0 1 1 *", payload: "x" });
+  await engine.shardParts.shard.execute((tx) => {
+    for (const name of removed) {
+      tx.delete(bucketDefinitionKey(globalNamespace.id, name));
+      tx.delete(childNamespaceKey(ROOT_PARENT_ID, name));
+      tx.delete(scheduleKey(1, name));
+    }
+  });
+  assert.deepEqual(await call("BUCKET.LIST"), ["b"]);
+  assert.deepEqual(await call("NAMESPACE LIST"), ["global", "n"]);
+  const { context } = engine.openSession();
+  const withBuckets = pauses("databases", async () => engine.documents.listNamespaces(context));
+  assert.deepEqual(await withBuckets, ["global"]);
+  const schedules = await pauses("schedules", () => engine.events.listSchedules());
+  assert.deepEqual(
+    schedules.map(({ name }) => name),
+    ["s"],
+  );
 });

@@ -11,6 +11,7 @@
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48, KEY_U48_MAX, readKeyU16, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../../store/tombstone-limited-scan.ts";
 import { decodeFailedEvent } from "../groups/retry.ts";
 import { firstSequenceNeededByGroups } from "../retention/retention.ts";
 import { EventBlock } from "../topics/block.ts";
@@ -206,7 +207,8 @@ function* rowSteps(
   const { topic, after } = how;
   const prefix = failedEventRowsPrefix(kind, topic.id);
   const start = typeof after === "string" ? `${prefix}${after}\0` : prefix;
-  for (const [key, value] of view.range(start, prefixUpperBound(prefix))) {
+  const scan = new TombstoneLimitedScan(start, prefixUpperBound(prefix));
+  for (const [key, value] of scan.rows(view)) {
     const { due, createdAt, event } = decodeFailedEvent(value);
     // In retry, parked and dead letter keys alike, the partition follows the group id, and the
     // offset comes last.
@@ -225,6 +227,9 @@ function* rowSteps(
     };
     yield { place: key.slice(prefix.length), event: within(how, met), readBytes: value.length };
   }
+  // Many deleted rows count as so much work that they end the slice.
+  if (scan.next !== undefined)
+    yield { place: scan.next.slice(prefix.length), event: undefined, readBytes: Infinity };
 }
 
 function within(

@@ -33,6 +33,7 @@ export function scanRunSlice(
   const matcher = createLocationMatcher(tip, scan, open);
   let { after } = cursor;
   for (const [id, row] of runRowsAfter(tip, scan.topic.id, after)) {
+    if (row === undefined) return { after: id };
     for (const location of isActiveSince(row, cutoff) ? locationsOf(id) : []) {
       const found = matcher.find(location);
       if (found !== undefined && !take(found)) return { after };

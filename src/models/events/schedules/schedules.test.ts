@@ -20,7 +20,8 @@ import {
   publishDueOccurrences,
 } from "./schedules.ts";
 
-const listSchedules = (...args: Parameters<typeof readSchedules>) => [...readSchedules(...args)];
+const listSchedules = (...args: Parameters<typeof readSchedules>) =>
+  [...readSchedules(...args)].filter((each) => each !== undefined);
 
 const start = Date.parse("2025-06-01T12:00:00Z");
 const minute = 60_000;

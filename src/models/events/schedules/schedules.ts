@@ -16,6 +16,7 @@ import { encodeKeyU8 } from "../../../base/key.ts";
 import { timeZoneDataVersion } from "../../../ports/zone-rules.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import { isSameCronRule, nextCronInstant } from "./cron.ts";
 import {
   encodeJsonRowValue,
@@ -122,13 +123,17 @@ export function readSchedule(view: ReadView, key: Key): Schedule | undefined {
   return schedule === undefined ? undefined : toSchedule(schedule);
 }
 
-/** Returns the schedules of a topic, or of all topics, ordered by topic id and name. */
-export function* readSchedules(view: ReadView, topicId?: number): Iterable<Schedule> {
+/**
+ * Yields the schedules of a topic, or of all topics, ordered by topic id and name. Among many deleted
+ * rows it yields undefined, so that the caller can pause.
+ */
+export function* readSchedules(view: ReadView, topicId?: number): Iterable<Schedule | undefined> {
   const prefix = schedulesPrefix(topicId);
   let definition: Uint8Array | undefined;
-  for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
-    if (!key.endsWith(progressEnding)) definition = value;
-    else if (definition !== undefined) yield toSchedule(storedOf(definition, value));
+  for (const row of rangeWithStops(view, { start: prefix, end: prefixUpperBound(prefix) })) {
+    if (row === undefined) yield undefined;
+    else if (!row[0].endsWith(progressEnding)) definition = row[1];
+    else if (definition !== undefined) yield toSchedule(storedOf(definition, row[1]));
   }
 }
 

@@ -5,9 +5,10 @@
 import { CronosError } from "../../../base/errors.ts";
 import { keyAfterPrefix, encodeKeyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { mapInSteps, forEachInSteps, StepMeter } from "../../../base/steps.ts";
+import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
+import { mapWithoutStops, rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import { copyRemainder } from "../hidden-collections.ts";
 import { shortenLongName } from "../rows.ts";
 import { fullStreamIdRange } from "./stream-id.ts";
@@ -54,8 +55,8 @@ export class ConsumerGroup {
 
   static all(stream: Stream): Steps<ConsumerGroup[]> {
     const prefix = groupRow(stream, "");
-    const rows = stream.view.range(prefix, keyAfterPrefix(prefix));
-    return mapInSteps(rows, ([, row]) => new ConsumerGroup(stream, decodeGroup(row)));
+    const rows = rangeWithStops(stream.view, { start: prefix, end: keyAfterPrefix(prefix) });
+    return mapWithoutStops(rows, ([, row]) => new ConsumerGroup(stream, decodeGroup(row)));
   }
 
   /** Creates a group, which is stored by save(). No other group may have this name. */
@@ -79,8 +80,8 @@ export class ConsumerGroup {
 
   consumers(): Steps<Consumer[]> {
     const prefix = this.#consumerRow("");
-    const rows = this.stream.view.range(prefix, keyAfterPrefix(prefix));
-    return mapInSteps(rows, ([, row]) => decodeConsumer(row));
+    const rows = rangeWithStops(this.stream.view, { start: prefix, end: keyAfterPrefix(prefix) });
+    return mapWithoutStops(rows, ([, row]) => decodeConsumer(row));
   }
 
   /** Notes that the consumer was seen now, and creates it if necessary. */
