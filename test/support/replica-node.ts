@@ -76,6 +76,11 @@ export class ReplicaNode {
     return must(this.#copies[0]).engine;
   }
 
+  /** The stale reads of the meta shard. */
+  get router(): NodeStaleReadRouter {
+    return must(this.#copies[0]).copies;
+  }
+
   show(): Promise<boolean> {
     return this.#all.until(must(this.#copies[0]).copies.refreshAll());
   }

@@ -35,3 +35,21 @@ test("a follower reads documents from the replicas on its node, and refuses writ
   await node.catchUp();
   assert.equal(await db.all.until(client.call("BUCKET.COUNT b")), "13");
 });
+
+test("a follower finds the shards of all buckets once, and again after a move", async (t) => {
+  const db = await BucketShards.divided(t, 12);
+  await db.move("b", 1);
+  const node = await ReplicaNode.start(t, db.all, 1);
+  assert.ok(await node.show());
+  const { links, documents } = node.router;
+  const hasAll = () => documents.has(node.engine.openSession().context, undefined);
+  t.mock.method(links, "linkToken", (shard: number) => (shard === 2 ? undefined : {}));
+  const lists = t.mock.method(node.engine.documents.shardParts.parts.buckets.catalog, "list");
+  for (const [at, shard] of [1, 2, 0].entries()) {
+    if (at > 0) await db.move("b", shard);
+    await node.catchUp();
+    assert.ok(await node.show());
+    assert.deepEqual([hasAll(), hasAll()], [shard !== 2, shard !== 2]);
+    assert.equal(lists.mock.callCount(), at + 1);
+  }
+});

@@ -9,6 +9,7 @@ import type { Engine } from "../../engine/engine.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import type { SessionCallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
+import { bucketDefinitionRange } from "../../models/documents/rows.ts";
 import { leaderOnlyError } from "../../shard/follower-shard.ts";
 import { RowLockTable } from "../locks/row-locks.ts";
 import { BucketCallRouter } from "./bucket-call-router.ts";
@@ -28,6 +29,10 @@ export function isReadOnlyDocumentCall(name: string, args: readonly unknown[]): 
 
 export class ReplicaDocumentReader {
   readonly #host: BucketShardDependencies;
+  /** The shards that have buckets, as of a record. A change of a definition removes this. */
+  #cached: { readonly shards: readonly number[]; readonly index: number } | undefined;
+  /** Changes are reported only to snapshots that are newer than this record. */
+  readonly #reportedAfter: number = Infinity;
 
   constructor(engine: Engine, links: ShardLinkManager) {
     const { documents, shardParts } = engine;
@@ -48,8 +53,11 @@ export class ReplicaDocumentReader {
     const host = own as unknown as BucketShardDependencies;
     this.#host = { ...host, batches: new ShardWriteBatcher(host) };
     const routes = new BucketCallRouter(this.#host);
-    if (links.own === META_SHARD && engine.follows)
-      documents.readThrough(createRoutedDocumentCalls(routes, refuse));
+    if (links.own !== META_SHARD || !engine.follows) return;
+    documents.readThrough(createRoutedDocumentCalls(routes, refuse));
+    const rebuild = (): void => (this.#cached = undefined);
+    host.shard.attach({ rowPrefix: bucketDefinitionRange().start, rebuild });
+    this.#reportedAfter = host.shard.durableIndex;
   }
 
   /**
@@ -57,13 +65,23 @@ export class ReplicaDocumentReader {
    * is not an ordinary bucket. Runs on the meta shard.
    */
   has(context: SessionCallContext, name: string | undefined): boolean {
-    const { documents, parts, shard, links } = this.#host;
+    const { documents, links } = this.#host;
     const found = name === undefined ? undefined : documents.findBucket(context, name);
     const isOne = found !== undefined && viewDefinitionOf(found.options) === undefined;
-    const all = () => Array.from(parts.buckets.catalog.list(shard.tip), placementOf);
-    return (isOne ? [found.layout] : all()).every(({ shards }) => {
-      return shards.every((each) => links.linkToken(each) !== undefined);
-    });
+    const shards = isOne ? found.layout.shards : this.#findShardsWithBuckets();
+    return shards.every((each) => links.linkToken(each) !== undefined);
+  }
+
+  #findShardsWithBuckets(): readonly number[] {
+    const { parts, shard } = this.#host;
+    const cached = this.#cached;
+    if (cached && (cached.index > this.#reportedAfter || cached.index === shard.durableIndex))
+      return cached.shards;
+    const shards = new Set<number>();
+    for (const bucket of parts.buckets.catalog.list(shard.tip))
+      for (const each of placementOf(bucket).shards) shards.add(each);
+    this.#cached = { shards: [...shards], index: shard.durableIndex };
+    return this.#cached.shards;
   }
 }
 
