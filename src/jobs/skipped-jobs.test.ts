@@ -1,8 +1,10 @@
-/** Tests what waits for the jobs that a first worker skips because it starts at the end. */
+/** Tests what waits for the jobs that a seek skips, or a first worker that starts at the end. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { openLibrary } from "../../test/support/library-database.ts";
+import { REPORTED_EVENTS_MAX } from "../models/events/results/skipped-event-reporter.ts";
+import { defineJob } from "./define-job.ts";
 
 async function startAtEnd(t: TestContext, group: string) {
   const db = await openLibrary(t);
@@ -35,3 +37,44 @@ test("an observer at the end leaves the jobs to the first worker", async (t) => 
   assert.deepEqual([batch?.done, batch?.cancelled], [2, 0]);
   assert.deepEqual(results, ["ran a"]);
 });
+
+for (const count of [1, 20, 10 * REPORTED_EVENTS_MAX]) {
+  test(`${count} children that move to a time that a seek has skipped count as cancelled when due`, async (t) => {
+    const db = await openLibrary(t);
+    const { events, clock } = db;
+    const at = clock.now() + 60_000;
+    const children = Array.from({ length: count }, (_, n) => {
+      return { topic: "t", id: `c${n}`, payload: "x", at };
+    });
+    const join = { topic: "joins", id: "b", payload: "x" };
+    await db.transact((tx) => tx.events.startBatch({ id: "b", children, join }));
+    await events.createGroup("workers", "t");
+    await events.seekGroup("workers", "t", { position: { time: clock.now() + 5000 } });
+    await clock.advance(100);
+    assert.equal((await events.getBatch("b"))?.cancelled, 0);
+    await db.transact(async (tx) => {
+      await tx.events.reschedule({ topic: "t", prefix: "c" }, clock.now() + 1000);
+    });
+    await clock.advance(900);
+    assert.equal((await events.getBatch("b"))?.cancelled, 0);
+    await clock.advance(1000);
+    assert.equal((await events.getBatch("b"))?.cancelled, count);
+  });
+}
+
+for (const revival of ["a reschedule", "another seek"]) {
+  test(`a skipped job that ${revival} revives before its time runs as usual`, async (t) => {
+    const db = await openLibrary(t);
+    const { events, jobs, clock } = db;
+    const job = defineJob<undefined, string>("t");
+    jobs.work(job, {}, () => "ran");
+    const handle = await jobs.add(job, undefined, { id: "a", in: 1000 });
+    const result = handle.result();
+    await events.seekGroup("workers", "t", { position: { time: clock.now() + 5000 } });
+    await clock.advance(500);
+    if (revival === "another seek") await events.seekGroup("workers", "t", { position: "latest" });
+    else await events.reschedule({ topic: "t", ids: ["a"] }, clock.now() + 6000);
+    await clock.advance(10_000);
+    assert.equal(await result, "ran");
+  });
+}

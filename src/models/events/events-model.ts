@@ -734,6 +734,7 @@ export class EventsModel implements DerivedState {
     partition.onChanged();
     partition.durableSequence = last.sequence + last.count;
     for (const at of partition.positions) at.offer(spans);
+    this.results.fired(partition, spans);
     const { watchers } = this.history;
     if (!watchers.has(partition.topic)) return;
     const fired = { kind: "fired", time: this.#clock.now() } as const;

@@ -427,6 +427,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     if (!this.#isBeforeStart(event)) this.#leftOut.add(tx, offset);
   }
 
+  /** Returns how many events at the start of the span are before the group's start position. */
+  countSkipped({ due, offset, count }: FiredSpan): number {
+    return Math.min(count, Math.max(0, this.#startOf(due) - offset));
+  }
+
   /** Returns whether the event is the rescheduled copy of one that this group had finished. */
   isLeftOut(offset: number): boolean {
     return this.#leftOut.has(offset);
@@ -601,7 +606,7 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
   #append(dueSpan: FiredSpan): void {
     this.#spans.appendSettled(dueSpan.sequence, dueSpan.offset);
     const { count } = dueSpan;
-    const leftOut = Math.min(count, Math.max(0, this.#startOf(dueSpan.due) - dueSpan.offset));
+    const leftOut = this.countSkipped(dueSpan);
     if (leftOut > 0) this.#spans.append(dueSpan, { from: 0, to: leftOut, isLeftOut: true });
     if (leftOut === count) return;
     this.#spans.append(dueSpan, { from: leftOut, to: count, isLeftOut: false });

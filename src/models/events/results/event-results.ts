@@ -23,7 +23,9 @@ import { decodeFailedEvent, ERROR_MESSAGE_BYTES_MAX } from "../groups/retry.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicRef } from "../messages/topic-ref.ts";
+import type { FiredSpan } from "../topics/due-span.ts";
 import { findStoredEvent, RecentBlocks, storedEventIn } from "../topics/lookup.ts";
+import type { Partition } from "../topics/partition.ts";
 import { deadLetterKey } from "../topics/rows.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -39,6 +41,7 @@ import {
   updateResultRow,
 } from "./result-row.ts";
 import { ResultWaiterRegistry } from "./result-waiters.ts";
+import { SkippedEventReporter } from "./skipped-event-reporter.ts";
 import type { BatchChildOutcome } from "./batch-rows.ts";
 import type { RunMessage } from "./run-message.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
@@ -75,6 +78,7 @@ interface RunHooks {
   receive(tx: Transaction, message: RunMessage): void;
   eventEnded(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): boolean;
   eventRescheduled(tx: Transaction, event: EndedEvent): void;
+  eventSkipped(tx: Transaction, event: EndedEvent): boolean;
   groupMoved(tx: Transaction, topic: Topic): void;
 }
 
@@ -102,6 +106,7 @@ export class EventResultStore {
   readonly batches: BatchCoordinator;
   readonly outbox: CrossShardOutbox;
   readonly #deps: EventResultStoreDependencies;
+  readonly #skipped: SkippedEventReporter;
   #isReporting = true;
   #list: EventList | undefined;
 
@@ -114,6 +119,11 @@ export class EventResultStore {
     const stateOf: BatchCoordinatorDependencies["stateOf"] = (...args) =>
       this.find(...args)?.value.state;
     this.batches = new BatchCoordinator({ ...deps, outbox, stateOf });
+    this.#skipped = new SkippedEventReporter({
+      ...deps,
+      reportEvent: (tx, group, event) => this.#reportSkipped(tx, group, event),
+      reportTopic: (tx, group) => this.groupMoved(tx, group),
+    });
   }
 
   /**
@@ -252,6 +262,27 @@ export class EventResultStore {
     this.recheckTopic(tx, group.topic);
   }
 
+  /** Call this when the firing of events is durable. */
+  fired(partition: Partition, spans: readonly FiredSpan[]): void {
+    const topic = this.#deps.catalog.byId(partition.topic.id);
+    if (topic === undefined || !(this.reportsEnds(topic) || this.waiters.has(partition))) return;
+    for (const group of this.#deciding(topic)) this.#skipped.fired(group, partition, spans);
+  }
+
+  #reportSkipped(tx: Transaction, group: Group, location: EventLocation): void {
+    this.waiters.changed(tx, location);
+    const event = this.#childAt(tx, location);
+    // A run only waits for its first worker, whatever other groups do.
+    const isRunOfOther =
+      group.name !== WORKER_GROUP_NAME_DEFAULT &&
+      group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX);
+    if (event === undefined || isRunOfOther) return;
+    const state = this.find(tx, event.topic, event.id)?.value.state;
+    if (state !== undefined && isUnfinished(state)) return;
+    if (!this.#deps.runs().eventSkipped(tx, event))
+      this.batches.count(tx, { topicId: event.topic.id, id: event.id }, { state: "cancelled" });
+  }
+
   progressed(tx: Transaction, location: EventLocation, progress: string): void {
     const updates = (readResultRow(tx, location)?.updates ?? 0) + 1;
     updateResultRow(tx, location, { progress, updates });
@@ -343,6 +374,8 @@ export class EventResultStore {
   }
 
   #deciding(topic: Topic): Group[] {
+    const workers = this.#deps.groups.of(topic).get(WORKER_GROUP_NAME_DEFAULT);
+    if (workers !== undefined) return [workers];
     return [...this.#deps.groups.of(topic).values()].filter((group) =>
       this.#determinesResult(group),
     );

@@ -339,6 +339,18 @@ export class WorkflowRuns {
     this.#operate(tx, topic, (op) => moveStart(op, id));
   }
 
+  /** Cancels the run of an event that has fired, and that a seek has skipped. Returns whether it exists. */
+  eventSkipped(tx: Transaction, { topic, id }: EndedEvent): boolean {
+    if (topic.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return false;
+    return this.#operate(tx, topic, (op) => {
+      const run = op.find(id);
+      if (run === undefined) return false;
+      tx.useReserve();
+      op.send(run, { kind: "eventSkipped" });
+      return true;
+    });
+  }
+
   /** Cancels the runs whose events a seek has skipped. All but the first follow in the background. */
   groupMoved(tx: Transaction, topic: Topic): void {
     if (topic.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return;
