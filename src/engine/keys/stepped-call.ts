@@ -19,6 +19,8 @@ export type SteppedKeyCall<T> = { readonly key: Bytes } & (
       readonly names: readonly Key[];
       /** See SlicedKeyWrite.isRemoval. */
       readonly isRemoval?: boolean;
+      /** Whether programs expect it to be short, so that no later call may overtake it. */
+      readonly isShort?: boolean;
       readonly write: (tx: SteppedTransaction, keys: KeyOperationContext) => Steps<T>;
     }
 );

@@ -261,7 +261,15 @@ function* readRank(
 export function sortedCountCall(key: Bytes, bounds: ScoreBounds): SteppedKeyCall<number> {
   const name = toBinaryKey(key);
   const range = scoreRange(bounds);
-  return { key, read: (view, keys) => countSortedRange(readSortedSet(view, keys, name), range) };
+  return { key, read: (view, keys) => readCount(view, keys, { key: name, range }) };
+}
+
+function* readCount(
+  view: ReadView,
+  keys: KeyOperationContext,
+  { key, range }: { readonly key: Key; readonly range: ScoreOrLexRange },
+): Steps<number> {
+  return yield* countSortedRange(readSortedSet(view, keys, key), range);
 }
 
 export function sortedPopCall(
@@ -269,7 +277,12 @@ export function sortedPopCall(
   end: SortedSetPopRequest["end"],
 ): SteppedKeyCall<SortedEntry | undefined> {
   const request = { key: toBinaryKey(key), end, count: 1 };
-  return { key, names: [request.key], write: (tx, keys) => popEntry(tx, keys, request) };
+  return {
+    key,
+    names: [request.key],
+    isShort: true,
+    write: (tx, keys) => popEntry(tx, keys, request),
+  };
 }
 
 function* popEntry(

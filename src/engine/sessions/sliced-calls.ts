@@ -30,7 +30,8 @@ export function callKeyInSlices<T>(
 
 /** Works like callKeyInSlices(), for a caller whose later calls on the same key wait (key-turns.ts). */
 export function callKeyOnShard<T>(session: Session, call: SteppedKeyCall<T>): T | Promise<T> {
-  if ("read" in call) return callKeyInSlices(session, call);
+  // Calls that span shards do not wait for a paused write.
+  if ("read" in call || call.isShort === true) return callKeyInSlices(session, call);
   return writeKeysInSlices(session, { ...slicedWriteOf(call), delaysReads: true });
 }
 
