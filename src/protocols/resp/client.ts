@@ -89,6 +89,7 @@ export class ConnectedClient implements RespClient {
   readonly protocol = "resp";
   tracking: ClientTrackingState | undefined;
   cancelWait: ((why: UnblockReason) => void) | undefined;
+  isBeingServed = false;
   readonly #resetHooks: (() => void)[] = [];
 
   constructor(server: RespServer, identity: ClientIdentity) {

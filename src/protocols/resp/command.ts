@@ -526,6 +526,11 @@ export interface RespClient extends Client {
   runKeySteps?: KeyStepRunner | undefined;
   /** Cancels the blocked command. It is set only while a command is blocked. */
   cancelWait: ((why: UnblockReason) => void) | undefined;
+  /**
+   * Whether a blocking command waits only for its time slices, and may already be taking elements.
+   * The connection clears this when the command has ended.
+   */
+  isBeingServed?: boolean;
   /** Switches to this user, in the user's home namespace. */
   switchUser(account: Account): void;
   /** Registers a callback that runs once, at the next RESET, SESSION.CLOSE or disconnect. */

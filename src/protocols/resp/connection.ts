@@ -277,7 +277,7 @@ export class RespServerConnection implements ClientConnection {
   /** Handles the end of input. Pending commands still run, but a blocked command is aborted. */
   #onEnd(): void {
     this.#inputEnded = true;
-    if (this.#blocked) this.destroy();
+    if (this.#blocked && this.client.isBeingServed !== true) this.destroy();
     else this.#work();
   }
 
@@ -505,7 +505,7 @@ export class RespServerConnection implements ClientConnection {
       this.#turns.endWait();
       this.#waiting = false;
       this.#timer.resume(this.#blocked);
-      this.#blocked = this.#delaysPushes = false;
+      this.#blocked = this.#delaysPushes = this.client.isBeingServed = false;
       if (this.#isClosed) {
         this.#spans?.end();
         // Return the shared buffer, or each of many departed clients would allocate another.

@@ -1,11 +1,15 @@
 /** Tests that short commands pause when they are the first to scan many deleted rows. */
 import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { DeletedRowMeter, MANY_DELETED } from "../../../test/support/deleted-rows.ts";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import { CallGate } from "../../engine/common/call-gate.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
+import { sortedPopCall } from "../../engine/keys/stepped-key-calls.ts";
+import { callKeyOnShard } from "../../engine/sessions/sliced-calls.ts";
 import { bucketDefinitionKey } from "../../models/documents/rows.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import { childNamespaceKey, ROOT_PARENT_ID } from "../../models/namespaces/rows.ts";
@@ -42,6 +46,7 @@ async function start(t: TestContext) {
   return {
     client,
     keys: database.engine.namespace("global", new CallGate(clock)).keys,
+    port: database.port,
     engine: database.engine,
     slowly,
     pauses,
@@ -79,6 +84,13 @@ test("ranks, counts, scans and pops of a sorted set pause among deleted members"
   assert.ok(Number(await call("MEMORY USAGE k")) > 0);
 });
 
+test("a client that ends its input during a paused BZPOPMIN gets all its replies", async (t) => {
+  const { port, slowly } = await startWithSortedSet(t);
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  const replies = await slowly(() => text(socket.end("BZPOPMIN k 0\r\nSET after 1\r\n")));
+  assert.equal(replies, `*3\r\n$1\r\nk\r\n${`$6\r\n${lowest}\r\n`.repeat(2)}+OK\r\n`);
+});
+
 test("clients that pop among deleted members get different ones", async (t) => {
   const { client, keys, slowly } = await startWithSortedSet(t);
   const pop = async () => String((await keys.sorted.popMin("k"))?.member);
@@ -95,6 +107,17 @@ test("the library's ranks, counts and pops pause among deleted members", async (
   assert.equal((await pauses("popMin", () => sorted.popMin("k")))?.score, Number(lowest));
   assert.equal((await pauses("popMax", () => sorted.popMax("k")))?.score, Number(highest));
   assert.equal((await pauses("take", () => sorted.take("k")))?.score, Number(second));
+  await keys.set("text", "1");
+  const calls = [sorted.rank("text", "a"), sorted.count("text", {}), sorted.popMin("text")];
+  await Promise.all(calls.map((call) => assert.rejects(call, { code: "INVALID_ARGUMENT" })));
+});
+
+test("a pop for another shard's client does not pause, because later calls would overtake it", async (t) => {
+  const { engine, slowly } = await startWithSortedSet(t);
+  const [popped] = await slowly(async () => [
+    callKeyOnShard(engine.openSession(), sortedPopCall("k", "min")),
+  ]);
+  assert.deepEqual(popped, { member: Buffer.from(lowest), score: Number(lowest) });
 });
 
 test("SSCAN of a small set pauses among deleted members", async (t) => {

@@ -47,7 +47,12 @@ export function replyInSlicesOrBlock(
   const { args } = command;
   const timeoutMs = clientMayBlock(client) ? command.timeoutMs : undefined;
   const startedAt = server.clock.monotonic();
+  const serve = (attempt: Promise<SteppedReply | undefined>): Promise<SlicedOutcome> => {
+    client.isBeingServed = true;
+    return attempt.then((found) => ({ found }));
+  };
   const block = (hasTriedHere: boolean): void | Promise<void> => {
+    client.isBeingServed = false;
     if (timeoutMs === undefined) return reply.nullArray();
     const waitedMs = hasTriedHere ? 0 : Math.floor(server.clock.monotonic() - startedAt);
     return blockUntilKeysHaveData<Outcome>(client, args, {
@@ -56,7 +61,7 @@ export function replyInSlicesOrBlock(
       timeoutMs: Math.max(1, timeoutMs - waitedMs),
       attempt: (key) => {
         const result = command.attempt(key);
-        return result instanceof Promise ? result.then(toOutcome) : result;
+        return result instanceof Promise ? serve(result) : result;
       },
       answer,
     });
@@ -69,9 +74,5 @@ export function replyInSlicesOrBlock(
     if (found !== undefined) return writeReply(session, reply, Promise.resolve(found));
     return block(false);
   };
-  return first === undefined ? block(true) : answer(first.then(toOutcome));
-}
-
-function toOutcome(found: SteppedReply | undefined): SlicedOutcome {
-  return { found };
+  return first === undefined ? block(true) : answer(serve(first));
 }
