@@ -26,8 +26,12 @@ after(async () => {
 });
 
 const denied = { code: "PERMISSION_DENIED" };
-const large = Array.from({ length: 300 }, (_, n) => ({ _id: n, text: "x".repeat(100_000) }));
-await admin.bucket("large").insertMany(large);
+// A query must still be running at the revocation. Its stream buffers up to about 32 MB.
+for (const first of [0, 300]) {
+  const text = "x".repeat(100_000);
+  const large = Array.from({ length: 300 }, (_, n) => ({ _id: first + n, text }));
+  await admin.bucket("large").insertMany(large);
+}
 let users = 0;
 
 /** Creates a user. Topics and buckets that start with its name are its own. */
