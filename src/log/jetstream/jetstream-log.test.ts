@@ -122,6 +122,30 @@ test("JetstreamLog does not send an append again into another history", async ()
   assert.equal(stream.lastSequence, end);
 });
 
+for (const keptMessages of [0, 16]) {
+  test(`a takeover whose fence was lost with all but ${keptMessages} messages leaves the next writer's log intact`, async () => {
+    const stream = new SimulatedStream();
+    await open(stream);
+    const connection = stream.connect({ clock, random, faults: noFaults });
+    // The connection fails between the fence and its fillers.
+    stream.onStored = () => {
+      connection.faults = { ...noFaults, lostMessage: 1, noAnswerToRead: 1 };
+    };
+    const opening = openJetstreamLog({ stream: connection, clock, random, epoch: epoch(2) });
+    const refused = assert.rejects(opening, hasCode("FENCED"));
+    await clock.advance(100);
+    assert.equal(stream.lastSequence, 17);
+    stream.onStored = () => {};
+    stream.loseAfter(keptMessages);
+    const { log } = await open(stream, 3);
+    await fill(log, 1, 2);
+    connection.faults = noFaults;
+    await untilSettled(clock, refused);
+    await fill(log, 3, 20);
+    assert.deepEqual(await indexes(log, 1), sequence(1, 20));
+  });
+}
+
 test("JetstreamLog.read() is OUT_OF_RANGE when it is overtaken by trim()", async () => {
   const { log } = await open(new SimulatedStream());
   await fill(log, 1, 30);

@@ -21,3 +21,24 @@ test("withMessageCache() fetches each message once, and never fetches a message 
   assert.equal(String((await stream.get(1, "any"))?.data), "a");
   assert.equal(String((await stream.get(2, "any"))?.data), "b");
 });
+
+test("withMessageCache() keeps its messages at a read of the state only while the stream has them", async () => {
+  const clock = new SimulatedClock();
+  const servers = new SimulatedStream();
+  servers.apply(1, 7, Buffer.from("a"));
+  servers.apply(2, 7, Buffer.from("b"));
+  const connection = servers.connect({ clock, random: new SeededRandom(1), faults: noFaults });
+  const stream = withMessageCache(connection);
+  const read = async (sequence: number): Promise<string> => {
+    await untilSettled(clock, stream.state());
+    return String((await untilSettled(clock, stream.get(sequence, "any")))?.data);
+  };
+  assert.deepEqual([await read(1), await read(2)], ["a", "b"]);
+  // Only the newest message is read again, so this change goes unnoticed.
+  servers.messages.delete(1);
+  assert.equal(await read(1), "a");
+  servers.loseAfter(0);
+  servers.apply(1, 7, Buffer.from("c"));
+  servers.apply(2, 7, Buffer.from("d"));
+  assert.deepEqual([await read(1), await read(2)], ["c", "d"]);
+});
