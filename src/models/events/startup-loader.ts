@@ -15,6 +15,7 @@ import type { GroupRegistry } from "./groups/groups.ts";
 import type { PreloadedGroup } from "./groups/preloaded-group.ts";
 import { preloadScheduleRuns } from "./preloaded-topic.ts";
 import type { DueEventScheduler } from "./publish/firing.ts";
+import type { EventResultStore } from "./results/event-results.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { TopicLifecycle } from "./topic-lifecycle.ts";
 import type { TopicCatalog } from "./topics/catalog.ts";
@@ -30,6 +31,7 @@ interface StartupLoaderDependencies {
   readonly lifecycle: TopicLifecycle;
   readonly firing: DueEventScheduler;
   readonly schedules: ScheduleRunner;
+  readonly results: EventResultStore;
 }
 
 export class StartupLoader {
@@ -75,9 +77,10 @@ export class StartupLoader {
 
   #needsStart(topic: Topic): boolean {
     if (topic.awaited !== undefined) return true;
-    const { shard, groups } = this.#deps;
+    const { shard, groups, results } = this.#deps;
     return Array.from(groups.of(topic).values()).some((group) => {
       if (group.ephemeral || group.isLimited || !group.isIndexed) return true;
+      if (results.mayMissSkippedEvents(group)) return true;
       for (const { isAhead, parked } of group.partitions.values())
         if (isAhead || parked.waiting > 0) return true;
       const leases = leasesPrefix(topic.id, group.id);

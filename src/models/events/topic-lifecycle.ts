@@ -165,10 +165,11 @@ export class TopicLifecycle {
     removing.catch(() => {});
   }
 
-  /** Restores a loaded group's leases and limits. */
+  /** Restores a loaded group's leases and limits, and ends what waits for its skipped events. */
   startGroup(group: Group, preloaded?: PreloadedGroup): void {
-    const { shard, dispatcher, leases } = this.#parts;
+    const { shard, dispatcher, leases, results } = this.#parts;
     const { tip } = shard;
+    results.groupStarted(group);
     leases.load(tip, group);
     dispatcher.applyLimits(group);
     const prefix = rateLimitWindowsPrefix(group.topic.id, group.id);

@@ -427,6 +427,11 @@ export class GroupPartition implements AlarmTarget, GroupPartitionState, CachedB
     if (!this.#isBeforeStart(event)) this.#leftOut.add(tx, offset);
   }
 
+  /** Whether the start position can skip events that were pending when it was set. */
+  get skipsPendingEvents(): boolean {
+    return this.#offsetMin > 0 || this.#dueMin > 0;
+  }
+
   /** Returns how many events at the start of the span are before the group's start position. */
   countSkipped({ due, offset, count }: FiredSpan): number {
     return Math.min(count, Math.max(0, this.#startOf(due) - offset));

@@ -269,6 +269,17 @@ export class EventResultStore {
     for (const group of this.#deciding(topic)) this.#skipped.fired(group, partition, spans);
   }
 
+  /** Returns whether runs or batches may wait for events that the group has skipped. */
+  mayMissSkippedEvents(group: Group): boolean {
+    if (!this.reportsEnds(group.topic) || !this.#determinesResult(group)) return false;
+    return Array.from(group.partitions.values()).some((at) => at.skipsPendingEvents);
+  }
+
+  /** Call this after a start of the shard, or after the group's topic has moved to it. */
+  groupStarted(group: Group): void {
+    if (this.mayMissSkippedEvents(group)) this.#skipped.repeatReports(group);
+  }
+
   #reportSkipped(tx: Transaction, group: Group, location: EventLocation): void {
     this.waiters.changed(tx, location);
     const event = this.#childAt(tx, location);

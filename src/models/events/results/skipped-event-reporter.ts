@@ -57,6 +57,14 @@ export class SkippedEventReporter {
     void this.#report(group, operations);
   }
 
+  /**
+   * Reports are not stored with the firing, which must stay cheap. So a restart or a move may have
+   * interrupted some, and the whole topic is checked.
+   */
+  repeatReports(group: Group): void {
+    void this.#report(group, [(tx) => this.#deps.reportTopic(tx, group)]);
+  }
+
   async #report(
     { topic }: Group,
     operations: readonly ((tx: Transaction) => void)[],
