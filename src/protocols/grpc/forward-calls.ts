@@ -20,7 +20,7 @@ import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
 import {
-  http2Settings,
+  http2Options,
   lostCallTrailers,
   notRunTrailers,
   UpstreamSession,
@@ -39,7 +39,7 @@ export interface LeaderCallForwarderOptions {
 
 export class LeaderCallForwarder {
   readonly #options: LeaderCallForwarderOptions;
-  readonly #server = createServer({ settings: http2Settings });
+  readonly #server = createServer(http2Options);
   readonly #sessions = new Set<ServerHttp2Session>();
 
   constructor(options: LeaderCallForwarderOptions) {

@@ -9,10 +9,18 @@ import type { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
 import { toCronosError } from "../../base/errors.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
+import { withWriteBehind } from "./write-behind.ts";
 
 /** The attempt limit for a call whose session closes before the call is sent. */
 const ATTEMPTS_MAX = 3;
-export const http2Settings = { maxConcurrentStreams: 100_000 };
+/**
+ * Above its default of 10 MB of unsent data and headers, Node resets the calls in progress. The
+ * gRPC library turns that limit off too, and flow control limits each call.
+ */
+export const http2Options = {
+  settings: { maxConcurrentStreams: 100_000 },
+  maxSessionMemory: Number.MAX_SAFE_INTEGER,
+};
 
 export class UpstreamSession {
   readonly #connect: () => Promise<Duplex>;
@@ -47,8 +55,8 @@ export class UpstreamSession {
     const forget = (): void => void (this.#session === opening && (this.#session = undefined));
     const opening = this.#connect().then((connection) => {
       const session = connect("http://cronosdb", {
-        createConnection: () => connection,
-        settings: http2Settings,
+        createConnection: () => withWriteBehind(connection),
+        ...http2Options,
       });
       raiseReceiveWindows(session);
       return session.on("error", forget).once("close", forget).once("goaway", forget);
