@@ -17,6 +17,7 @@ import { DeferredOuterCall } from "./deferred-outer-call.ts";
 import { ExchangeSocket } from "./exchange-socket.ts";
 import type { ExchangeSocketOptions } from "./exchange-socket.ts";
 import type { GrpcCallStream, OuterCall } from "./multiplexed-call.ts";
+import { WriteBehindCredentials } from "./write-behind-credentials.ts";
 
 const { IDLE, CONNECTING, READY, TRANSIENT_FAILURE, SHUTDOWN } = connectivityState;
 
@@ -40,6 +41,7 @@ export class ServerLink {
   readonly #options: ServerLinkOptions;
   /** False for addresses with a scheme and behind an HTTP proxy, which only gRPC can reach. */
   readonly #isPlainAddress: boolean;
+  readonly #credentials: WriteBehindCredentials;
   #grpc: Channel;
   /** Whether closing the gRPC channel could cancel a call that waits for its connection. */
   #hasGrpcCalls = false;
@@ -55,6 +57,7 @@ export class ServerLink {
   constructor(address: string, options: ServerLinkOptions) {
     this.#address = address;
     this.#options = options;
+    this.#credentials = new WriteBehindCredentials(options.credentials);
     this.#grpc = this.#openGrpc();
     this.target = this.#grpc.getTarget();
     const port = Number(address.slice(address.lastIndexOf(":") + 1));
@@ -105,7 +108,8 @@ export class ServerLink {
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. Throws after close(). */
   plainCall(path: string): GrpcCallStream {
     this.#hasGrpcCalls ||= this.#grpc.getConnectivityState(false) !== TRANSIENT_FAILURE;
-    return this.#grpc.createCall(path, Infinity, undefined, null, undefined);
+    const call = this.#grpc.createCall(path, Infinity, undefined, null, undefined);
+    return this.#credentials.track(call);
   }
 
   /** Returns the carrier of a new exchange. The previous exchange must have retired. */
@@ -206,8 +210,7 @@ export class ServerLink {
   }
 
   #openGrpc(): Channel {
-    const { credentials, settings } = this.#options;
-    const channel = new Channel(this.#address, credentials, settings);
+    const channel = new Channel(this.#address, this.#credentials, this.#options.settings);
     const onChange = (): void => {
       const state = channel.getConnectivityState(false);
       if (state === SHUTDOWN) return;
