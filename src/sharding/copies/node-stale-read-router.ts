@@ -75,7 +75,7 @@ export class NodeStaleReadRouter {
     this.#engine = engine;
     this.links = links;
     this.keys = new ReplicaKeyReader({ ...own, links });
-    this.documents = new ReplicaDocumentReader(engine, links);
+    this.documents = new ReplicaDocumentReader(engine, links, () => this.keys.map.shards);
     this.#topics = new ReplicaTopicReader({ ...own, ...topics, links, isCopy: true });
     const points = servePointShardCalls({ ...own, ...series, links, isCopy: true });
     this.#service = links.offer<Calls>("copy", {
