@@ -6,6 +6,7 @@
  */
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
+import { namespaceIdTable } from "../models/namespaces/paths-by-id.ts";
 import { FollowerShard } from "../shard/follower-shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { InteractiveTransaction } from "../shard/interactive.ts";
@@ -197,9 +198,11 @@ export class Engine implements SliceableDatabase, StatsSource {
   refresh(what: FollowerRefreshScope = "all"): Promise<void> | undefined {
     const { keysShard } = this.#services;
     if (keysShard instanceof FollowerShard) void keysShard.refresh(what === "logins");
-    return what === "all" && this.#shard instanceof FollowerShard
-      ? this.#shard.refresh()
-      : undefined;
+    if (what !== "all" || !(this.#shard instanceof FollowerShard)) return undefined;
+    const refreshed = this.#shard.refresh();
+    // Reads of events look up namespaces by id, which would load the rest of the index in one step.
+    const ids = keysShard.idIndexes.of(namespaceIdTable);
+    return ids.isLoaded ? refreshed : Promise.all([refreshed, ids.load()]).then(() => {});
   }
 
   /** Call this when a follower's server drains, because a refresh can take longer than that. */

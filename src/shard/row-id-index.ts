@@ -74,6 +74,10 @@ export class RowIdIndex implements DerivedState {
     this.rowsEnd = keyAfterPrefix(table.prefix) as Key;
   }
 
+  get isLoaded(): boolean {
+    return this.#loadFrom === undefined;
+  }
+
   keyOf(id: number): Key | undefined {
     let mustScan = !this.#isFormerComplete;
     for (const former of this.#former) {

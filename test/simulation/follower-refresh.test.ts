@@ -10,9 +10,11 @@ import { WaitingReplacementTracker } from "../../src/models/events/publish/waiti
 import { ChildBacklog } from "../../src/models/events/results/child-backlog.ts";
 import { readPartitionEndOffset } from "../../src/models/events/topics/partition-checkpoint.ts";
 import { ChildSet } from "../../src/models/events/topics/child-set.ts";
+import { createNamespace } from "../../src/models/namespaces/namespaces.ts";
 import { nextSlice } from "../../src/ports/scheduler.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { FollowerLogApplier } from "../../src/shard/follower.ts";
+import { UPDATED_ROWS_MAX } from "../../src/shard/row-id-index.ts";
 import { seeds } from "../support/torture.ts";
 
 import {
@@ -111,6 +113,45 @@ test("a new follower loads its topics and series in slices", async (t) => {
   assert.equal((await until(fresh.events.listPending({ topic: "t" }))).items.length, 1);
   const [series] = await until(fresh.series("db").query("SELECT v FROM m11999"));
   assert.equal(series?.rows.length, 1);
+});
+
+async function pairWithManyNamespaces(t: TestContext) {
+  const pair = await startPair(t);
+  const { leader, catchUp, until } = pair;
+  await until(pair.follower.refresh());
+  const id = await until(
+    leader.shardParts.shard.execute((tx) => {
+      for (let n = 0; n < UPDATED_ROWS_MAX; n++) createNamespace(tx, `n${n}`);
+      return createNamespace(tx, "z");
+    }),
+  );
+  await catchUp();
+  return { ...pair, id };
+}
+
+for (const which of ["a new", "an old"]) {
+  test(`after a refresh, ${which} follower finds one of many new namespaces without a scan`, async (t) => {
+    const { follower, follow, until, id } = await pairWithManyNamespaces(t);
+    const engine = which === "a new" ? follow() : follower;
+    t.after(() => until(engine.close()));
+    const { shard, namespaces } = engine.shardParts;
+    const lookUp = async () => {
+      await engine.refresh();
+      const scans = t.mock.method(shard.tip, "range").mock;
+      return [namespaces.pathOf(id), namespaces.pathOf(id + 1), scans.callCount()];
+    };
+    assert.deepEqual(await until(lookUp()), ["z", undefined, 0]);
+    assert.equal(engine.refresh(), undefined);
+  });
+}
+
+test("a read that waits for the ids of namespaces ends when the follower closes", async (t) => {
+  const { follower, rows, until } = await pairWithManyNamespaces(t);
+  const held = countSnapshots(t, rows);
+  const refreshed = must(follower.refresh());
+  assert.equal(follower.refresh("keys"), undefined, "reads of keys do not wait");
+  await until(Promise.all([follower.close(), refreshed]));
+  assert.equal(held(), 0);
 });
 
 test("a follower that starts during a large record later loads its first writes", async (t) => {
