@@ -80,7 +80,7 @@ export function groupStatus({ shard: { tip } }: MonitorDependencies, group: Grou
   };
 }
 
-/** Returns undefined if the topic does not exist. It pauses if the topic has many groups. */
+/** Returns undefined if the topic does not exist. It pauses among many groups or cancelled events. */
 export async function topicStatus(
   deps: MonitorDependencies,
   topicId: number,
@@ -92,6 +92,7 @@ export async function topicStatus(
   const groups = await model.reads.map(currentGroupsOfTopic(model, before), (group) =>
     groupStatus(deps, group),
   );
+  const nextDueAt = await model.reads.steps(readNextDueTime(deps.shard.tip, before.partitions));
   const topic = model.catalog.byId(topicId);
   if (topic === undefined) return undefined;
   const { partitions } = topic;
@@ -107,7 +108,7 @@ export async function topicStatus(
     out: most("out"),
     dead: all.reduce((sum, { dead }) => sum + dead, 0),
     oldestDueAt: earliestTime(all.map(({ oldestDueAt }) => oldestDueAt)),
-    nextDueAt: earliestTime(partitions.map((each) => readNextDueTime(deps.shard.tip, each))),
+    nextDueAt,
     published: partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0),
     fired: partitions.reduce((sum, { nextSequence }) => sum + nextSequence, 0),
     groups: groups.length,

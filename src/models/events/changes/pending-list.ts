@@ -3,7 +3,7 @@
  * in slices, one per tick of the event loop, so that a long page does not block other requests.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { LongReadRunner } from "../topics/long-reads.ts";
+import type { EventLoopYield, LongReadRunner } from "../topics/long-reads.ts";
 import { RecentBlocks } from "../topics/lookup.ts";
 import { mergeDueIndexes } from "./pending-merge.ts";
 import type { DueOrderPosition } from "./pending-merge.ts";
@@ -39,7 +39,7 @@ export async function listPending(
   return reads.run(async (view, pause) => {
     const reader = new PageReader(topic, range);
     for (;;) {
-      reader.readSlice(view);
+      await reader.readSlice(view, pause);
       if (reader.isDone) return reader.page();
       await pause();
     }
@@ -69,10 +69,15 @@ class PageReader {
     return { items: this.#items, next: this.#isAtEnd ? undefined : this.#position };
   }
 
-  readSlice(view: ReadView): void {
+  /** It pauses by itself only among many deleted rows. */
+  async readSlice(view: ReadView, pause: EventLoopYield): Promise<void> {
     const end = this.#items.length + SLICE_EVENTS;
     const blocks = new RecentBlocks();
     for (const span of mergeDueIndexes(view, this.#topic.partitions, this.#position)) {
+      if (span === undefined) {
+        await pause();
+        continue;
+      }
       if (span.due >= this.#range.to) break;
       const { partition, due } = span;
       for (let offset = span.offset; offset < span.offset + span.count; offset++) {

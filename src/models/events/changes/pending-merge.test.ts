@@ -18,7 +18,7 @@ test("mergeDueIndexes() resumes in order after any event of the topic", async ()
   const rest = (after: Parameters<typeof mergeDueIndexes>[2]): readonly (readonly number[])[] => {
     const places: (readonly number[])[] = [];
     for (const span of mergeDueIndexes(db.shard.durable, partitions, after)) {
-      assert.ok(span.count > 0);
+      assert.ok(span !== undefined && span.count > 0);
       for (let k = 0; k < span.count; k++) {
         places.push([span.due, span.partition.number, span.offset + k]);
       }

@@ -5,7 +5,10 @@
  */
 import { Heap } from "../../../base/heap.ts";
 import type { Key } from "../../../base/key.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
+import { rangeWithStops } from "../../../store/tombstone-limited-scan.ts";
 import { dueSpanKey, decodeDueSpan, findDueSpan } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan } from "../topics/due-span.ts";
@@ -25,8 +28,10 @@ export interface DueSpanWithPartition extends DueSpan {
   readonly partition: Partition;
 }
 
+type RowsWithStops = Iterator<Row | undefined>;
+
 interface Cursor {
-  readonly rows: Iterator<Row>;
+  readonly rows: RowsWithStops;
   span: DueSpanWithPartition;
 }
 
@@ -51,45 +56,48 @@ function cutAfter(span: DueSpanWithPartition, after: DueOrderPosition): DueSpanW
 
 /**
  * Yields the ranges of pending events that follow the position `after`, trimming the first range if
- * necessary. The generator must be consumed within one tick of the event loop.
+ * necessary. Among many deleted rows it yields undefined, and the caller should then pause. So
+ * `view` must be a snapshot.
  */
 export function* mergeDueIndexes(
   view: ReadView,
   partitions: readonly Partition[],
   after: DueOrderPosition,
-): Generator<DueSpanWithPartition, void> {
+): Generator<DueSpanWithPartition | undefined, void> {
   const cursors = new Heap<Cursor>((a, b) => isEarlier(a.span, b.span));
-  const opened: Cursor[] = [];
+  const opened: RowsWithStops[] = [];
   try {
     for (const partition of partitions) {
-      const cursor = openCursor(view, partition, after);
-      if (cursor === undefined) continue;
-      opened.push(cursor);
-      cursors.push(cursor);
+      const range = { start: startKey(view, partition, after), end: partition.duesEnd };
+      const rows = rangeWithStops(view, range)[Symbol.iterator]();
+      opened.push(rows);
+      const span = yield* nextSpan(rows, partition);
+      if (span !== undefined) cursors.push({ rows, span: cutAfter(span, after) });
     }
     for (let first = cursors.peek(); first !== undefined; first = cursors.peek()) {
       yield first.span;
-      const row = first.rows.next();
-      if (row.done === true) cursors.pop();
+      const span = yield* nextSpan(first.rows, first.span.partition);
+      if (span === undefined) cursors.pop();
       else {
-        first.span = { partition: first.span.partition, ...decodeDueSpan(row.value) };
+        first.span = span;
         cursors.replace(first);
       }
     }
   } finally {
-    for (const { rows } of opened) rows.return?.();
+    for (const rows of opened) rows.return?.();
   }
 }
 
-function openCursor(
-  view: ReadView,
+function* nextSpan(
+  rows: RowsWithStops,
   partition: Partition,
-  after: DueOrderPosition,
-): Cursor | undefined {
-  const rows = view.range(startKey(view, partition, after), partition.duesEnd)[Symbol.iterator]();
-  const row = rows.next();
-  if (row.done === true) return undefined;
-  return { rows, span: cutAfter({ partition, ...decodeDueSpan(row.value) }, after) };
+): Steps<DueSpanWithPartition | undefined> {
+  const meter = new StepMeter();
+  for (let row = rows.next(); row.done !== true; row = rows.next()) {
+    if (row.value !== undefined) return { partition, ...decodeDueSpan(row.value) };
+    if (meter.add(0)) yield;
+  }
+  return undefined;
 }
 
 /**

@@ -1,5 +1,7 @@
 /** Computes a group's backlog, as event counts and as an age. It reads a bounded number of rows. */
+import type { Steps } from "../../../base/steps.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../../store/tombstone-limited-scan.ts";
 import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { EventBlock } from "../topics/block.ts";
@@ -51,10 +53,17 @@ export function partitionBacklog(tip: ReadView, at: GroupPartition): Omit<Backlo
  * Reads the due time of the next scheduled event from the store, because the cached
  * `partition.nextDue` may refer to a cancelled event.
  */
-export function readNextDueTime(tip: ReadView, partition: Partition): number | undefined {
-  if (partition.pending === 0) return undefined;
-  const [row] = tip.range(partition.duesPrefix, partition.duesEnd, { limit: 1 });
-  return row && timeFromDueIndexKey(row[0]);
+export function* readNextDueTime(
+  tip: ReadView,
+  partitions: readonly Partition[],
+): Steps<number | undefined> {
+  const times: number[] = [];
+  for (const { pending, duesPrefix, duesEnd } of partitions) {
+    if (pending === 0) continue;
+    const row = yield* new TombstoneLimitedScan(duesPrefix, duesEnd).firstRow(tip);
+    if (row !== undefined) times.push(timeFromDueIndexKey(row[0]));
+  }
+  return earliestTime(times);
 }
 
 /**

@@ -143,6 +143,11 @@ function* runSteps(
   const blocks = new Map<Partition, EventBlock | undefined>();
   for (const { partition, time, order, offset: first, count, due, fired } of runs) {
     if (reverse ? time < from : time >= end) return;
+    if (count === 0) {
+      // Many deleted rows count as so much work that they end the slice.
+      yield { place: [time, partition.number, order], event: undefined, readBytes: Infinity };
+      continue;
+    }
     const isWanted = due >= from && due < to;
     for (let step = isWanted ? 0 : count - 1; step < count; step++) {
       const skipped = reverse ? count - 1 - step : step;

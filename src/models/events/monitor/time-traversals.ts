@@ -6,6 +6,7 @@
 import { Heap } from "../../../base/heap.ts";
 import { encodeKeyU48, KEY_U48_MAX } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import { TombstoneLimitedScan } from "../../../store/tombstone-limited-scan.ts";
 import { dueSpanKey, decodeDueSpan, findDueSpan } from "../topics/due-index.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 import {
@@ -16,6 +17,7 @@ import {
 } from "../topics/fired-log.ts";
 import { firstSequenceFiredSince } from "../topics/fired-search.ts";
 import type { Partition } from "../topics/partition.ts";
+import { timeFromDueIndexKey } from "../topics/rows.ts";
 
 /**
  * A position in time order. `order` breaks ties: it is the offset of an event that is still
@@ -46,6 +48,7 @@ export interface TimeTraversalOptions {
   readonly reverse: boolean;
 }
 
+/** Among many deleted rows it yields an empty range, whose position a later call can start at. */
 export function pendingEventRanges(
   view: ReadView,
   walk: TimeTraversalOptions,
@@ -91,11 +94,22 @@ function* pendingOf(
   const key = dueSpanKey(partition, time, holder?.offset ?? offset);
   const start = reverse ? partition.duesPrefix : key;
   const end = reverse ? key : partition.duesEnd;
-  for (const row of view.range(start, end, { reverse })) {
-    const span = decodeDueSpan(row);
-    const run = { partition, time: span.due, order: span.offset, fired: undefined, ...span };
-    if (span.due !== time) yield run;
-    else yield* cut(run, reverse ? { from: 0, to: bound } : { from: bound + 1, to: Infinity });
+  const scan = new TombstoneLimitedScan(start, end, reverse);
+  for (let reached = time; ;) {
+    for (const row of scan.rows(view)) {
+      const span = decodeDueSpan(row);
+      const run = { partition, time: span.due, order: span.offset, fired: undefined, ...span };
+      if (span.due !== time) yield run;
+      else yield* cut(run, reverse ? { from: 0, to: bound } : { from: bound + 1, to: Infinity });
+      reached = span.due;
+    }
+    if (scan.stoppedAt === undefined) return;
+    // The stop lies between two times, because a live row may contain the offset of a deleted one.
+    const due = timeFromDueIndexKey(scan.stoppedAt) + (reverse ? 1 : -1);
+    // This is the highest order that a page token accepts.
+    const last = reverse ? 0 : KEY_U48_MAX - 1;
+    if (reverse ? due < reached : due > reached)
+      yield { partition, time: due, due, order: last, offset: last, count: 0, fired: undefined };
   }
 }
 

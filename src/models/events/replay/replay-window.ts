@@ -164,7 +164,12 @@ export function* buildNextReplayWindow(
   let next = yield* readZones(view, zones.inOrder(after.due), reading);
   const pending: PartitionDueSpan[] = [];
   let left = limits.pendingMax;
-  for (const { partition, due, offset, count } of mergeDueIndexes(view, range.partitions, after)) {
+  for (const found of mergeDueIndexes(view, range.partitions, after)) {
+    if (found === undefined) {
+      yield;
+      continue;
+    }
+    const { partition, due, offset, count } = found;
     const span = { partition: partition.number, due, offset, count };
     if (due >= range.to || (next !== undefined && startsAfter(span, next))) break;
     const cut = range.cut(partition, span);
