@@ -181,6 +181,7 @@ test("operations that free space still work on a full disk", async () => {
   assert.equal(await events.cancel({ topic, ids: ["later1"] }), 1);
   assert.equal(await events.deleteSchedule("cron", "s"), true);
   assert.equal(await events.deleteTopic("old"), true);
+  await db.namespace("old").bucket("c").watch().opened;
   await namespaces.remove("old");
   await namespaces.purge("old");
   await events.runRetention();

@@ -1,7 +1,7 @@
 /**
  * Change feeds return document changes as they become durable, starting now, at a given time or
  * after a resume token. A feed returns every change since its start, or throws
- * ChangeStreamHistoryLost.
+ * ChangeStreamHistoryLost. After the last change of a moved or removed namespace, it throws NOT_FOUND.
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
@@ -20,6 +20,7 @@ import type { NumberedChange } from "../../models/documents/changes.ts";
 import { historyMovedError } from "../../models/documents/namespace-histories.ts";
 import type { ReadableLog } from "../../models/documents/namespace-histories.ts";
 import type { ChangeHistoryStart } from "../../models/documents/watched-scopes.ts";
+import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -34,7 +35,7 @@ import type {
   DocumentChange,
   WatchRequest,
 } from "./documents-api.ts";
-import { isOfFormerNamespace } from "./former-namespaces.ts";
+import { isOfFormerNamespace, showsDeparture } from "./former-namespaces.ts";
 import type { FeedOrigin } from "./former-namespaces.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 
@@ -295,12 +296,15 @@ export class BucketChangeFeed implements ChangeFeed {
     let bytes = 0;
     for (const change of this.#subscription.read(view, this.#next)) {
       const isWanted = this.#isWanted(change);
-      const isFormer =
-        isWanted &&
-        this.#scope !== "" &&
-        isOfFormerNamespace(change, this.#namespace, this.#origin);
+      const isOwnMarker = change.kind === "watch" && change.namespace === this.#namespace;
+      const isChecked = this.#scope !== "" && (isWanted || isOwnMarker);
+      const isFormer = isChecked && isOfFormerNamespace(change, this.#namespace, this.#origin);
       // A client that resumes was reading the former namespace, and must learn of the gap.
       if (isFormer && this.#request.after !== undefined) throw historyLost();
+      if (isChecked && !isFormer && showsDeparture(change, this.#namespace, this.#origin)) {
+        if (found.length > 0) break;
+        throw noSuchNamespaceError(this.#namespace);
+      }
       this.#advanceTo(change.number + 1);
       if (isWanted && !isFormer) {
         found.push(documentChange(change, this.#token));

@@ -29,6 +29,7 @@ import { StoredFilters } from "../../models/documents/stored-filters.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
+import type { Transaction } from "../../shard/transaction.ts";
 import type { PreparedCommitHandlers } from "../../shard/cross-shard-hooks.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
@@ -618,6 +619,11 @@ export class DocumentService extends BucketDefinitionService {
   /** Opens a change feed at the request's start position, which defaults to now. */
   openFeed(context: SessionCallContext, request: WatchRequest): MaybePromise<ChangeFeed> {
     return this.#parts.buckets.router?.openFeed(context, request) ?? this.watch(context, request);
+  }
+
+  /** Ends the feeds of a namespace that `tx` moves or removes, and those of its descendants. */
+  endFeeds(tx: Transaction, path: string): void {
+    this.#parts.changes.markVacated(tx, path);
   }
 
   /** Like openFeed(), for a history that is on this shard and stays there. */

@@ -88,6 +88,8 @@ type PurgeNamespace = (tx: Transaction, namespaceId: number, budget: PurgeBudget
 export interface NamespacesServiceOptions {
   readonly clock: SchedulerClock;
   readonly onPurge?: PurgeNamespace;
+  /** Called in the operation that moves or removes the namespace at `path`. */
+  readonly onVacate?: (tx: Transaction, path: string) => void;
   /** Called after a namespace has been moved or removed. */
   readonly onMoved?: () => void;
   /**
@@ -122,6 +124,7 @@ export class NamespacesService {
   readonly #unapplied = new Map<number, Set<Key>>();
   /** Removes the data of a purged namespace that plain range deletions do not cover. */
   readonly #onPurge: PurgeNamespace;
+  readonly #onVacate: NamespacesServiceOptions["onVacate"];
   readonly #onMoved: () => void;
   readonly #onPathsChanged: (() => void) | undefined;
   #version = 1;
@@ -129,12 +132,11 @@ export class NamespacesService {
   /** The running transaction, if it has changed the namespace tree. */
   #changing: Transaction | undefined;
 
-  constructor(
-    shard: Shard,
-    { clock, onPurge = () => true, onMoved = () => {}, onPathsChanged }: NamespacesServiceOptions,
-  ) {
+  constructor(shard: Shard, options: NamespacesServiceOptions) {
+    const { clock, onPurge = () => true, onVacate, onMoved = () => {}, onPathsChanged } = options;
     this.#clock = clock;
     this.#shard = shard;
+    this.#onVacate = onVacate;
     this.#onMoved = onMoved;
     this.#onPathsChanged = onPathsChanged;
     this.#onPurge = onPurge;
@@ -351,6 +353,7 @@ export class NamespacesService {
 
   #move(tx: Transaction, move: NamespaceMove): void {
     moveNamespace(tx, move);
+    this.#onVacate?.(tx, move.from);
     this.#notePath(tx, move.to);
     tx.onApplied(() => this.#additions.add({ path: move.to, isTree: true }));
     this.#changes(tx);
@@ -385,6 +388,7 @@ export class NamespacesService {
 
   remove(tx: Transaction, path: string): void {
     removeNamespace(tx, path);
+    this.#onVacate?.(tx, path);
     this.#changes(tx);
   }
 

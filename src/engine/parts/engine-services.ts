@@ -298,6 +298,7 @@ export class EngineServices {
     return new NamespacesService(this.keysShard, {
       clock: this.#deps.clock,
       onPurge: purge,
+      onVacate: (tx, path) => this.documents.endFeeds(tx, path),
       onMoved: () => tracking.allChanged(),
       onPathsChanged: () => {
         this.webhooks.followNamespaces();

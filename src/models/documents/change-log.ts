@@ -79,6 +79,8 @@ import type { ChangeHistoryStart, WatchedRow, WatchedScopes } from "./watched-sc
 const PRUNED_MAX = 10_000;
 /** Encoding the change of a drop costs about as much as reading this many bytes of rows. */
 const DROP_CHANGE_BYTES = 1024;
+/** An upper bound of what storing a marker writes, apart from the name of its scope. */
+const MARKER_BYTES = 128;
 /** The reserved disk space that a watch may use, so that watching works on a full disk. */
 const RESERVE_BYTES = 64 * 1024;
 
@@ -399,6 +401,22 @@ export class ChangeLog {
     if (isKept) this.add(tx, [change]);
     else if (tx.assume !== undefined) return tx.atCommit((own) => this.note(own, change), 0);
     if (!isKept || !affectsOneBucket(change)) this.#recordUnwatched(tx, change);
+  }
+
+  /**
+   * Marks the end of the watched scopes in a namespace that leaves its path, and in its descendants.
+   * Unlike a notification, a marker also reaches the feeds that are resumed later.
+   */
+  markVacated(tx: Transaction, path: string): void {
+    const markers: StoredChange[] = [];
+    for (const scope of readWatched(tx).keys()) {
+      const namespace = namespaceOfScope(scope);
+      if (namespace !== path && !namespace.startsWith(`${path}.`)) continue;
+      markers.push({ kind: "watch", namespace, bucket: scope.slice(namespace.length + 1) });
+      // A watch must not prevent a removal on a full disk.
+      tx.useReserve(MARKER_BYTES + Buffer.byteLength(scope));
+    }
+    this.add(tx, markers);
   }
 
   /**

@@ -55,7 +55,8 @@ export type StoredChangeKind =
 export interface StoredChange {
   /**
    * "watch" is only a marker. It separates resume tokens from before and after a watch starts, or
-   * takes the place of an erased change (erased-changes.ts).
+   * takes the place of an erased change (erased-changes.ts). With a namespace, it marks the point at
+   * which that namespace has left its path.
    */
   readonly kind: StoredChangeKind | "watch";
   readonly namespace: string;
@@ -239,8 +240,8 @@ export function storedChangeTime(bytes: Buffer): number {
 
 /** Returns the buckets that an encoded change affects, without decoding its documents. */
 export function bucketsOfStoredChange(bytes: Buffer): readonly QualifiedBucketName[] {
-  if (readField(bytes, "k") === "watch") return [];
   const namespace = readField(bytes, "n") as string;
+  if (namespace === "") return [];
   const bucket = readField(bytes, "b") as string;
   const to = readField(bytes, "r") as readonly [string, string] | undefined;
   return [{ namespace, bucket }, ...(to ? [{ namespace: to[0], bucket: to[1] }] : [])];
