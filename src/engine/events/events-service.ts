@@ -83,7 +83,7 @@ import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import { toEncodedSubscribeRequest, createEncodedSubscription } from "./encoded-subscription.ts";
 import { SharedEventServices } from "./shared-event-services.ts";
 import type { EventsServiceOptions } from "./shared-event-services.ts";
-import type { WaitScope } from "./namespace-waits.ts";
+import type { WaitScope } from "../common/namespace-waits.ts";
 import { replacementCheckOf, subscribeUntilReplaced } from "./replaced-namespace.ts";
 import { RunsService } from "./runs-service.ts";
 import { aheadOfDueWork } from "./timely-changes.ts";

@@ -6,7 +6,7 @@
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { EncodedEventSubscriber, EncodedEventSubscription } from "./encoded-events.ts";
-import type { WaitScope } from "./namespace-waits.ts";
+import type { WaitScope } from "../common/namespace-waits.ts";
 
 const replacedText = "now names another namespace";
 

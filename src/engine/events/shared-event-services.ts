@@ -13,7 +13,7 @@ import { EventPublishService } from "./event-publishing.ts";
 import { EventLookupAndChangeService } from "./event-lookup-and-change.ts";
 import { EventReplayService } from "./event-replay-service.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { NamespaceWaits } from "./namespace-waits.ts";
+import type { NamespaceWaits } from "../common/namespace-waits.ts";
 import { SchedulesService } from "./schedules-service.ts";
 import { TopicAdmin } from "./topic-admin.ts";
 import { InProcessConsumerManager } from "./in-process-consumer-manager.ts";
@@ -25,6 +25,7 @@ export interface EventsServiceOptions {
   readonly clock: Clock;
   readonly fireLag: DeliveryLagStats;
   readonly warn: (message: string) => void;
+  readonly namespaceWaits: NamespaceWaits;
   /** Returns a namespace's full name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
   /** Returns false if release 0.2.0 certainly has no document for the run. */
@@ -50,7 +51,7 @@ export class SharedEventServices {
   constructor(options: EventsServiceOptions) {
     this.options = options;
     this.localConsumers = new InProcessConsumerManager(options);
-    this.namespaceWaits = new NamespaceWaits(options.clock);
+    this.namespaceWaits = options.namespaceWaits;
     this.schedules = new SchedulesService(options);
     this.topics = new TopicAdmin(options);
     this.groups = new GroupAdmin(options);

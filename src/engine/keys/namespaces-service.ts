@@ -44,6 +44,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { ResumableView } from "../../store/resumable-view.ts";
 import type { CallGate } from "../common/call-gate.ts";
+import { NamespaceWaits } from "../common/namespace-waits.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { executeReadInSlices } from "./execute-read.ts";
@@ -110,6 +111,7 @@ export class NamespacesService {
   caches: NamespaceCaches | undefined;
   /** The library's interface, in which each call is a separate transaction. */
   readonly api: NamespacesApi = this.apiFor();
+  readonly waits: NamespaceWaits;
   readonly #shard: Shard;
   readonly #clock: SchedulerClock;
   /** The moves that #prepareMove() has begun to check, as long as their subtrees are unchanged. */
@@ -126,7 +128,7 @@ export class NamespacesService {
   readonly #onPurge: PurgeNamespace;
   readonly #onVacate: NamespacesServiceOptions["onVacate"];
   readonly #onMoved: () => void;
-  readonly #onPathsChanged: (() => void) | undefined;
+  readonly #onPathsChanged: () => void;
   #version = 1;
   #assumed: ReadonlyMap<number, string> | undefined;
   /** The running transaction, if it has changed the namespace tree. */
@@ -138,7 +140,11 @@ export class NamespacesService {
     this.#shard = shard;
     this.#onVacate = onVacate;
     this.#onMoved = onMoved;
-    this.#onPathsChanged = onPathsChanged;
+    this.waits = new NamespaceWaits(clock);
+    this.#onPathsChanged = () => {
+      onPathsChanged?.();
+      this.waits.endDisplaced(() => shard.tipDurable());
+    };
     this.#onPurge = onPurge;
     this.#index = shard.idIndexes.of(namespaceIdTable);
     shard.attach({ rebuild: () => this.#replaced() });
@@ -446,7 +452,7 @@ export class NamespacesService {
     this.#changed();
     tx.onApplied(() => {
       this.#changed();
-      this.#onPathsChanged?.();
+      this.#onPathsChanged();
     });
     tx.onDurable(this.#onMoved);
     this.#markChanging(tx);
@@ -462,7 +468,7 @@ export class NamespacesService {
   #replaced(): void {
     this.#additions.reset();
     this.#changed();
-    this.#onPathsChanged?.();
+    this.#onPathsChanged();
   }
 
   #changed(): void {

@@ -150,6 +150,7 @@ export class EngineServices {
       ...deps,
       ...running,
       namespaceName: (id) => this.namespaces.pathOf(id),
+      namespaceWaits: this.namespaces.waits,
       mayHaveRunDocument: (view, namespaceId, { topic, id }) => {
         const bucket = this.documents.shardParts.parts.buckets.catalog.find(
           view,
@@ -300,10 +301,7 @@ export class EngineServices {
       onPurge: purge,
       onVacate: (tx, path) => this.documents.endFeeds(tx, path),
       onMoved: () => tracking.allChanged(),
-      onPathsChanged: () => {
-        this.webhooks.followNamespaces();
-        this.events.scope.parts.namespaceWaits.endDisplaced(() => this.keysShard.tipDurable());
-      },
+      onPathsChanged: () => this.webhooks.followNamespaces(),
     });
   }
 

@@ -3,7 +3,7 @@
  * namespace. The process that has resolved the path ends them, because other shards know only the id.
  *
  * Subscriptions are left out, because released programs would exit on the unhandled rejection of a
- * worker that ends. See replaced-namespace.ts.
+ * worker that ends. See events/replaced-namespace.ts.
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
@@ -14,8 +14,6 @@ import { noSuchNamespaceError } from "../../models/namespaces/namespace-error.ts
 import { runInSlices } from "../../ports/run-slice.ts";
 import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import type { SchedulerClock } from "../../ports/scheduler.ts";
-import type { EventPollHandle } from "./event-poll.ts";
-import type { ResultOptions } from "./results-api.ts";
 
 /** The path that a caller has named. */
 export interface WaitScope {
@@ -23,6 +21,16 @@ export interface WaitScope {
   readonly namespaceId: () => number;
   /** It is undefined if the namespace was given by its id, which a move does not change. */
   readonly path?: string | undefined;
+}
+
+interface Poll<T> {
+  readonly taken: Promise<readonly T[]>;
+  cancel(): void;
+}
+
+interface WaitOptions {
+  readonly waitMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 type EndWait = (error: CronosError) => void;
@@ -89,7 +97,7 @@ export class NamespaceWaits {
   }
 
   /** Makes a poll reject if its namespace is moved or removed before it has taken events. */
-  poll(scope: WaitScope, poll: EventPollHandle): EventPollHandle {
+  poll<T>(scope: WaitScope, poll: Poll<T>): Poll<T> {
     if (scope.path === undefined) return poll;
     let failure: CronosError | undefined;
     const remove = this.#add(scope, (error) => {
@@ -104,10 +112,10 @@ export class NamespaceWaits {
   }
 
   /** Runs a wait for a result or output, and aborts it if its namespace is moved or removed. */
-  async wait<T>(
+  async wait<T, Options extends WaitOptions>(
     scope: WaitScope,
-    options: ResultOptions,
-    run: (options: ResultOptions) => Promise<T>,
+    options: Options,
+    run: (options: Options & WaitOptions) => Promise<T>,
   ): Promise<T> {
     const { waitMs = 0, signal } = options;
     if (scope.path === undefined || waitMs === 0 || signal?.aborted === true) return run(options);
