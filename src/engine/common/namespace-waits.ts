@@ -1,6 +1,7 @@
 /**
- * Ends polls and waits for results when the path under which they began no longer leads to their
- * namespace. The process that has resolved the path ends them, because other shards know only the id.
+ * Ends polls, watches and waits for results when the path under which they began no longer leads to
+ * their namespace. The process that has resolved the path ends them, because other shards know only
+ * the id. Change feeds can be resumed, so they end at a marker in their log instead.
  *
  * Subscriptions are left out, because released programs would exit on the unhandled rejection of a
  * worker that ends. See events/replaced-namespace.ts.
@@ -83,7 +84,7 @@ export class NamespaceWaits {
   }
 
   /** Registers a wait until the returned function is called. */
-  #add({ path, namespaceId: resolve }: WaitScope, end: EndWait): () => void {
+  add({ path, namespaceId: resolve }: WaitScope, end: EndWait): () => void {
     if (path === undefined) return () => {};
     const id = resolve();
     const key = `${id} ${path}`;
@@ -100,7 +101,7 @@ export class NamespaceWaits {
   poll<T>(scope: WaitScope, poll: Poll<T>): Poll<T> {
     if (scope.path === undefined) return poll;
     let failure: CronosError | undefined;
-    const remove = this.#add(scope, (error) => {
+    const remove = this.add(scope, (error) => {
       failure = error;
       poll.cancel();
     });
@@ -120,7 +121,7 @@ export class NamespaceWaits {
     const { waitMs = 0, signal } = options;
     if (scope.path === undefined || waitMs === 0 || signal?.aborted === true) return run(options);
     const controller = new AbortController();
-    const remove = this.#add(scope, (error) => controller.abort(error));
+    const remove = this.add(scope, (error) => controller.abort(error));
     const abort = (): void => controller.abort(signal?.reason);
     signal?.addEventListener("abort", abort);
     try {

@@ -14,7 +14,10 @@ import {
   NUMBERED_DATABASE_IDS_START,
   namespacePathFromId,
 } from "../../models/namespaces/databases.ts";
-import { namespaceReplacedError } from "../../models/namespaces/namespace-error.ts";
+import {
+  namespaceReplacedError,
+  noSuchNamespaceError,
+} from "../../models/namespaces/namespace-error.ts";
 import {
   createNamespace,
   fitsAfterMove,
@@ -51,6 +54,7 @@ import { executeReadInSlices } from "./execute-read.ts";
 import type { CacheSettings, CacheStatus, NamespacesApi } from "./namespaces-api.ts";
 import { NamespaceAdditions, TreeCheck } from "./tree-check.ts";
 import type { TreeGuard } from "./tree-check.ts";
+import type { ZMapWatch } from "./zmap-watch-registry.ts";
 
 /** The number of namespaces deleted per purge step. Each has 16 numbered databases to clear. */
 const PURGE_STEP = 20;
@@ -278,6 +282,26 @@ export class NamespacesService {
   /** Throws NOT_FOUND if the namespace is no longer at its path. */
   check(view: ReadView, { id, name }: SessionNamespace): void {
     if (requireNamespaceId(view, name) !== id) throw namespaceReplacedError(name);
+  }
+
+  /** Makes a watch that has just begun reject if the namespace at `path` is moved or removed. */
+  bindWatch(path: string, watch: ZMapWatch): ZMapWatch {
+    const namespaceId = (): number => this.find(this.#shard.tip, path).id;
+    const id = namespaceId();
+    let remove: () => void;
+    const cancel = (): void => {
+      remove();
+      watch.cancel();
+    };
+    const ended = new Promise<void>((resolve, reject) => {
+      remove = this.waits.add({ path, namespaceId }, reject);
+      watch.changed.then(resolve, reject);
+    });
+    const changed = ended.finally(cancel).then(() => {
+      // A purge may delete the key before the waits are checked.
+      if (namespaceId() !== id) throw noSuchNamespaceError(path);
+    });
+    return { changed, cancel };
   }
 
   /** Returns the namespace under its current name, or undefined if it was removed. */

@@ -71,7 +71,8 @@ async function watch(target: Target, ...[key, { signal } = {}]: WatchArguments):
   // Wait for earlier writes, so that they are part of the value that the watch starts from.
   await shard.tipDurable();
   const { id } = namespaces.find(shard.tip, namespace);
-  const { changed, cancel } = watches.watch(new ZMapKeyspace(id).row(toBinaryKey(key)));
+  const row = new ZMapKeyspace(id).row(toBinaryKey(key));
+  const { changed, cancel } = namespaces.bindWatch(namespace, watches.watch(row));
   if (signal === undefined) return changed;
   await new Promise<void>((resolve, reject) => {
     const abort = (): void => {

@@ -315,7 +315,8 @@ export class Session {
    * Starts watching an ordered-map key. The session's reads must already be durable; see settled().
    */
   watchZMap(key: Key): ZMapWatch {
-    return this.#zmapWatches.watch(this.zmap.row(key));
+    const watch = this.#zmapWatches.watch(this.zmap.row(key));
+    return this.namespaces.bindWatch(this.#namespace.name, watch);
   }
 
   /**

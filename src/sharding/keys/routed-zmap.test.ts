@@ -43,6 +43,32 @@ test("a watch ends with a change, with its signal, and when its map moves", asyn
   assert.equal(await moved, "OK");
 });
 
+for (const count of [1, 4]) {
+  for (const how of ["move", "purge"]) {
+    test(`a watch fails after a ${how} of its namespace's parent: ${count} shards`, async (t) => {
+      const all = await SimulatedShards.start(t, { count });
+      const { namespaces } = all.engine(0);
+      for (const name of ["a.b", "ab"]) await all.until(namespaces.create(name));
+      const zmap = all.engine(0).zmap("a.b");
+      await all.until(zmap.set("known", "1"));
+      const client = await connectToNamespace(all, "a.b", count - 1);
+      const failed = ["known", "missing"].map((key) =>
+        assert.rejects(zmap.watch(key), { code: "NOT_FOUND" }),
+      );
+      const reply = client.call("MAP.WATCH known");
+      const other = all.engine(0).zmap("ab").watch("k");
+      assert.ok(await all.isPending(Promise.race([...failed, reply])));
+      if (how === "move") await all.until(namespaces.move("a", "c"));
+      else await all.until(Promise.all([namespaces.remove("a"), namespaces.purge("a")]));
+      await all.until(Promise.all(failed));
+      assert.match(String(await all.until(reply)), /^-(NOSUCHNAMESPACE|NAMESPACEBEINGREMOVED) /);
+      await all.until(Promise.all([other, all.engine(0).zmap("ab").set("k", "1")]));
+      for (let shard = 0; shard < count; shard++)
+        assert.equal(all.engine(shard).shardParts.zmapWatches.count, 0);
+    });
+  }
+}
+
 test("a transaction can combine an ordered map with documents and events, and has one stamp", async (t) => {
   const all = await SimulatedShards.start(t, { count: 4 });
   await createMaps(all);
