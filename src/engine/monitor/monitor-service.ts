@@ -3,6 +3,7 @@
  * (monitoring-session.ts).
  */
 import type { Account, UserStore } from "../auth/user-store.ts";
+import type { NamespaceWaits } from "../common/namespace-waits.ts";
 import { BulkTaskRunner } from "./bulk-task-runner.ts";
 import type { BulkTaskRunnerDependencies } from "./bulk-task-runner.ts";
 import { MonitoringSession } from "./monitoring-session.ts";
@@ -16,6 +17,7 @@ import { MonitorAccessFilter } from "./access-filter.ts";
 export interface MonitorServiceDependencies
   extends BulkTaskRunnerDependencies, EventRateRecorderDependencies {
   readonly users: UserStore;
+  readonly namespaceWaits: NamespaceWaits;
   /** Returns a namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
 }

@@ -49,6 +49,7 @@ import type {
   TopicMonitoringReader,
 } from "./topic-monitoring-reader.ts";
 import type { MonitorAccessFilter } from "./access-filter.ts";
+import type { NamespaceWaits } from "../common/namespace-waits.ts";
 
 /**
  * How long startTask() waits. Most tasks finish in this time, so the response reports them as done.
@@ -64,6 +65,7 @@ export interface SharedMonitorState
   readonly tasks: BulkTaskRunner;
   readonly rates: EventRateRecorder;
   readonly users: UserStore;
+  readonly namespaceWaits: NamespaceWaits;
 }
 
 export interface TimelineQuery extends TimeAxis {
@@ -128,11 +130,22 @@ export class MonitoringSession {
 
   /**
    * Reports the topic's events as they fire and as their deliveries end. Returns a function that
-   * stops watching.
+   * stops watching. The watcher ends with an error if the namespace is moved or removed.
    */
-  watch(topic: string, watcher: EventWatcher): () => void {
-    this.#viewer.require("replay", topic);
-    return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
+  watch(topic: string, watcher: EventWatcher & { ended(error?: CronosError): void }): () => void {
+    const viewer = this.#viewer;
+    viewer.require("replay", topic);
+    const unwatch = this.#parts.reads().watch(viewer.topic(topic).id, watcher);
+    const stop = (): void => {
+      remove();
+      unwatch();
+    };
+    const scope = { path: viewer.namespace, namespaceId: () => viewer.namespaceId };
+    const remove = this.#parts.namespaceWaits.add(scope, (error) => {
+      stop();
+      watcher.ended(error);
+    });
+    return stop;
   }
 
   async deadLetters(

@@ -259,6 +259,7 @@ export class EngineServices {
       eventsOf: (namespace) => host.eventsOf(namespace),
       namespaceName: (id) => this.namespaces.pathOf(id),
       namespaceId: (name) => this.namespaces.find(this.keysShard.tip, name).id,
+      namespaceWaits: this.namespaces.waits,
       allKeys: () => host.shards?.allKeys,
       keysOf: (id) => {
         const name = this.namespaces.pathOf(id);

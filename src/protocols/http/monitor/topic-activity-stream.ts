@@ -3,9 +3,11 @@
  * Events. Notices are dropped for a slow client.
  */
 import { PassThrough } from "node:stream";
+import type { CronosError } from "../../../base/errors.ts";
 import type { MonitoringSession } from "../../../engine/monitor/monitoring-session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { startHeartbeat } from "../heartbeat.ts";
+import { toHttpError } from "../http-errors.ts";
 import type { RouteResult } from "../route.ts";
 
 const waitingBytesMax = 256 * 1024;
@@ -17,11 +19,12 @@ export function streamTopicActivity(
 ): RouteResult {
   const body = new PassThrough({ highWaterMark: waitingBytesMax });
   let missed = 0;
-  const finish = (): void => {
-    if (body.writable) body.end("event: end\ndata: {}\n\n");
+  const end = (error?: CronosError): void => {
+    const last = error === undefined ? {} : toHttpError(error).body;
+    if (body.writable) body.end(`event: end\ndata: ${JSON.stringify(last)}\n\n`);
   };
   const stop = monitor.watch(topic, {
-    ended: finish,
+    ended: end,
     notice(notice) {
       missed += notice.skipped ?? 0;
       if (!body.writable || body.writableNeedDrain) {
@@ -39,5 +42,5 @@ export function streamTopicActivity(
     stop();
   });
   body.write(": watching\n\n");
-  return { status: 200, body, contentType: "text/event-stream", finish };
+  return { status: 200, body, contentType: "text/event-stream", finish: () => end() };
 }
