@@ -80,6 +80,25 @@ test("a new group that starts at the end cancels the runs that it skips", async 
   assert.deepEqual([await stateOf("a"), await stateOf("b")], ["cancelled", "completed"]);
 });
 
+test("a batch's child that no worker has seen is skipped and replayed like a job", async (t) => {
+  const { db, order, skip, stateOf } = await openShop(t);
+  const ids = ["skipped", "withdrawn", "cancelled"];
+  const children = ids.map((id) => order.call(id, { id }));
+  // oxlint-disable-next-line unicorn/no-thenable
+  await db.jobs.batch("b", children, { then: defineJob("join").call(undefined) });
+  await db.events.cancel({ topic, ids: ["withdrawn"] });
+  await db.workflows.cancel(order, "cancelled");
+  await db.clock.advance(100);
+  await skip();
+  await db.clock.advance(1000);
+  assert.deepEqual(await Promise.all(ids.map(stateOf)), [undefined, undefined, "cancelled"]);
+  db.workflows.work(order);
+  await db.events.seekGroup("workers", topic, { position: "earliest" });
+  await db.clock.advance(10_000);
+  assert.deepEqual(await Promise.all(ids.map(stateOf)), ["completed", undefined, "cancelled"]);
+  assert.equal((await db.jobs.batchState("b"))?.cancelled, 3);
+});
+
 test("a seek backwards, or of another group, cancels no run", async (t) => {
   const { db, log, order, skip, stateOf } = await openShop(t);
   await db.events.createGroup("audit", topic);
