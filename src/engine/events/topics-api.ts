@@ -103,6 +103,9 @@ export interface SchedulerStatus {
  * A group's new position: the start, the end, an offset (see StartPosition) or a due time. Stored
  * events before that position count as acknowledged, even if they are still pending. An event that
  * was published with a time in the past was due when it was published.
+ *
+ * A skipped job that is still pending ends for `result()` and its batch only at its due time,
+ * because a reschedule or another seek can revive it until then.
  */
 export type SeekPosition =
   | "earliest"
