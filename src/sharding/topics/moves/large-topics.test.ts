@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { latch } from "../../../../test/support/library-database.ts";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { EncodedDeliveryOutcome } from "../../../engine/events/encoded-events.ts";
@@ -11,6 +12,7 @@ import { RetryQueue } from "../../../models/events/groups/retry-queue.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import { ScheduleRunner } from "../../../models/events/schedules/schedule-runner.ts";
 import { ROWS_PER_STEP } from "../../../models/events/topics/stepped-row-reader.ts";
+import { RetryingTaskRunner } from "../../links/retrying-task-runner.ts";
 import { RowMover } from "../../moves/row-mover.ts";
 
 const COUNT = 2.5 * ROWS_PER_STEP;
@@ -123,6 +125,60 @@ for (const [name, before] of Object.entries({
     await assertRetriedOnce(world);
   });
 }
+
+/** Moves the topic to shard 1, and kills the meta shard just before or after it stores that. */
+async function killMetaShardInMove(t: TestContext, world: TopicShards, isStored: boolean) {
+  const { retryUntilDone } = RetryingTaskRunner.prototype;
+  const { opened: killed, open } = latch();
+  const { mock } = t.mock.method(
+    RetryingTaskRunner.prototype,
+    "retryUntilDone",
+    async function (this: RetryingTaskRunner, ...args: Parameters<typeof retryUntilDone>) {
+      if (args[0] !== "Storing the new owner") return retryUntilDone.apply(this, args);
+      if (isStored) await retryUntilDone.apply(this, args);
+      world.all.kill(0);
+      open();
+      return new Promise<never>(() => {});
+    },
+  );
+  world.all.shards(0).moveTopic({ namespace: "global", topic: "t", shard: 1 });
+  await world.done(killed);
+  mock.restore();
+}
+
+for (const [name, before, isStored] of [
+  ["the source", [2, 2], false],
+  ["the target", [2, 2], true],
+  ["both shards of a divided topic", [2, 1], false],
+] as const) {
+  test(`retries are read in steps on ${name} if the meta shard crashes in a move`, async (t) => {
+    const world = await startWithRetries(t);
+    await world.divide("t", before);
+    const added = longestBurst(t, [RetryQueue.prototype, "added"]);
+    await killMetaShardInMove(t, world, isStored);
+    await world.pass(1000);
+    await world.all.restart(0);
+    await world.move("t", 1);
+    assertInSteps(added);
+    assert.equal((await world.publish("t", COUNT)).duplicates, COUNT);
+    await assertRetriedOnce(world);
+  });
+}
+
+test("a closed topic keeps its retries if its shard loses writes while the meta shard is down", async (t) => {
+  const world = await startWithRetries(t);
+  await world.move("t", 2);
+  await killMetaShardInMove(t, world, false);
+  await world.pass(1000);
+  const { shard, log } = world.all.engine(2).shardParts;
+  const fail = () => Promise.reject(new CronosError("IO", "Disk broke"));
+  t.mock.method(log, "append", fail, { times: 1 });
+  await assert.rejects(world.done(shard.execute((tx) => tx.delete("x"))));
+  await world.all.restart(0);
+  await world.pass(5000);
+  await world.move("t", 1);
+  await assertRetriedOnce(world);
+});
 
 test("the meta shard stops reading a moved topic when it closes", async (t) => {
   const world = await startWithRetries(t);

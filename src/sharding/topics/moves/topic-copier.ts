@@ -132,8 +132,8 @@ export class TopicCopier {
    * deduplication index, which needs no rebuild when the topic is served again.
    */
   #moving: number | undefined;
-  /** The state of the moving topic, read after its last change. */
-  #preloaded: PreloadedTopic | undefined;
+  /** The state of the topic that a move has closed, read after its last change. */
+  #preloaded: (PreloadedTopic & { readonly topicId: number }) | undefined;
   /** Counts the calls of #discardPreloaded(), each of which also ends a preload in progress. */
   #discards = 0;
   /** The topic whose deliveries were stopped. */
@@ -161,7 +161,7 @@ export class TopicCopier {
     // Interrupt the move if this shard rolls back its state, because it may then serve the topic
     // again although the move had stopped that.
     shard.attach({ rebuild: () => this.#interrupt() });
-    links.onDown((other) => other === META_SHARD && this.#interrupt());
+    links.onDown((other) => other === META_SHARD && this.#loseMetaShard());
     this.service = links.offer<TopicCopyCalls>("topic copies", {
       create: (_from, topic) => {
         this.#create(topic);
@@ -217,8 +217,8 @@ export class TopicCopier {
     const { model, shard } = this.#deps;
     const { catalog, groups } = model;
     const hasIds = this.#moving === topic.id;
-    const preloaded = hasIds ? this.#preloaded : undefined;
-    if (hasIds) this.#discardPreloaded();
+    const preloaded = this.#preloaded?.topicId === topic.id ? this.#preloaded : undefined;
+    if (hasIds || preloaded !== undefined) this.#discardPreloaded();
     model.lifecycle.openTopic(topic.ref, row, { hasIds, preloaded });
     // Advance this shard's group id counter past the topic's groups, so that no id is reused. A
     // removed shard with the same number may have allocated them from the same range.
@@ -249,6 +249,16 @@ export class TopicCopier {
     this.#discardPreloaded();
   }
 
+  /**
+   * The meta shard may assign the closed topic to this shard as soon as it returns, so the topic is
+   * read meanwhile. If that fails or has not ended, keep() reads it in one step.
+   */
+  #loseMetaShard(): void {
+    const topicId = this.#moving;
+    this.#interrupt();
+    if (topicId !== undefined) this.#preloadClosed(topicId).catch(() => {});
+  }
+
   async #pull(
     source: number,
     isFinal: boolean,
@@ -264,16 +274,20 @@ export class TopicCopier {
 
   /** Reads the closed topic in slices now, because keep() must open it in one step. */
   async #preload(topicId: number): Promise<void> {
+    await this.#preloadClosed(this.#topic(topicId).id);
+  }
+
+  async #preloadClosed(topicId: number): Promise<void> {
     const discards = this.#discards;
     const check = (): void => {
       // The meta shard has no link to itself whose loss would interrupt the move when it closes.
       if (this.#discards !== discards || this.#deps.links.isClosed) throw interrupted();
-      if (this.#topic(topicId).away === undefined) throw interrupted();
+      if (this.#deps.model.catalog.byId(topicId)?.away === undefined) throw interrupted();
     };
     check();
     const preloaded = await preloadTopic(this.#deps, topicId, check);
     check();
-    this.#preloaded = preloaded;
+    this.#preloaded = { ...preloaded, topicId };
   }
 
   async #prepareToReopen(topicId: number): Promise<void> {
