@@ -32,7 +32,11 @@ async function startLeader(t: TestContext) {
 function stored(value: unknown): unknown {
   if (Array.isArray(value)) return value.filter((it) => it?.kind !== "acknowledged").map(stored);
   if (value?.constructor !== Object) return value;
-  const fields = Object.entries(value).filter(([name]) => name !== "lastRebalanceAt");
+  // The summary of an error also remembers the dead letters that were removed since the start.
+  const inMemory = Object.hasOwn(value, "pattern")
+    ? ["firstAt", "lastAt", "example"]
+    : ["lastRebalanceAt"];
+  const fields = Object.entries(value).filter(([name]) => !inMemory.includes(name));
   return Object.fromEntries(fields.map(([name, field]) => [name, stored(field)]));
 }
 
