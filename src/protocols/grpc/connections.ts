@@ -15,6 +15,7 @@ import { openPort } from "../open-port.ts";
 import type { ClientSocket, ListeningPort, PortOpener } from "../open-port.ts";
 import { TlsDetectingPort } from "../tls-detecting-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
+import { serveCancelRequests } from "./cancel-requests.ts";
 import { GreetingDetector } from "./envelopes/greeting-detector.ts";
 import { LeaderCallForwarder } from "./forward-calls.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
@@ -113,7 +114,8 @@ export async function acceptGrpcConnections(
 function createInjector(server: Server): ConnectionInjector {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const http2Servers = Reflect.get(server, "http2Servers") as Map<Http2Server, unknown>;
-  [...http2Servers.keys()].at(-1)?.on("session", raiseReceiveWindows);
+  const http2Server = [...http2Servers.keys()].at(-1);
+  http2Server?.on("session", raiseReceiveWindows).on("session", serveCancelRequests);
   return injector;
 }
 

@@ -18,6 +18,7 @@ import { duplexPair } from "node:stream";
 import type { Duplex } from "node:stream";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
+import { cancelUpstream, isCancelRequest, serveCancelRequests } from "./cancel-requests.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
 import {
   http2Options,
@@ -64,6 +65,7 @@ export class LeaderCallForwarder {
     const { leader, serveHere } = this.#options;
     this.#sessions.add(session);
     raiseReceiveWindows(session);
+    serveCancelRequests(session);
     session.on("error", () => {});
     const upstreams: Upstreams = {
       leader: new UpstreamSession(async () => leader.connect(session.socket), { redials: true }),
@@ -79,7 +81,8 @@ export class LeaderCallForwarder {
     });
     session.on("stream", (stream, headers) => {
       stream.on("error", () => {});
-      void this.#pass(stream, headers, upstreams);
+      if (isCancelRequest(headers)) fail(stream, { "grpc-status": 0 });
+      else void this.#pass(stream, headers, upstreams);
     });
   }
 
@@ -135,7 +138,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
     else if (!upstream.readableEnded) client.end();
     finish();
   });
-  client.once("close", () => upstream.close(client.rstCode));
+  client.once("close", () => cancelUpstream(upstream));
   client.pipe(upstream);
 }
 

@@ -4,12 +4,12 @@
  *
  * forward-calls.ts proxies whole HTTP/2 streams instead, so it parses local calls twice.
  */
-import { constants } from "node:http2";
 import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import { Metadata, status } from "@grpc/grpc-js";
 import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
 import type { MetaShardConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
+import { cancelUpstream } from "./cancel-requests.ts";
 import { isRelayedToMetaShard } from "./messages/direct-calls.ts";
 import { failCall } from "./services/long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./services/long-lived-call-registry.ts";
@@ -68,7 +68,7 @@ export class MetaShardCallRelay {
     } catch (error) {
       return end(call, notRunTrailers(error));
     }
-    const cancel = (): void => request.close(constants.NGHTTP2_CANCEL);
+    const cancel = (): void => cancelUpstream(request);
     call.once("cancelled", cancel);
     relayResponses(request, call);
     if (call.cancelled) return cancel();
