@@ -109,14 +109,17 @@ function withSlowExpressionRetry<Request extends Pausable, T>(
     request: Request,
   ) => MaybePromise<T>,
 ): (context: SessionCallContext, request: Request) => MaybePromise<T> {
+  // V8 clones an object at once, but a spread with a further field copies the fields one by one.
+  const template = { ...deps, slowValues: deps.slowValues };
   return (context, request) => {
     const { isUpsert = false, isMulti, projection } = request;
     const isProjectedWrite = isMulti !== undefined && projection !== undefined;
     const hasAny = request.let !== undefined || isUpsert || isProjectedWrite;
     if (!hasAny || context.isAtomic) return run(deps, context, request);
-    const slowValues = new SlowExpressionCache(deps);
+    const own = { ...template };
+    own.slowValues = new SlowExpressionCache(deps);
     const deadline = deps.buckets.locks.deadlineOf(request.maxTimeMs);
-    return slowValues.run(context, () => run({ ...deps, slowValues }, context, request), deadline);
+    return own.slowValues.run(context, () => run(own, context, request), deadline);
   };
 }
 

@@ -504,10 +504,10 @@ function compile(
   }: Pick<Compiled, "environment"> & Pick<QueryContext, "deferredParts">,
 ): Compiled {
   const filterContext = deferredParts ? { ...environment, deferredParts } : environment;
-  const { isMulti, ids, isListed, update } = request;
+  const { isMulti, ids, isListed, update, sort, hint } = request;
   const limit = isMulti ? undefined : 1;
   const select = (filter: BsonDocument): DocumentQueryExecutor =>
-    new DocumentQueryExecutor(bucket, { ...request, filter, limit }, filterContext);
+    new DocumentQueryExecutor(bucket, { filter, sort, hint, limit }, filterContext);
   const fixed = withoutRandomConditions(request.filter);
   const isWhole = ids === undefined || isListed;
   const selection = select(isWhole ? request.filter : restrictFilterToIds(fixed, ids));
@@ -515,7 +515,7 @@ function compile(
   const { arrayFilters } = request;
   const workBefore = cpuWorkMeter.done;
   const compiled =
-    update && compileUpdate(update, { ...environment, filter: recheck, arrayFilters });
+    update && compileUpdate(update, { filter: recheck, arrayFilters, ...environment });
   const hasLargeValues = cpuWorkMeter.done - workBefore >= LARGE_VALUES_WORK;
   return { environment, selection, recheck, update: compiled, hasLargeValues };
 }

@@ -103,7 +103,13 @@ export function readUpdateSpec(fields: FieldReader, name: string): BsonDocument 
   throw mqlError("FailedToParse", "Update argument must be either an object or an array");
 }
 
-function updateRequest(args: CommandCall["args"], bytes: Buffer, bucket: string): UpdateRequest {
+/** Two fields are set when the statement begins, because a copy of each request would be slow. */
+interface UpdateStatement extends UpdateRequest {
+  once: UpdateRequest["once"];
+  maxTimeMs: number | undefined;
+}
+
+function updateRequest(args: CommandCall["args"], bytes: Buffer, bucket: string): UpdateStatement {
   const fields = new RawFieldReader("update.updates", bytes).checkAll(updateFields);
   const update = readUpdateSpec(fields, "u");
   const isMulti = fields.flag("multi") === true;
@@ -120,6 +126,8 @@ function updateRequest(args: CommandCall["args"], bytes: Buffer, bucket: string)
     let: addConstantsToLetVariables(args.document("let"), fields.document("c")),
     maxTimeMs: readMaxTimeMs(args),
     bypassValidation: args.flag("bypassDocumentValidation"),
+    once: undefined,
+    pausesIfLarge: true,
   };
 }
 
@@ -156,7 +164,7 @@ const update: CommandDefinition = {
 
 function runUpdates(
   call: CommandCall,
-  requests: readonly UpdateRequest[],
+  requests: readonly UpdateStatement[],
 ): MaybePromise<CommandReply> {
   const { args, context, client } = call;
   const { documents } = client.server;
@@ -168,20 +176,17 @@ function runUpdates(
     count: requests.length,
     isOrdered: args.flag("ordered") !== false,
     run: (index) => {
-      const request = requests[index] as UpdateRequest;
-      const once = retryableStatementId(call, index, request.isMulti ? "multi=true" : undefined);
-      const maxTimeMs = timeLeftOfCommand(call);
-      return andThen(
-        documents.update(context, { ...request, once, maxTimeMs, pausesIfLarge: true }),
-        (result) => {
-          const { matched, modified, upsertedId, isRepeated } = result;
-          if (isRepeated === true) repeated.push(index);
-          n += matched + (upsertedId === undefined ? 0 : 1);
-          nModified += modified;
-          if (upsertedId !== undefined)
-            upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
-        },
-      );
+      const request = requests[index] as UpdateStatement;
+      request.once = retryableStatementId(call, index, request.isMulti ? "multi=true" : undefined);
+      request.maxTimeMs = timeLeftOfCommand(call);
+      return andThen(documents.update(context, request), (result) => {
+        const { matched, modified, upsertedId, isRepeated } = result;
+        if (isRepeated === true) repeated.push(index);
+        n += matched + (upsertedId === undefined ? 0 : 1);
+        nModified += modified;
+        if (upsertedId !== undefined)
+          upserted.push(bsonDocumentFromFields({ index, _id: upsertedId }));
+      });
     },
     onFailed: ({ matched, modified }) => {
       n += matched;
