@@ -11,6 +11,8 @@ import { checkId } from "./check-document.ts";
 import { checkUpdatedSize } from "./patched-document.ts";
 
 const idName = Buffer.from("_id");
+/** The name of the first field follows the document's length and the field's type. */
+const FIRST_NAME_AT = 5;
 
 /** Returns the document with _id as its first field, generating an _id if it has none. */
 export function withIdFirst(document: Buffer, newId: () => BsonValue): Buffer {
@@ -26,7 +28,7 @@ export function withIdFirst(document: Buffer, newId: () => BsonValue): Buffer {
     );
   }
   checkId(readValue(id));
-  return checked(joined(id, document));
+  return checked(id.nameAt === FIRST_NAME_AT ? document : joined(id, document));
 }
 
 /** Returns `after` with the _id of `before`. Throws if `after` has a different _id. */

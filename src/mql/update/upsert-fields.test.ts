@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { upsert } from "../../../test/support/apply-update.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
-import { checkUpsertFilter } from "./upsert-fields.ts";
+import { checkUpsertFilter, documentFromFilter } from "./upsert-fields.ts";
 
 const zeros = `{"$oid":"${"0".repeat(24)}"}`;
 
@@ -88,6 +88,16 @@ test("an upsert rejects conflicting equalities and an invalid _id", () => {
     ],
   ] as const;
   for (const [filter, update, answer] of cases) assert.equal(upsert(filter, update), answer);
+});
+
+test("an upsert checks the names and the depth of the filter's top-level fields", () => {
+  const nested = (levels: number): string => '{"a":'.repeat(levels) + "1" + "}".repeat(levels);
+  const update = '{"$set":{"_id":1}}';
+  assert.match(upsert('{"":1}', update), /An empty update path is not valid/);
+  assert.equal(upsert(`{"b":${nested(199)}}`, update), `{"_id":1,"b":${nested(199)}}`);
+  const value = new Map([["a", parseExtendedDocument(nested(199))]]);
+  const tooDeep = { kind: "compare", operator: "eq", path: "b", value } as const;
+  assert.throws(() => documentFromFilter(tooDeep), /maximum nesting depth of 200/);
 });
 
 test("checkUpsertFilter() refuses expressions, wherever they are", () => {

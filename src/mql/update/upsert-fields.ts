@@ -7,20 +7,27 @@ import { encodeValue } from "../../bson/write.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
 import { mqlError } from "../mql-error.ts";
 import { applyUpdateTree } from "./apply-tree.ts";
+import { checkNestingDepth } from "./check-document.ts";
 import { createSetModifier } from "./operators/set.ts";
 import { PatchedDocument } from "./patched-document.ts";
 import { splitPath, UpdateTreeBuilder } from "./update-tree.ts";
 import { compareUtf8 } from "../../bson/compare.ts";
 
+const topLevelName = /^[^$.][^.]*$/;
+
 /** Returns the initial document to which the update is applied when an upsert inserts. */
 export function documentFromFilter(filter: FilterNode): Buffer {
   const document = PatchedDocument.empty();
   for (const [path, value] of equalitiesOf(filter)) {
+    const encoded = encodeValue(value);
+    // No other path leads into such a field, and its name cannot be invalid, so it needs no tree.
+    if (topLevelName.test(path)) {
+      checkNestingDepth(encoded, 1);
+      document.add(path, encoded);
+      continue;
+    }
     const tree = new UpdateTreeBuilder(new Map());
-    tree.add(path, splitPath(path), {
-      kind: "modify",
-      modifier: createSetModifier(encodeValue(value)),
-    });
+    tree.add(path, splitPath(path), { kind: "modify", modifier: createSetModifier(encoded) });
     finishSteps(
       applyUpdateTree(tree.finish(), document, { isInsert: true, position: () => undefined }),
     );
@@ -71,6 +78,7 @@ function equalitiesOf(
     found.push([node.path, value]);
   };
   collect(filter);
+  if (found.length <= 1) return new Map(found);
   const equalities = new Map<string, BsonValue>();
   for (const [path, value] of found.sort(([a], [b]) => compareUtf8(a, b))) {
     refuseTwice(equalities, path);
