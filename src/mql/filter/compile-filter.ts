@@ -7,6 +7,7 @@ import { countCpuWork } from "../../base/work-meter.ts";
 import { readDocument } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument, BsonRegex } from "../../bson/types.ts";
+import { splitAtDots } from "../split-at-dots.ts";
 import { compileExpression } from "../expression/compile-expression.ts";
 import { parseLiteralPattern, preparePattern } from "../pattern.ts";
 import type { QueryContext } from "../query-context.ts";
@@ -142,7 +143,7 @@ class FilterCompiler {
           test: compileTextSearch(node.search, this.#context.searchIndexes?.text).matches,
         };
       default: {
-        const [field = "", ...rest] = node.path.split(".");
+        const [field = "", ...rest] = splitAtDots(node.path);
         return { field, test: this.#atPath(node, rest) };
       }
     }
@@ -170,7 +171,11 @@ class FilterCompiler {
     const { collation } = this.#context;
     switch (node.kind) {
       case "compare":
-        return compileComparisonTest({ ...node, compareText: collation?.compareText });
+        return compileComparisonTest({
+          operator: node.operator,
+          value: node.value,
+          compareText: collation?.compareText,
+        });
       case "in": {
         const values = compileMembershipTest(node.values, collation);
         if (node.regexes.length === 0) return values;

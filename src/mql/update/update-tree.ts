@@ -12,6 +12,7 @@ import { compareUtf8 } from "../../bson/compare.ts";
 import { BSON_DEPTH_MAX } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { mqlError } from "../mql-error.ts";
+import { splitAtDots } from "../split-at-dots.ts";
 import { parseFieldName } from "./field-name.ts";
 import type { FieldName } from "./field-name.ts";
 import type { FieldModifier } from "./modifier.ts";
@@ -159,9 +160,8 @@ export class UpdateTreeBuilder {
 
   #finished(draft: MutableUpdateNode | LeafUpdateNode): UpdateNode {
     if (draft.kind === "leaf") return draft;
-    const children = [...draft.children];
-    if (children.length > 1) children.sort(([a], [b]) => compareFieldNames(a, b));
     if (draft.kind === "elements") {
+      const children = [...draft.children].sort(([a], [b]) => compareFieldNames(a, b));
       return {
         kind: "elements",
         children: children.map(([name, child]) => {
@@ -169,14 +169,14 @@ export class UpdateTreeBuilder {
         }),
       };
     }
-    const positional = draft.children.get("$");
-    return {
-      kind: "fields",
-      children: children
-        .filter(([name]) => name !== "$")
-        .map(([name, child]) => ({ name: parseFieldName(name), node: this.#finished(child) })),
-      positional: positional === undefined ? undefined : this.#finished(positional),
-    };
+    const children: NamedUpdateNode[] = [];
+    let positional: UpdateNode | undefined;
+    for (const [name, child] of draft.children) {
+      if (name === "$") positional = this.#finished(child);
+      else children.push({ name: parseFieldName(name), node: this.#finished(child) });
+    }
+    if (children.length > 1) children.sort((a, b) => compareFieldNames(a.name.text, b.name.text));
+    return { kind: "fields", children, positional };
   }
 }
 
@@ -188,7 +188,7 @@ function conflict(path: string, at: string): Error {
 /** Validates an update path and splits it into its components. */
 export function splitPath(path: string): readonly string[] {
   if (path === "") throw mqlError("EmptyFieldName", "An empty update path is not valid.");
-  const parts = path.split(".");
+  const parts = splitAtDots(path);
   if (parts.includes("")) {
     const message = `The update path '${path}' contains an empty field name, which is not allowed.`;
     throw mqlError("EmptyFieldName", message);
