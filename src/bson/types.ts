@@ -290,7 +290,8 @@ export type BsonFieldValues = Readonly<Record<string, BsonValue | undefined>>;
 /** Builds a document from an object, omitting undefined fields. */
 export function bsonDocumentFromFields(fields: BsonFieldValues): BsonDocument {
   const document = new Map<string, BsonValue>();
-  for (const [name, value] of Object.entries(fields)) {
+  for (const name of Object.keys(fields)) {
+    const value = fields[name];
     if (value !== undefined) document.set(name, value);
   }
   return document;

@@ -120,11 +120,10 @@ export class BsonWriter {
   finish(): Buffer {
     this.end();
     countCpuWorkForBytes(this.#at);
-    const document = this.#bytes.subarray(0, this.#at);
     // Copy a small document, which would waste most of the buffer. A large document takes the
     // buffer over.
     const isSmall = 2 * this.#at < this.#bytes.length;
-    const result = isSmall ? Buffer.from(document) : document;
+    const result = isSmall ? copyOfStart(this.#bytes, this.#at) : this.#bytes.subarray(0, this.#at);
     if (!isSmall) this.#bytes = Buffer.allocUnsafe(FIRST_BYTES);
     this.#at = 4;
     this.#open.push(0);
@@ -310,6 +309,13 @@ export class BsonWriter {
     this.#bytes.copy(larger, 0, 0, this.#at);
     this.#bytes = larger;
   }
+}
+
+function copyOfStart(bytes: Buffer, length: number): Buffer {
+  const copy = Buffer.allocUnsafe(length);
+  if (length > SHORT_COPY_BYTES) bytes.copy(copy, 0, 0, length);
+  else for (let at = 0; at < length; at++) copy[at] = bytes[at] as number;
+  return copy;
 }
 
 /**
