@@ -2,6 +2,7 @@
  * The statistics of a bucket: its document count and total size, each stored as a little-endian
  * u48. Increments are applied at commit, so they never make transactions conflict.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { bucketTotalsKey } from "./rows.ts";
@@ -20,7 +21,7 @@ export function readBucketTotals(view: ReadView, bucketId: number): BucketTotals
 
 function decode(value: Uint8Array | undefined): BucketTotals {
   if (value === undefined) return none;
-  const row = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+  const row = asBuffer(value);
   return {
     documents: row.readUIntLE(0, COUNTER_BYTES),
     bytes: row.readUIntLE(COUNTER_BYTES, COUNTER_BYTES),

@@ -102,8 +102,15 @@ export function truncateKeyWithHash(key: Key, bytesMax: number): Key {
 }
 
 export function bucketDefinitionKey(namespaceId: number, name: string): Key {
-  return bucketKind + encodeKeyU32(namespaceId) + nameKey(name);
+  if (lastDefinition?.name !== name || lastDefinition.namespaceId !== namespaceId) {
+    const key = bucketKind + encodeKeyU32(namespaceId) + nameKey(name);
+    lastDefinition = { namespaceId, name, key };
+  }
+  return lastDefinition.key;
 }
+
+/** A statement looks up its bucket several times, and V8 must flatten and hash each new string. */
+let lastDefinition: { namespaceId: number; name: string; key: Key } | undefined;
 
 /** The number of encoded bucket names that are cached, since every query looks up its bucket. */
 const NAMES_MAX = 1_000;
