@@ -20,7 +20,8 @@ export function threadMs(): number | undefined {
 /** The first number of the file is in nanoseconds. Some kernels lack the file, or report 0. */
 function readSchedulerStatistics(): number {
   try {
-    return Number.parseInt(readFileSync("/proc/thread-self/schedstat", "latin1"), 10) / 1e6;
+    // Only with this encoding, Node reads the file in one native call.
+    return Number.parseInt(readFileSync("/proc/thread-self/schedstat", "utf8"), 10) / 1e6;
   } catch {
     return 0;
   }
