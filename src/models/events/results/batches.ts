@@ -144,6 +144,8 @@ export class BatchCoordinator {
   readonly #list = new EventList();
   #lastNumber = 0;
   #lastSharedNumber = 0;
+  /** The namespace whose table the running operation has read. `#lastNumber` covers that table. */
+  #readNamespaceId: number | undefined;
 
   constructor(deps: BatchCoordinatorDependencies) {
     this.#deps = deps;
@@ -158,9 +160,7 @@ export class BatchCoordinator {
     const { namespaceId, join } = batch;
     if (isBatchStarted(batch, findBatch(tx, batch))) return false;
     const isShared = this.#deps.capabilities?.supports("homeBatches") === false;
-    // Reading the table through `tx` would make a sliced commit depend on all other batches.
-    const { tip } = this.#deps.shard;
-    const number = isShared ? this.newSharedNumber(tx) : this.newNumber(tip, namespaceId, tx.now);
+    const number = isShared ? this.newSharedNumber(tx) : this.#newNumberIn(tx, namespaceId);
     if ("reserved" in batch) {
       for (const children of batch.reserved)
         this.#deps.largeBatches.commit(tx, { ...children, namespaceId, number });
@@ -181,7 +181,22 @@ export class BatchCoordinator {
    */
   newNumber(view: ReadView, namespaceId: number, now: number): number {
     const [newest] = readBatchesBefore(view, homeBatchTable(namespaceId), KEY_U48_MAX);
-    const last = Math.max(this.#lastNumber, newest?.number ?? 0);
+    return this.#numberAfter(Math.max(this.#lastNumber, newest?.number ?? 0), now);
+  }
+
+  /** Reads the table only for the first batch of an operation, or of one of its slices. */
+  #newNumberIn(tx: Transaction, namespaceId: number): number {
+    if (this.#readNamespaceId === namespaceId) return this.#numberAfter(this.#lastNumber, tx.now);
+    // Reading the table through `tx` would make a sliced commit depend on all other batches.
+    const number = this.newNumber(this.#deps.shard.tip, namespaceId, tx.now);
+    const forget = (): void => (this.#readNamespaceId = undefined);
+    tx.onApplied(forget);
+    tx.onUndone(forget, forget);
+    this.#readNamespaceId = namespaceId;
+    return number;
+  }
+
+  #numberAfter(last: number, now: number): number {
     return (this.#lastNumber = Math.max(last + 1, FIRST_HOME_BATCH_NUMBER + Math.floor(now)));
   }
 
