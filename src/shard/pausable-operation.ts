@@ -121,7 +121,7 @@ export class PausableOperation extends OperationTransaction {
   }
 
   dependOn(condition: () => boolean): void {
-    this.#conditions.push(condition);
+    if (condition !== this.#conditions.at(-1)) this.#conditions.push(condition);
   }
 
   override useReserve(bytes = Number.POSITIVE_INFINITY): void {

@@ -62,7 +62,8 @@ export class LargeBatches {
   readonly #reservations = new Map<string, Reservation>();
   /** The children that the running operation commits. */
   readonly #committing = new Set<ChildSet>();
-  #reservedChunks = 0;
+  /** Returns true until further children are reserved. */
+  #areReservationsSame = this.#newCondition();
 
   constructor(deps: LargeBatchDependencies) {
     this.#deps = deps;
@@ -73,7 +74,7 @@ export class LargeBatches {
   reserve(ref: TopicRef, bytes: Uint8Array, key: string = this.#begin(ref)): string {
     const { shard, clock } = this.#deps;
     const own = this.#get(key);
-    this.#reservedChunks++;
+    this.#areReservationsSame = this.#newCondition();
     const { children, suspects, overlaps } = own;
     const others = this.#reservationsOf(ref).filter((other) => other !== own);
     const chunk = { position: children.chunks.length, bytes };
@@ -157,8 +158,12 @@ export class LargeBatches {
 
   /** Ids that are reserved while a commit is paused would not be compared with its own. */
   #dependOnReservations(tx: Transaction): void {
-    const reservedChunks = this.#reservedChunks;
-    tx.dependOn?.(() => this.#reservedChunks === reservedChunks);
+    tx.dependOn?.(this.#areReservationsSame);
+  }
+
+  #newCondition(): () => boolean {
+    const isCurrent = (): boolean => this.#areReservationsSame === isCurrent;
+    return isCurrent;
   }
 
   /** An ordered group must get a transaction's later events after the children of its batch. */
