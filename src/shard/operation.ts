@@ -344,7 +344,7 @@ export class OperationTransaction implements Transaction {
     (this.#applied ??= []).push(run);
   }
 
-  onUndone(run: () => void, _redo?: () => void): void {
+  onUndone(run: () => void, _redo?: () => void, _subject?: object): void {
     this.#running();
     (this.#undone ??= []).push(run);
   }

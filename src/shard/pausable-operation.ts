@@ -10,6 +10,7 @@ import { isCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
+import { getOrCreate } from "../base/maps.ts";
 import { wrapEachStep } from "../base/steps.ts";
 import type { Steps } from "../base/steps.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
@@ -32,6 +33,8 @@ export class PausableOperation extends OperationTransaction {
   readonly #footprint: OperationFootprint;
   readonly #undos: Hook[] = [];
   readonly #redos: (Hook | undefined)[] = [];
+  /** The first undo and all redos of each subject. They are not in the lists above. */
+  readonly #subjects = new Map<object, { readonly undo: Hook; readonly redos: Hook[] }>();
   readonly #conditions: (() => boolean)[] = [];
   readonly #writes = new WriteOverlay();
   #staged: StagedWrites | undefined;
@@ -58,9 +61,11 @@ export class PausableOperation extends OperationTransaction {
 
   resume(): void {
     for (const redo of this.#redos) redo?.();
+    for (const { redos } of this.#subjects.values()) redos.at(-1)?.();
   }
 
   pause(): void {
+    for (const { undo } of this.#subjects.values()) undo();
     for (let at = this.#undos.length - 1; at >= 0; at--) (this.#undos[at] as Hook)();
   }
 
@@ -104,11 +109,22 @@ export class PausableOperation extends OperationTransaction {
     for (const hook of this.#durable) tx.onDurable(hook);
   }
 
-  override onUndone(undo: Hook, redo?: Hook): void {
+  override onUndone(undo: Hook, redo?: Hook, subject?: object): void {
+    if (subject !== undefined && redo !== undefined) return this.#onChangeOf(subject, undo, redo);
     this.#undos.push(undo);
     this.#redos.push(redo);
     if (redo === undefined) this.#changesWithoutRedo++;
     super.onUndone(this.#undoLast);
+  }
+
+  #onChangeOf(subject: object, undo: Hook, redo: Hook): void {
+    const { redos } = getOrCreate(this.#subjects, subject, () => ({ undo, redos: [] }));
+    redos.push(redo);
+    super.onUndone(() => {
+      redos.pop();
+      if (redos.length === 0) this.#subjects.delete(subject);
+      undo();
+    });
   }
 
   readonly #undoLast = (): void => {

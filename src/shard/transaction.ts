@@ -189,8 +189,11 @@ export interface Transaction extends ConflictCheckedView {
    * Registers a hook that restores the caller's in-memory state if the operation is undone. The
    * newest hook runs first. `redo` makes the change again, which lets a long commit pause after it
    * (pausable-operation.ts). Both may then run many times, in turn.
+   *
+   * Hooks with the same `subject` must each assign all of the same variables, which no other hook
+   * uses. A pause then runs only the first `run` and the last `redo`, however many changes there were.
    */
-  onUndone(run: () => void, redo?: () => void): void;
+  onUndone(run: () => void, redo?: () => void, subject?: object): void;
   /** Declares rows that were used without this transaction. Only a pausable operation has this. */
   dependOnRows?(keys: Iterable<Key>): void;
   /** Works like dependOnRows() for state in memory, which must still meet the condition at the end. */

@@ -440,15 +440,7 @@ export class Publisher {
     );
     if (share.dueNow < count) this.#schedule(tx, share, first);
     if (share.dueNow > 0) this.#fire(tx, share, first);
-    const append = (): void => {
-      partition.nextOffset = first + count;
-      partition.bytes += size;
-    };
-    append();
-    tx.onUndone(() => {
-      partition.nextOffset = first;
-      partition.bytes -= size;
-    }, append);
+    partition.grow(tx, { offsets: count, bytes: size });
     tx.onApplied(() => {
       partition.appliedOffset = partition.nextOffset;
       this.#hooks.onPublished(partition, { events: count, bytes: size });

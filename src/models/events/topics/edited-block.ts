@@ -122,11 +122,7 @@ export function writeEditedBlock(
 
 /** Updates the partition's counters for rewritten blocks that have grown by `added` bytes. */
 export function countRewrittenBlocks(tx: Transaction, partition: Partition, added: number): void {
-  partition.bytes += added;
-  tx.onUndone(
-    () => (partition.bytes -= added),
-    () => (partition.bytes += added),
-  );
+  partition.grow(tx, { bytes: added });
   const rewritten = (): void => {
     partition.rewrites++;
   };

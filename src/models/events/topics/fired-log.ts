@@ -51,11 +51,7 @@ export function appendFiredLog(
   row.writeUIntLE(tx.now, 0, 6);
   row.writeUIntLE(scheduledFrom, 6, 6);
   row.writeUInt32LE(sequence - first, 12);
-  partition.nextSequence = sequence;
-  tx.onUndone(
-    () => (partition.nextSequence = first),
-    () => (partition.nextSequence = sequence),
-  );
+  partition.grow(tx, { sequences: sequence - first });
   return fired;
 }
 

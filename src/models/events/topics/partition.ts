@@ -1,5 +1,6 @@
 /** Holds the in-memory state of a topic's partition, which is the unit of event ordering. */
 import type { Key } from "../../../base/key.ts";
+import type { Transaction } from "../../../shard/transaction.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
 import type { GroupPartitionState } from "./group-partition-state.ts";
 import {
@@ -80,6 +81,24 @@ export class Partition implements AlarmTarget {
     this.topic = topic;
     this.number = number;
     this.priority = priority;
+  }
+
+  /** Adds to the counters that publishing changes, and restores them if `tx` is undone. */
+  grow(tx: Transaction, { offsets = 0, sequences = 0, bytes = 0 }): void {
+    const undo = this.#saveCounters();
+    this.nextOffset += offsets;
+    this.nextSequence += sequences;
+    this.bytes += bytes;
+    tx.onUndone(undo, this.#saveCounters(), this);
+  }
+
+  #saveCounters(): () => void {
+    const { nextOffset, nextSequence, bytes } = this;
+    return () => {
+      this.nextOffset = nextOffset;
+      this.nextSequence = nextSequence;
+      this.bytes = bytes;
+    };
   }
 
   /** The state of each consumer group in this partition. */
