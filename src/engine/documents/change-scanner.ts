@@ -22,6 +22,7 @@ import {
 import type { QualifiedBucketName, WatchedScope } from "../../models/documents/change-scope.ts";
 import {
   bucketsOfStoredChange,
+  isStoredMarker,
   firstChangeNumberInRow,
   nextChangeNumber,
   oldestChangeNumber,
@@ -151,7 +152,9 @@ class ScannedLog {
     let last: { readonly change: Buffer; readonly scopes: readonly WatchedScope[] } | undefined;
     const noteChange = (change: Buffer, range: NumberRange): void => {
       if (last === undefined || !isSameKindAndBucket(change, last.change)) {
-        const scopes = bucketsOfStoredChange(change).flatMap((name) => this.#scopesOf(name));
+        const scopes = bucketsOfStoredChange(change).flatMap((name) =>
+          this.#scopesOf(name, change),
+        );
         last = { change, scopes: scopes.filter((scope) => this.#subscriptions.has(scope)) };
       }
       note(last.scopes, range);
@@ -184,8 +187,9 @@ class ScannedLog {
     return count;
   }
 
-  #scopesOf({ namespace, bucket }: QualifiedBucketName): readonly WatchedScope[] {
+  #scopesOf({ namespace, bucket }: QualifiedBucketName, change: Buffer): readonly WatchedScope[] {
     const changed = encodeWatchedScope(namespace, bucket);
+    if (isStoredMarker(change)) return [bucket === "" ? namespace : changed];
     if (bucket !== "") return enclosingScopes(changed);
     return [...this.#subscriptions.keys()].filter((scope) => isScopeAffected(scope, changed));
   }

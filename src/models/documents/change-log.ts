@@ -40,6 +40,7 @@ import {
   nextChangeNumber,
   firstChangeNumberSince,
   bucketsOfStoredChange,
+  isStoredMarker,
   storedChangeTime,
   trimChangeToWriteLimit,
 } from "./changes.ts";
@@ -348,7 +349,8 @@ export class ChangeLog {
         const history = this.histories.of(name.namespace);
         if (history === undefined || this.#watched.has("")) targets.add(undefined);
         if (history === undefined) continue;
-        if (isWatchedInNamespace(this.#watched, name)) targets.add(history);
+        if (isStoredMarker(change) || isWatchedInNamespace(this.#watched, name))
+          targets.add(history);
         else this.#recordUnwatchedRow(tx, prepared.row, name);
       }
       if (!targets.has(undefined)) this.#bypassedAt = tx.now;
@@ -518,7 +520,8 @@ export class ChangeLog {
       if (number >= readBefore && isKept && storedChangeTime(bytes) + CHANGE_RETENTION_MS > now)
         break;
       const changes = changesInRow(bytes);
-      for (const { namespace, bucket } of changes.flatMap(bucketsOfStoredChange)) {
+      const lost = changes.filter((change) => !isStoredMarker(change));
+      for (const { namespace, bucket } of lost.flatMap(bucketsOfStoredChange)) {
         prunedAt.set(encodeWatchedScope(namespace, bucket), storedChangeTime(bytes));
       }
       end = number + 1;

@@ -247,6 +247,11 @@ export function bucketsOfStoredChange(bytes: Buffer): readonly QualifiedBucketNa
   return [{ namespace, bucket }, ...(to ? [{ namespace: to[0], bucket: to[1] }] : [])];
 }
 
+/** Unlike a change of a whole namespace, a marker concerns only the scope that it names. */
+export function isStoredMarker(bytes: Buffer): boolean {
+  return readField(bytes, "k") === "watch";
+}
+
 /** The offset of the time, which follows the BSON length, the type byte and the name "t". */
 const TIME_AT = 7;
 
