@@ -70,6 +70,8 @@ export class WriteBehindCredentials extends ChannelCredentials {
   #countCalls(change: number): void {
     this.#callCount += change;
     for (const socket of this.#sockets) {
+      // Node would add a listener for the next connection.
+      if (socket.destroyed) continue;
       if (this.#callCount === 0) socket.unref();
       else socket.ref();
     }
