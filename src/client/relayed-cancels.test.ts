@@ -66,3 +66,15 @@ test("a stream is reset if the server does not know cancel requests", async (t) 
   await once(stream, "close");
   assert.equal(stream.rstCode, constants.NGHTTP2_CANCEL);
 });
+
+test("a cancelled stream is released although its complete response is unread", async (t) => {
+  const path = await startEchoServer(t);
+  const session = new UpstreamSession(async () => connectSocket(path));
+  t.after(() => session.close());
+  const stream = await session.request({ ":method": "POST", ":path": "/" }, () => true);
+  stream.on("data", () => stream.pause()).end(Buffer.alloc(40_000));
+  await until(() => stream.closed);
+  assert.equal(stream.destroyed, false);
+  cancelUpstream(stream);
+  await until(() => stream.destroyed);
+});

@@ -18,6 +18,8 @@ const cancelPath = "/cronos_db.Forwarding/Cancel";
 const streamHeader = "cronos-cancelled-stream";
 
 export function cancelUpstream(stream: ClientHttp2Stream): void {
+  // A response that completes before the cancel arrives is not reset. Node keeps it until it is read.
+  stream.unpipe().removeAllListeners("data").resume();
   const reset = (): void => stream.close(constants.NGHTTP2_CANCEL);
   const session = stream.session as ClientHttp2Session | undefined;
   const canRequest = session !== undefined && !session.closed && !session.destroyed;

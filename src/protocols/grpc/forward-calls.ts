@@ -120,7 +120,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
     else if (upstream.destroyed) client.sendTrailers(lost());
   };
   upstream.on("response", (headers, flags) => {
-    if (client.destroyed) return;
+    if (client.destroyed || client.closed) return;
     const isOver = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
     client.respond(headers, isOver ? { endStream: true } : { waitForTrailers: true });
     if (!isOver) upstream.pipe(client);
@@ -143,7 +143,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
 }
 
 function fail(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
-  if (stream.destroyed || stream.headersSent) return;
+  if (stream.destroyed || stream.closed || stream.headersSent) return;
   const headers = { ":status": 200, "content-type": "application/grpc", ...trailers };
   stream.respond(headers, { endStream: true });
 }
