@@ -43,7 +43,7 @@ test("a follower reads documents from the replicas on its node, and refuses writ
   assert.equal(await db.all.until(client.call("BUCKET.COUNT b")), "13");
 });
 
-/** Starts a node that follows shard 0, and records where its reads of definitions begin. */
+/** Starts a replica of shard 0, and records the start key of each scan of bucket definitions. */
 async function startNode(t: TestContext, db: BucketShards, lacked?: number) {
   const node = await ReplicaNode.start(t, db.all, 1);
   assert.ok(await node.show());
