@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { mongoErrorCodes } from "../../src/mql/mql-error.ts";
-import { historyShardOf, moveHome } from "../support/home-histories.ts";
+import { historyShardOf, moveHome, streamCommand } from "../support/home-histories.ts";
 import { BucketShards, cursorBatchOf, cursorIdOf } from "../support/sharded-buckets.ts";
 import type { PlainDocument } from "../support/sharded-buckets.ts";
 
@@ -122,4 +122,54 @@ test("a stream ends at a successor's change that has overtaken the marker", asyn
   await vacate("move");
   await insert("new");
   assert.equal(await stream.read(), NamespaceNotFound);
+});
+
+/** Moves the namespace away while its history's shard is down, so its last changes are queued. */
+async function moveWithQueuedChanges(t: TestContext) {
+  const started = await start(t, layouts[2]);
+  const { db, open, insert, vacate } = started;
+  const { all } = db;
+  await insert("first");
+  await open();
+  await moveHome(db, 1, $db);
+  const namespaceId = all.engine(0).shardParts.namespaces.findNewest($db)!.id;
+  await all.until(all.shards(0).documents.placer!.place({ namespaceId, name: "b" }, 0));
+  assert.equal(historyShardOf(db, $db), 1);
+  all.kill(1);
+  for (let batch = 0; batch < 14; batch++) {
+    const documents = Array.from({ length: 1000 }, (_, at) => ({ _id: batch * 1000 + at }));
+    await db.run({ insert: "b", documents, $db });
+  }
+  await vacate("move");
+  return started;
+}
+
+test("a stream omits the queued changes and the marker of a former owner", async (t) => {
+  const { db, api, open, insert } = await moveWithQueuedChanges(t);
+  await db.all.until(api.create($db));
+  await db.all.until(db.all.open(1), 1);
+  const stream = await open();
+  await insert("new");
+  await db.all.time.advance(3000);
+  assert.deepEqual([await stream.read(), await stream.read()], [["new"], []]);
+});
+
+test("a stream on a vacant path fails at the queued changes of a former owner", async (t) => {
+  const { db, open, insert } = await moveWithQueuedChanges(t);
+  await db.all.until(db.all.open(1), 1);
+  const reply = await db.ask(streamCommand({}, { $db, cursor: { batchSize: 1 } }), 2);
+  assert.equal(reply["code"], NamespaceNotFound);
+  await db.all.time.advance(3000);
+  const stream = await open();
+  await insert("new");
+  assert.deepEqual(await stream.read(), ["new"]);
+});
+
+test("a stream on a vacant path follows a namespace that is moved there", async (t) => {
+  const { db, api, open, insert } = await start(t, layouts[2]);
+  await insert("before", "staging");
+  const stream = await open();
+  await db.all.until(api.move("staging", $db));
+  await insert("after");
+  assert.deepEqual(await stream.read(), ["after"]);
 });

@@ -36,7 +36,7 @@ import type {
   WatchRequest,
 } from "./documents-api.ts";
 import { isOfFormerNamespace, showsDeparture } from "./former-namespaces.ts";
-import type { FeedOrigin } from "./former-namespaces.ts";
+import type { FeedOrigin, FeedPath } from "./former-namespaces.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
 
 /** Starting a read and handling its result cost about as much as this many changes. */
@@ -118,7 +118,7 @@ export class BucketChangeFeed implements ChangeFeed {
    * change log later reports a higher number that the feed has not reached, changes were lost.
    */
   readonly #since: number;
-  readonly #origin: FeedOrigin;
+  readonly #path: FeedPath;
   #token: string;
   #renewedAt: number;
   /** The final invalidate event, set when the watched bucket is dropped or renamed. */
@@ -155,11 +155,13 @@ export class BucketChangeFeed implements ChangeFeed {
     const kept = deps.changes.historyIn(deps.shard.tip, this.log.rows, this.#scope);
     if (kept === undefined || resumed === Infinity) throw historyLost();
     this.#since = position?.since ?? kept.since;
-    this.#origin = position?.origin ?? {
+    const owner = (): number | undefined => deps.namespaceId?.(this.#namespace);
+    const origin = position?.origin ?? {
       nextNumber: nextChangeNumber(deps.shard.tip, this.log.rows),
-      namespaceId: deps.namespaceId?.(this.#namespace),
+      namespaceId: owner(),
       nextNamespaceId: nextNamespaceId(deps.shard.tip),
     };
+    this.#path = { name: this.#namespace, origin, owner };
     this.#next = position ? must(resumed) : this.#firstNumber(kept, resumed, pendingSince);
     this.#token = token ?? tokenOf(this.log, this.#next - 1);
     this.#end = position?.end;
@@ -193,7 +195,7 @@ export class BucketChangeFeed implements ChangeFeed {
     return {
       token: this.#token,
       since: this.#since,
-      origin: this.#origin,
+      origin: this.#path.origin,
       end: this.#end,
       isEnded: this.#isEnded,
     };
@@ -298,10 +300,10 @@ export class BucketChangeFeed implements ChangeFeed {
       const isWanted = this.#isWanted(change);
       const isOwnMarker = change.kind === "watch" && change.namespace === this.#namespace;
       const isChecked = this.#scope !== "" && (isWanted || isOwnMarker);
-      const isFormer = isChecked && isOfFormerNamespace(change, this.#namespace, this.#origin);
+      const isFormer = isChecked && isOfFormerNamespace(change, this.#path);
       // A client that resumes was reading the former namespace, and must learn of the gap.
       if (isFormer && this.#request.after !== undefined) throw historyLost();
-      if (isChecked && !isFormer && showsDeparture(change, this.#namespace, this.#origin)) {
+      if (isChecked && !isFormer && showsDeparture(change, this.#path)) {
         if (found.length > 0) break;
         throw noSuchNamespaceError(this.#namespace);
       }

@@ -623,7 +623,7 @@ export class DocumentService extends BucketDefinitionService {
 
   /** Ends the feeds of a namespace that `tx` moves or removes, and those of its descendants. */
   endFeeds(tx: Transaction, path: string): void {
-    this.#parts.changes.markVacated(tx, path);
+    this.#parts.changes.markVacated(tx, path, this.#parts.namespaceId);
   }
 
   /** Like openFeed(), for a history that is on this shard and stays there. */

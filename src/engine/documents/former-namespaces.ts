@@ -16,24 +16,36 @@ export interface FeedOrigin {
   readonly nextNamespaceId: number;
 }
 
+export interface FeedPath {
+  readonly name: string;
+  readonly origin: FeedOrigin;
+  /** Returns the id of the namespace that is at the path now. */
+  owner(): number | undefined;
+}
+
 /** `change` must be in the namespace at `path`, or rename a bucket into it. It may be a marker. */
-export function isOfFormerNamespace(
-  change: NumberedChange,
-  path: string,
-  origin: FeedOrigin,
-): boolean {
-  if (change.kind === "watch") return change.number < origin.nextNumber;
-  const id = namespaceIdAt(path, change);
+export function isOfFormerNamespace(change: NumberedChange, path: FeedPath): boolean {
+  const { origin } = path;
+  const wasStored = change.number < origin.nextNumber;
+  if (change.kind === "watch" && wasStored) return true;
+  const id = namespaceIdAt(path.name, change);
   if (id === undefined || id === origin.namespaceId) return false;
-  return change.number < origin.nextNumber && baseNamespaceId(id) < origin.nextNamespaceId;
+  // Another shard's outbox can deliver a former owner's changes after the feed has opened.
+  const isKnownAsOther = wasStored || origin.namespaceId !== undefined;
+  return isKnownAsOther && baseNamespaceId(id) < origin.nextNamespaceId;
 }
 
 /** Whether a change that is not of a former namespace shows that the feed's namespace has left. */
-export function showsDeparture(change: NumberedChange, path: string, origin: FeedOrigin): boolean {
+export function showsDeparture(change: NumberedChange, path: FeedPath): boolean {
+  const { origin } = path;
   if (change.kind === "watch") return true;
+  const id = namespaceIdAt(path.name, change);
+  if (id === undefined) return false;
   // In a history on another shard, the changes of a successor can overtake the marker.
-  const id = baseNamespaceId(namespaceIdAt(path, change) ?? 0);
-  return origin.namespaceId !== undefined && id >= origin.nextNamespaceId;
+  if (origin.namespaceId !== undefined) return id !== origin.namespaceId;
+  // The path was vacant. An old namespace that is not there now has left before the feed was opened,
+  // or has come and gone since. Its changes may be neither returned nor omitted.
+  return baseNamespaceId(id) < origin.nextNamespaceId && id !== path.owner();
 }
 
 function namespaceIdAt(path: string, change: NumberedChange): number | undefined {

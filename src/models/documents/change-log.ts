@@ -409,12 +409,13 @@ export class ChangeLog {
    * Marks the end of the watched scopes in a namespace that leaves its path, and in its descendants.
    * Unlike a notification, a marker also reaches the feeds that are resumed later.
    */
-  markVacated(tx: Transaction, path: string): void {
+  markVacated(tx: Transaction, path: string, idOf?: (path: string) => number | undefined): void {
     const markers: StoredChange[] = [];
     for (const scope of readWatched(tx).keys()) {
       const namespace = namespaceOfScope(scope);
       if (namespace !== path && !namespace.startsWith(`${path}.`)) continue;
-      markers.push({ kind: "watch", namespace, bucket: scope.slice(namespace.length + 1) });
+      const bucket = scope.slice(namespace.length + 1);
+      markers.push({ kind: "watch", namespace, namespaceId: idOf?.(namespace), bucket });
       // A watch must not prevent a removal on a full disk.
       tx.useReserve(MARKER_BYTES + Buffer.byteLength(scope));
     }
