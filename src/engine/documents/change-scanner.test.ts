@@ -30,6 +30,8 @@ async function start(t: TestContext) {
     changes,
     write,
     watch: (bucket?: string, after?: string) => documents.watch(session.context, { bucket, after }),
+    markNamespace: () =>
+      shard.execute((tx) => changes.add(tx, [{ kind: "watch", namespace: "global", bucket: "" }])),
     pruneAll: () => shard.execute((tx) => changes.prune(tx, Infinity)),
     settle: async () => {
       await session.settled();
@@ -62,6 +64,21 @@ test("a change wakes only the feeds of its scope, and the others advance their t
   await clock.advance(1_000);
   assert.deepEqual((await timedOut).flat(), []);
   for (const { token } of others) assert.equal(token, own.token);
+});
+
+test("the marker of a namespace's scope does not wake the feeds of its buckets", async (t) => {
+  const { clock, changes, watch, settle, markNamespace } = await start(t);
+  const [bucket, namespace] = [watch("b"), watch()];
+  await settle();
+  const timedOut = bucket.next(10, 1_000);
+  const ended = assert.rejects(namespace.next(10, 1_000), { code: "NOT_FOUND" });
+  const reads = t.mock.method(changes, "historyIn").mock;
+  await markNamespace();
+  await ended;
+  await settle();
+  assert.equal(reads.callCount(), 1);
+  await clock.advance(1_000);
+  assert.deepEqual(await timedOut, []);
 });
 
 test("pruning fails a feed only if it removes unread changes of its scope", async (t) => {
