@@ -6,7 +6,7 @@
  *   client ── HTTP/2 ──> follower ──┬── one session per client ──> leader
  *                                   └── one in-process session per client ──> local services
  */
-import { constants, createServer } from "node:http2";
+import { createServer } from "node:http2";
 import type {
   ClientHttp2Stream,
   IncomingHttpHeaders,
@@ -20,12 +20,8 @@ import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { cancelUpstream, isCancelRequest, serveCancelRequests } from "./cancel-requests.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
-import {
-  http2Options,
-  lostCallTrailers,
-  notRunTrailers,
-  UpstreamSession,
-} from "./upstream-session.ts";
+import { passResponse } from "./upstream-response.ts";
+import { http2Options, notRunTrailers, UpstreamSession } from "./upstream-session.ts";
 
 const localServicePattern = /^\/grpc\.(?:health|reflection)\./;
 const staleHeader = "cronos-stale";
@@ -111,39 +107,28 @@ function forwardedHeaders(headers: IncomingHttpHeaders): OutgoingHttpHeaders {
 }
 
 function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
-  let trailers: OutgoingHttpHeaders | undefined;
-  let isEnding = false;
-  const lost = () => lostCallTrailers(upstream, "The leader is unavailable");
-  const finish = (): void => {
-    if (!isEnding || client.destroyed) return;
-    if (trailers !== undefined) client.sendTrailers(trailers);
-    else if (upstream.destroyed) client.sendTrailers(lost());
-  };
-  upstream.on("response", (headers, flags) => {
-    if (client.destroyed || client.closed) return;
-    const isOver = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
-    client.respond(headers, isOver ? { endStream: true } : { waitForTrailers: true });
-    if (!isOver) upstream.pipe(client);
-  });
-  upstream.on("trailers", (received) => {
-    trailers = received;
-    finish();
-  });
-  client.on("wantTrailers", () => {
-    isEnding = true;
-    finish();
-  });
-  upstream.once("close", () => {
-    if (!client.headersSent) fail(client, lost());
-    else if (!upstream.readableEnded) client.end();
-    finish();
+  passResponse(upstream, {
+    client,
+    lostMessage: "The leader is unavailable",
+    begin: (headers) => void (isOpen(client) && client.respond(headers, { waitForTrailers: true })),
+    write: (piece) => !isOpen(client) || client.write(piece),
+    end: (trailers) => {
+      if (!client.headersSent) return fail(client, trailers);
+      client.once("wantTrailers", () => isOpen(client) && client.sendTrailers(trailers));
+      return void client.end();
+    },
   });
   client.once("close", () => cancelUpstream(upstream));
   client.pipe(upstream);
 }
 
+/** Node throws if headers or trailers are sent on a stream that is not open. */
+function isOpen(stream: ServerHttp2Stream): boolean {
+  return !stream.destroyed && !stream.closed;
+}
+
 function fail(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
-  if (stream.destroyed || stream.closed || stream.headersSent) return;
+  if (!isOpen(stream) || stream.headersSent) return;
   const headers = { ":status": 200, "content-type": "application/grpc", ...trailers };
   stream.respond(headers, { endStream: true });
 }

@@ -13,7 +13,8 @@ import { cancelUpstream } from "./cancel-requests.ts";
 import { isRelayedToMetaShard } from "./messages/direct-calls.ts";
 import { failCall } from "./services/long-lived-call-registry.ts";
 import type { LongLivedCallRegistry } from "./services/long-lived-call-registry.ts";
-import { lostCallTrailers, notRunTrailers, UpstreamSession } from "./upstream-session.ts";
+import { passResponse } from "./upstream-response.ts";
+import { notRunTrailers, UpstreamSession } from "./upstream-session.ts";
 
 /** The size of a gRPC message header: a compression flag and a 4-byte length. */
 const HEADER_BYTES = 5;
@@ -92,24 +93,22 @@ function relayRequests(call: Call, request: ClientHttp2Stream): void {
 }
 
 function relayResponses(request: ClientHttp2Stream, call: Call): void {
-  let trailers: IncomingHttpHeaders | undefined;
-  request.on("response", (headers) => {
-    if (headers["grpc-status"] !== undefined) trailers = headers;
-    else call.sendMetadata(metadataOf(headers));
+  const take = messageReader((message) => void (call.writableEnded || call.write(message)));
+  passResponse(request, {
+    client: call,
+    lostMessage: "The process of shard 0 is down",
+    begin: (headers) => call.sendMetadata(metadataOf(headers)),
+    write: (piece) => {
+      take(piece);
+      return !call.writableNeedDrain;
+    },
+    end: (trailers) => {
+      end(call, trailers);
+      // Close the stream to the meta shard explicitly, because the client may not have finished
+      // sending.
+      request.close();
+    },
   });
-  request.on("trailers", (received) => (trailers = received));
-  const take = messageReader((message) => {
-    if (!call.writableEnded && !call.write(message)) request.pause();
-  });
-  request.on("data", take);
-  call.on("drain", () => request.resume());
-  const finish = (): void => {
-    end(call, trailers ?? lostCallTrailers(request, "The process of shard 0 is down"));
-    // Close the stream to the meta shard explicitly, because the client may not have finished
-    // sending.
-    request.close();
-  };
-  request.once("end", finish).once("close", finish);
 }
 
 function end(call: Call, trailers: Readonly<Record<string, unknown>>): void {
