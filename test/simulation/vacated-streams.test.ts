@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { mongoErrorCodes } from "../../src/mql/mql-error.ts";
 import { historyShardOf, moveHome, streamCommand } from "../support/home-histories.ts";
 import { BucketShards, cursorBatchOf, cursorIdOf } from "../support/sharded-buckets.ts";
@@ -132,8 +133,8 @@ async function moveWithQueuedChanges(t: TestContext) {
   await insert("first");
   await open();
   await moveHome(db, 1, $db);
-  const namespaceId = all.engine(0).shardParts.namespaces.findNewest($db)!.id;
-  await all.until(all.shards(0).documents.placer!.place({ namespaceId, name: "b" }, 0));
+  const namespaceId = must(all.engine(0).shardParts.namespaces.findNewest($db)).id;
+  await all.until(must(all.shards(0).documents.placer).place({ namespaceId, name: "b" }, 0));
   assert.equal(historyShardOf(db, $db), 1);
   all.kill(1);
   for (let batch = 0; batch < 14; batch++) {

@@ -8,6 +8,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { status } from "@grpc/grpc-js";
+import { must } from "../../base/assert.ts";
 import { open } from "../../engine/open/open.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
@@ -57,9 +58,9 @@ async function startCall(t: TestContext, role: "leader" | "front") {
     },
     /** Closes the server's connection after the proxy has received everything that was sent. */
     stop: async () => {
-      await new Promise((resolve) => setImmediate(() => stream.session!.ping(resolve)));
+      await new Promise((resolve) => setImmediate(() => must(stream.session).ping(resolve)));
       const closed = new Promise((resolve) => socket.once("close", resolve));
-      stream.session!.destroy();
+      must(stream.session).destroy();
       await closed;
     },
     read: async () => {
