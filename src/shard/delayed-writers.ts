@@ -1,35 +1,88 @@
 /**
- * Lets writers wait for transactions that delay them all. The writers of a kind share one promise,
- * so they continue in the order of their arrival, however many such transactions follow each other.
+ * Lets writers wait for transactions that delay them all, and for the log, the flush or the disk.
+ * The writers of a kind continue in the order of their arrival, however many delays follow each other.
+ *
+ * After a transaction they continue together, so that the next one cannot starve them. Once storage
+ * has been behind, they continue one at a time, and each writes before storage is checked for the
+ * next. Together they would refill the log and the memtables without limit.
  */
+import { Fifo } from "../base/fifo.ts";
+import type { Clock } from "../ports/clock.ts";
 import type { WriterKind } from "./shard-storage.ts";
 
 type Delays = Record<"transaction" | "storage", (writer: WriterKind) => Promise<void> | undefined>;
 
-export class DelayedWriters {
-  readonly #delays: Delays;
-  readonly #waits = new Map<WriterKind, Promise<void>>();
+interface WriterQueue {
+  readonly waiting: Fifo<() => void>;
+  isPaced: boolean;
+}
 
-  constructor(delays: Delays) {
+export class DelayedWriters {
+  readonly #clock: Pick<Clock, "afterPromises">;
+  readonly #delays: Delays;
+  readonly #queues = new Map<WriterKind, WriterQueue>();
+  /** The queue of the writer that is continuing alone, and has not run its operation yet. */
+  #continuing: WriterQueue | undefined;
+
+  constructor(clock: Pick<Clock, "afterPromises">, delays: Delays) {
+    this.#clock = clock;
     this.#delays = delays;
   }
 
-  wait(writer: WriterKind): Promise<void> | undefined {
-    if (this.#delays.transaction(writer) !== undefined && !this.#waits.has(writer))
-      this.#waits.set(writer, this.#waitForAll(writer));
-    return this.#waits.size === 0 ? undefined : this.#waits.get(writer);
+  /** Whether writers are waiting for storage, or for their turn after such a wait. */
+  get isPacing(): boolean {
+    return [...this.#queues.values()].some(({ isPaced }) => isPaced);
   }
 
-  async #waitForAll(writer: WriterKind): Promise<void> {
-    const { transaction, storage } = this.#delays;
-    try {
-      for (let ended = transaction(writer); ended !== undefined; ended = transaction(writer)) {
-        await ended;
-        const room = storage(writer);
-        if (room !== undefined) await room;
-      }
-    } finally {
-      this.#waits.delete(writer);
+  wait(writer: WriterKind): Promise<void> | undefined {
+    const ended = this.#delays.transaction(writer);
+    const queue = this.#queues.size === 0 ? undefined : this.#queues.get(writer);
+    if (queue !== undefined) {
+      // Several layers of one call may ask, and it must keep its place.
+      if (queue === this.#continuing && ended === undefined) return undefined;
+      return new Promise((resume) => queue.waiting.push(resume));
     }
+    const delay = ended ?? this.#delays.storage(writer);
+    if (delay === undefined) return undefined;
+    const added = { waiting: new Fifo<() => void>(), isPaced: ended === undefined };
+    this.#queues.set(writer, added);
+    void this.#serve(writer, added, delay);
+    return new Promise((resume) => added.waiting.push(resume));
+  }
+
+  /** Must be called when an operation runs. */
+  noteOperation(): void {
+    this.#continuing = undefined;
+  }
+
+  async #serve(writer: WriterKind, queue: WriterQueue, first: Promise<void>): Promise<void> {
+    const { transaction, storage } = this.#delays;
+    // A writer waits for storage only once, because a flush may keep failing.
+    let hasWaitedForStorage = queue.isPaced;
+    for (let delay: Promise<void> | undefined = first; delay || queue.waiting.size > 0;) {
+      try {
+        if (delay !== undefined) await delay;
+      } catch {
+        // The writes report the cause.
+      }
+      // This lets the previous writer write, and callers that resume with the delay queue behind.
+      if (queue.isPaced) await new Promise<void>((resolve) => this.#clock.afterPromises(resolve));
+      if (this.#continuing === queue) this.#continuing = undefined;
+      delay = transaction(writer);
+      if (delay !== undefined) hasWaitedForStorage = false;
+      else if (!hasWaitedForStorage && (delay = storage(writer)) !== undefined)
+        hasWaitedForStorage = queue.isPaced = true;
+      else {
+        hasWaitedForStorage = false;
+        this.#release(queue);
+      }
+    }
+    this.#queues.delete(writer);
+  }
+
+  #release(queue: WriterQueue): void {
+    if (queue.isPaced) this.#continuing = queue;
+    do queue.waiting.shift()?.();
+    while (!queue.isPaced && queue.waiting.size > 0);
   }
 }

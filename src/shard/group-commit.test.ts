@@ -90,13 +90,47 @@ test("GroupCommit seals large batches up to inFlightMax, then applies backpressu
   assert.equal(shard.backpressure(), undefined);
   put(parts, "g", 31 * MiB);
   const room = shard.backpressure();
-  assert.ok(room, "an open batch of more than half a record waits for the log");
-  assert.throws(() => put(parts, "h"), hasCode("OVERLOADED"));
-  const executed = shard.execute((tx) => tx.put("h", bytes("1")));
+  assert.ok(room);
+  // Firing and acknowledgements do not wait, and must not be refused.
+  put(parts, "h");
+  const executed = shard.execute((tx) => tx.put("i", bytes("1")));
   log.release();
   await room;
   await executed;
-  assert.deepEqual(await records(log), ["a", "b", "c", "d", "efg", "h"]);
+  assert.deepEqual(await records(log), ["a", "b", "c", "d", "efg", "h", "i"]);
+});
+
+test("GroupCommit stops bulk writers first, then requests, then due work", async () => {
+  const parts = await openTestShard({ memtableBytesMax: 256 * MiB });
+  const { shard, log } = parts;
+  log.hold();
+  const stopped = (["a", "b", "c", "d", "e", "f", "g", "h"] as const).map((key) => {
+    put(parts, key, 8 * MiB);
+    return (["bulk", "request", "due"] as const).filter((kind) => shard.backpressure(kind)).length;
+  });
+  assert.deepEqual(stopped, [1, 2, 2, 2, 2, 2, 2, 3]);
+  log.release();
+  await shard.execute(() => {}, "bulk");
+});
+
+test("writers that have waited for the log continue in order, and do not overfill it", async () => {
+  const { shard } = await openTestShard({ memtableBytesMax: 256 * MiB });
+  const value = Buffer.alloc(MiB);
+  const order: number[] = [];
+  let [pending, pendingMax] = [0, 0];
+  const writes = Array.from({ length: 80 }, async (_, number) => {
+    // Every other call asks in two layers, and keeps its place.
+    const room = number % 2 === 0 ? shard.backpressure() : undefined;
+    if (room !== undefined) await room;
+    await shard.execute((tx) => {
+      tx.put("key", value);
+      order.push(number);
+      pendingMax = Math.max(pendingMax, ++pending);
+      tx.onDurable(() => pending--);
+    });
+  });
+  await Promise.all(writes);
+  assert.deepEqual([order, pendingMax], [[...writes.keys()], 16]);
 });
 
 test("GroupCommit without grouping writes one record per operation, a few at a time", async () => {

@@ -25,6 +25,7 @@ import { BatchTraceSpans } from "./batch-spans.ts";
 import type { RequestTraceSpan } from "./batch-spans.ts";
 import { GroupCommitBatch } from "./batch.ts";
 import type { SealedBatchPosition } from "./batch.ts";
+import type { WriterKind } from "./shard-storage.ts";
 
 const OPERATION_BYTES_MAX = 32 * 1024 * 1024;
 /**
@@ -35,6 +36,15 @@ const SEAL_BYTES = 256 * 1024;
 /** Callers must wait when SEALED_SOFT_MAX records are pending, and are rejected at SEALED_MAX. */
 const SEALED_SOFT_MAX = 1024;
 const SEALED_MAX = 4096;
+/**
+ * Writers wait while this much is not durable. The log has one order, so a job that fires must wait
+ * until all of it has been written. Bulk writers stop first, which lets other requests overtake them.
+ */
+const pendingBytesMax: Readonly<Record<WriterKind, number>> = {
+  bulk: 8 * 1024 * 1024,
+  request: 16 * 1024 * 1024,
+  due: 64 * 1024 * 1024,
+};
 
 /** Callbacks for the life cycle of a batch, in the order in which they are called. */
 export interface BatchEvents {
@@ -83,6 +93,7 @@ export class GroupCommit {
    * `#inFlight` of them are being appended to the log, and the rest are queued.
    */
   readonly #sealed: GroupCommitBatch[] = [];
+  #sealedBytes = 0;
   #inFlight = 0;
   #tipIndex: LogIndex;
   #sealScheduled = false;
@@ -143,8 +154,8 @@ export class GroupCommit {
   }
 
   /** Returns a promise to await before the next operation if the log cannot keep up. */
-  backpressure(): Promise<void> | undefined {
-    return this.#hasCapacity(SEALED_SOFT_MAX) ? undefined : this.#waitForCapacity();
+  backpressure(writer: WriterKind): Promise<void> | undefined {
+    return this.#hasCapacity(writer) ? undefined : this.#waitForCapacity(writer);
   }
 
   /**
@@ -152,7 +163,7 @@ export class GroupCommit {
    * Throws OVERLOADED if too many records are waiting for the log.
    */
   ensureCapacity(): void {
-    if (!this.#hasCapacity(SEALED_MAX)) {
+    if (this.#sealed.length >= SEALED_MAX) {
       throw new CronosError(
         "OVERLOADED",
         `Writes must wait for the log: ${this.#sealed.length} records are being written`,
@@ -194,6 +205,7 @@ export class GroupCommit {
     this.#tipIndex = logIndex(this.#tipIndex + 1);
     batch.seal = this.#events.seal(this.#tipIndex, batch);
     this.#sealed.push(batch);
+    this.#sealedBytes += batch.arena.byteLength;
     this.#appendWaiting();
   }
 
@@ -202,19 +214,17 @@ export class GroupCommit {
     while (this.#sealed.length > 0) await this.#sealed.at(-1)?.settled.catch(() => {});
   }
 
-  #hasCapacity(sealedMax: number): boolean {
-    if (this.#sealed.length >= sealedMax) return false;
-    return (
-      this.#open.arena.byteLength <= this.#openBytesMax ||
-      this.#sealed.length < this.#log.inFlightMax
-    );
+  #hasCapacity(writer: WriterKind): boolean {
+    const pendingBytes = this.#sealedBytes + this.#open.arena.byteLength;
+    return this.#sealed.length < SEALED_SOFT_MAX && pendingBytes < pendingBytesMax[writer];
   }
 
-  async #waitForCapacity(): Promise<void> {
-    while (!this.#hasCapacity(SEALED_SOFT_MAX)) {
+  async #waitForCapacity(writer: WriterKind): Promise<void> {
+    while (!this.#hasCapacity(writer)) {
       // Wait until half of the pending records are durable. Waking every waiter after each record
       // would cost more than writing the records.
-      await this.#sealed[this.#sealed.length >>> 1]?.settled.catch(() => {});
+      const middle = this.#sealed[(this.#sealed.length - 1) >>> 1] ?? this.#open;
+      await middle.settled.catch(() => {});
     }
   }
 
@@ -269,6 +279,7 @@ export class GroupCommit {
       if (oldest?.appended === undefined) break;
       if (oldest.appended !== "durable") return this.#lose(oldest.appended);
       this.#sealed.shift();
+      this.#sealedBytes -= oldest.arena.byteLength;
       this.#inFlight--;
       this.#events.durable(sealOf(oldest));
       oldest.becomeDurable();
@@ -280,6 +291,7 @@ export class GroupCommit {
   #lose(cause: CronosError): void {
     const lost = [...this.#sealed.splice(0), this.#open];
     this.#open = new GroupCommitBatch(new MutationArena());
+    this.#sealedBytes = 0;
     this.#inFlight = 0;
     this.#tipIndex = logIndex(sealOf(lost[0] as GroupCommitBatch).index - 1);
     const mutations = lost.flatMap(({ arena }) => arena.chunks());

@@ -110,12 +110,7 @@ export class Shard {
   readonly #store: Store;
   readonly #commits: GroupCommit;
   readonly #largeCommits = new LargeCommitGate(() => this.tipDurable());
-  readonly #delayedWriters = new DelayedWriters({
-    transaction: (writer) =>
-      this.retryPriorities.exclusive?.ended ??
-      (writer === "due" ? undefined : this.sliced.writersResume),
-    storage: (writer) => this.#storageBackpressure(writer),
-  });
+  readonly #delayedWriters: DelayedWriters;
   readonly #operation: OperationTransaction;
   readonly #transactions: TransactionRegistry;
   readonly #feed: DurableRecordFeed;
@@ -133,6 +128,7 @@ export class Shard {
     this.#clock = clock;
     this.retryPriorities = new RetryPriorityRegistry(clock, (it) => this.#delayPriority(it));
     this.idIndexes = new RowIdIndexRegistry(this, clock);
+    this.#delayedWriters = this.#delayWriters();
     this.pauses = this.#protectPauses();
     this.reservations = new RowReservations(clock);
     this.longWrites = new LongWriteTracker(clock);
@@ -190,12 +186,22 @@ export class Shard {
     return this.pauses.turn() ?? (mayWait ? this.sliced.repetitionEnded : undefined);
   }
 
+  #delayWriters(): DelayedWriters {
+    return new DelayedWriters(this.#clock, {
+      transaction: (writer) =>
+        this.retryPriorities.exclusive?.ended ??
+        (writer === "due" ? undefined : this.sliced.writersResume),
+      storage: (writer) => this.#storageBackpressure(writer),
+    });
+  }
+
   #protectPauses(): ProtectedPauses {
     const priorities = this.retryPriorities;
     const hasAdmittedWriters = (): boolean => {
       if (this.#storageWaits > 0) return true;
       // The others check for an exclusive transaction themselves.
       if (priorities.exclusive !== undefined) return false;
+      if (this.#delayedWriters.isPacing) return true;
       return !this.longWrites.isIdle || this.cacheWriters?.delaysWriters === true;
     };
     return new ProtectedPauses({
@@ -334,6 +340,7 @@ export class Shard {
   run<T>(operation: (tx: Transaction) => T, { mayRead } = mustWrite): T {
     const tx = this.#operation;
     assert(!tx.running, "An operation must not start inside another one");
+    this.#delayedWriters.noteOperation();
     if (!this.isCurrent) throw notLeaderError({ wasRun: false });
     const { isReadOnly } = this.#status;
     if (isReadOnly && !(mayRead && this.#status.canRunReads)) this.#status.refuse();
@@ -500,7 +507,7 @@ export class Shard {
     if (this.#operation.running) return this.#failNestedWait();
     const held = writer === "due" ? undefined : this.pauses.writersResume();
     if (held !== undefined) return held.then(() => this.backpressure(writer));
-    return this.#delayedWriters.wait(writer) ?? this.#storageBackpressure(writer);
+    return this.#delayedWriters.wait(writer);
   }
 
   /** Whether a transaction delays the writes of all clients. */
@@ -539,8 +546,8 @@ export class Shard {
 
   #storageBackpressure(writer: WriterKind = "request"): Promise<void> | undefined {
     const wait = this.#storage.mustWaitForFlush(writer)
-      ? this.#waitForFlush()
-      : (this.#storage.disk?.backpressure() ?? this.#commits.backpressure());
+      ? this.#waitForFlush(writer)
+      : (this.#storage.disk?.backpressure() ?? this.#commits.backpressure(writer));
     if (wait === undefined) return undefined;
     this.#storageWaits++;
     wait.then(this.#endStorageWait, this.#endStorageWait);
@@ -565,11 +572,11 @@ export class Shard {
     return error;
   }
 
-  async #waitForFlush(): Promise<void> {
+  async #waitForFlush(writer: WriterKind): Promise<void> {
     // Wait for one flush attempt only. If flushes are failing, writes continue until memory is
     // full.
     await this.#storage.flusher.layerDone();
-    await this.#commits.backpressure();
+    await this.#commits.backpressure(writer);
   }
 
   /**
