@@ -21,6 +21,9 @@ import type { InterruptibleOperationTracker } from "./interruptions.ts";
 import { CachedNamespaceResolver } from "./cached-namespace-resolver.ts";
 import type { SessionState } from "./session-state.ts";
 
+/** A request of this size counts as a bulk write when the log or the flush is behind. */
+const BULK_REQUEST_BYTES = 64 * 1024;
+
 /** The error codes that can reveal data which the failed operation has read. */
 const dataRevealingErrorCodes: ReadonlySet<ErrorCode> = new Set([
   "ALREADY_EXISTS",
@@ -267,6 +270,16 @@ export class SessionCallContext {
   /** Returns a promise to await before the next write() if the shard is applying backpressure. */
   room(keysNamespace?: string): Promise<void> | undefined {
     return this.transaction === undefined ? this.#state.shard.room(keysNamespace) : undefined;
+  }
+
+  /**
+   * Works like room() for a request of this size. Other writers overtake a large one while storage
+   * is behind, so the caller must delay the later requests of its own client.
+   */
+  roomForRequest(bytes: number, keysNamespace?: string): Promise<void> | undefined {
+    const isBulk = bytes >= BULK_REQUEST_BYTES && this.transaction === undefined;
+    const bulk = isBulk ? this.#state.shard.backpressure("bulk") : undefined;
+    return bulk?.then(() => this.room(keysNamespace)) ?? this.room(keysNamespace);
   }
 
   /** Returns a promise to await before a write that does not declare its rows (row-reservations.ts). */

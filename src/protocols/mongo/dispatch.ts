@@ -349,7 +349,8 @@ function perform(call: CommandCall, command: MongoCommand): MaybePromise<Command
   const { limits } = server.engine;
   if (limits?.isOn === true && !client.isRepeating)
     enforceCommandLimits(call, { command, operations }, limits);
-  const admitted = server.clients.pause.holds(writes) ?? (writes ? context.room() : undefined);
+  const admitted =
+    server.clients.pause.holds(writes) ?? (writes ? context.roomForRequest(args.bytes) : undefined);
   const isWrite = writes || command.endsTransaction === true;
   let begunAt: number | undefined;
   const run = (): MaybePromise<CommandReply> => {

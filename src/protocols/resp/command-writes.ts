@@ -46,9 +46,10 @@ export function waitUntilCommandMayStart(
       return held.then(() => waitUntilCommandMayStart(client, command, willBeRejected));
   }
   if (!isSubjectToWriteBackpressure(command)) return undefined;
-  return spec.group === "event"
-    ? roomForEventCommand(client, command, willBeRejected)
-    : client.session.room();
+  if (spec.group === "event") return roomForEventCommand(client, command, willBeRejected);
+  let bytes = 0;
+  for (const arg of command.args) bytes += arg.length;
+  return client.session.context.roomForRequest(bytes, client.session.namespaceName);
 }
 
 /** Whether the command must wait for exclusive transactions and for capacity in the log. */
