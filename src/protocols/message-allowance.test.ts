@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { schedulerOf } from "../ports/scheduler.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { ConnectionAllowance } from "./connection-allowance.ts";
@@ -203,4 +204,20 @@ test("no client blocks large replies forever, and none is disconnected for the b
     await clock.advance(60_000);
     assert.deepEqual(log, ["a", "b"]);
   }
+});
+
+test("MessageAllowance reads large requests for 10 ms of a turn, and resumes a few in each", async (t) => {
+  const { clock, log, client, allowance } = smallAllowance();
+  let now = 0;
+  t.mock.method(clock, "monotonic", () => now);
+  const names = Array.from({ length: 30 }, (_, number) => `${number}`);
+  const read = names.filter((name) => {
+    now += 1;
+    return allowance.begin(client(name)).receive(MiB / 2);
+  });
+  assert.deepEqual(read, names.slice(0, 10));
+  await nextTurn();
+  assert.deepEqual(log, names.slice(10, 26));
+  await nextTurn();
+  assert.deepEqual(log, names.slice(10));
 });

@@ -13,6 +13,9 @@
  *
  * The requests of a transaction share the *place* of its first one. Otherwise all transactions
  * would grow at the same pace, and fill the memory before one of them ends.
+ *
+ * Large requests also wait for the next turn of the event loop once they have been read for TURN_MS.
+ * Node reads up to 2 MB from every socket in a turn, which would delay jobs behind a burst of uploads.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
@@ -31,6 +34,9 @@ const URGENT_ALLOWANCES = 2;
 const REPLY_ALLOWANCES = 4;
 /** The memory that is kept free for the replies of commands that have already started. */
 const REPLY_BYTES = 48 * 1024 * 1024;
+const TURN_MS = 10;
+/** Each request that continues reads a few chunks before it can be stopped again. */
+const RESUMED_PER_TURN_MAX = 16;
 const CHECK_MS = 500;
 const PASS_MS = 2_000;
 /** After this time, a running request is a stream or a blocked command, and is not counted. */
@@ -88,6 +94,12 @@ interface RequestUsage extends Usage {
   state: "reading" | "waiting" | "passed" | "running" | "released";
 }
 
+/** The reading of large requests in the current turn of the event loop. */
+interface Turn {
+  readonly since: number;
+  resumed: number;
+}
+
 export class MessageAllowance {
   /** Called with a message for the log when clients are disconnected. */
   onDisconnect: ((message: string) => void) | undefined;
@@ -100,6 +112,7 @@ export class MessageAllowance {
   #lastPlace = 0;
   #pass: { readonly request: RequestUsage; readonly since: number } | undefined;
   #timer: Timer | undefined;
+  #turn: Turn | undefined;
   /** Whether unread replies have nearly exhausted the memory. */
   #isShort = false;
 
@@ -208,7 +221,22 @@ export class MessageAllowance {
       if (this.#pass === undefined) this.#givePass(request);
       else request.state = "waiting";
     }
+    if (request.state === "reading" && this.#isTurnOver()) request.state = "waiting";
     return request.state !== "waiting";
+  }
+
+  #isTurnOver(): boolean {
+    const { since } = this.#currentTurn();
+    return this.#clock.monotonic() - since >= TURN_MS;
+  }
+
+  #currentTurn(): Turn {
+    if (this.#turn !== undefined) return this.#turn;
+    this.#clock.soon(() => {
+      this.#turn = undefined;
+      this.#admit();
+    });
+    return (this.#turn = { since: this.#clock.monotonic(), resumed: 0 });
   }
 
   #release(request: RequestUsage): void {
@@ -237,6 +265,7 @@ export class MessageAllowance {
     const { isUsedUp } = this;
     if (this.#requests.size === 0 || (isUsedUp && this.#pass !== undefined)) return;
     for (const request of this.#waiting().slice(0, isUsedUp ? 1 : undefined)) {
+      if (!isUsedUp && ++this.#currentTurn().resumed > RESUMED_PER_TURN_MAX) return;
       if (isUsedUp) this.#givePass(request);
       else Object.assign(request, { state: "reading", changedAt: this.#clock.monotonic() });
       // The caller is in the middle of another connection's work.
