@@ -19,6 +19,11 @@
  * because a node may open a stream to itself. The sequence counts the earlier data, end, credit and
  * return frames. Messages can be lost when a node reconnects. A stream that loses one breaks at
  * both ends, like a connection.
+ *
+ * The streams to a node share two windows (send-window.ts). A window's probe is an open frame for
+ * the port "", and the answer is the reset that rejects it. So every release answers probes.
+ *
+ *   stream id of a probe: window id, 6 random bytes | bytes sent u48
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
@@ -33,11 +38,20 @@ import type {
   InterNodeStreamOptions,
 } from "./inter-node-stream.ts";
 import type { PeerMessaging } from "./peers.ts";
+import { SendWindow } from "./send-window.ts";
 
 const ID_BYTES = 12;
 const ID_AT = 2;
 const SEQUENCE_AT = ID_AT + ID_BYTES;
 const HEADER_BYTES = SEQUENCE_AT + 4;
+const WINDOW_ID_BYTES = 6;
+const PROBED_BYTES = ID_BYTES - WINDOW_ID_BYTES;
+const PROBE_PORT = "";
+/**
+ * Frames up to this size have a window of their own. Otherwise a short call or a worker's delivery
+ * would wait for one frame of each large transfer.
+ */
+const SMALL_FRAME_BYTES = 16 * 1024;
 const ALIVE_MS = 4_000;
 /**
  * A stream is closed if its other end has sent nothing for this long. The time during which either
@@ -70,9 +84,24 @@ interface OpenStream {
   heardAt: number;
 }
 
+/** What the open streams to one node share. */
+interface Peer {
+  readonly small: NamedWindow;
+  readonly large: NamedWindow;
+  readonly streamsAhead: Set<InterNodeStream>;
+  streamCount: number;
+}
+
+interface NamedWindow {
+  readonly id: string;
+  readonly window: SendWindow;
+}
+
 export class InterNodeMultiplexer {
   readonly #options: InterNodeMultiplexerOptions;
   readonly #open = new Map<string, OpenStream>();
+  readonly #peers = new Map<string, Peer>();
+  readonly #windows = new Map<string, SendWindow>();
   #timer: Timer | undefined;
 
   constructor(options: InterNodeMultiplexerOptions) {
@@ -92,15 +121,10 @@ export class InterNodeMultiplexer {
    * Opens a stream to a node. It is writable at once, and breaks later if the node does not
    * respond.
    */
-  open(node: string, { port, ends }: OpenStreamRequest): InterNodeStream {
-    const id = Buffer.from(this.#options.random.bytes(ID_BYTES)).toString("latin1");
-    const stream = this.#add(id, { node, ends, isOurs: true });
-    const payload = JSON.stringify({
-      node: this.#options.node,
-      port,
-      ends: serializableEndpoints(ends),
-    });
-    this.#send(node, keyOf(false, id), { kind: "open", place: 0, payload: Buffer.from(payload) });
+  open(node: string, request: OpenStreamRequest): InterNodeStream {
+    const id = this.#randomId(ID_BYTES);
+    const stream = this.#add(id, { node, ends: request.ends, isOurs: true });
+    this.#sendOpen(node, id, request);
     return stream;
   }
 
@@ -134,16 +158,56 @@ export class InterNodeMultiplexer {
   #add(id: string, about: StreamFacts): InterNodeStream {
     const { node, isOurs } = about;
     const key = keyOf(isOurs, id);
+    const peer = this.#joinPeer(node);
     const stream = new InterNodeStream({
       ...about,
       send: (frame) => this.#send(node, keyOf(!isOurs, id), frame),
-      onClose: () => this.#open.delete(key),
+      windowFor: (bytes) => (bytes <= SMALL_FRAME_BYTES ? peer.small : peer.large).window,
+      streamsAhead: peer.streamsAhead,
+      onClose: () => {
+        this.#open.delete(key);
+        this.#leavePeer(node, peer);
+      },
     });
     // Errors need no handling here, because a "close" event always follows.
     stream.on("error", () => {});
     this.#open.set(key, { stream, heardAt: this.#options.clock.monotonic() });
     this.#timer ??= this.#checkLater();
     return stream;
+  }
+
+  #joinPeer(node: string): Peer {
+    const peer = this.#peers.get(node) ?? {
+      small: this.#addWindow(node),
+      large: this.#addWindow(node),
+      streamsAhead: new Set(),
+      streamCount: 0,
+    };
+    peer.streamCount++;
+    this.#peers.set(node, peer);
+    return peer;
+  }
+
+  #leavePeer(node: string, peer: Peer): void {
+    if (--peer.streamCount > 0) return;
+    this.#peers.delete(node);
+    for (const { id } of [peer.small, peer.large]) this.#windows.delete(id);
+  }
+
+  /** The id is random, so that a late answer to an earlier window or process confirms nothing. */
+  #addWindow(node: string): NamedWindow {
+    const id = this.#randomId(WINDOW_ID_BYTES);
+    const window = new SendWindow(this.#options.clock, (sentBytes) => {
+      const probed = Buffer.alloc(PROBED_BYTES);
+      probed.writeUIntLE(sentBytes, 0, PROBED_BYTES);
+      this.#sendOpen(node, id + probed.toString("latin1"), { port: PROBE_PORT, ends: {} });
+    });
+    this.#windows.set(id, window);
+    return { id, window };
+  }
+
+  #randomId(bytes: number): string {
+    return Buffer.from(this.#options.random.bytes(bytes)).toString("latin1");
   }
 
   #receive(message: Buffer): void {
@@ -157,12 +221,25 @@ export class InterNodeMultiplexer {
       known.stream.receive({ kind, place: message.readUInt32LE(SEQUENCE_AT), payload });
     } else if (kind === "open") {
       this.#opened(key.slice(1), payload);
+    } else if (kind === "reset") {
+      const probedAt = ID_AT + WINDOW_ID_BYTES;
+      const window = this.#windows.get(message.toString("latin1", ID_AT, probedAt));
+      window?.confirm(message.readUIntLE(probedAt, PROBED_BYTES));
     }
   }
 
   #opened(id: string, payload: Buffer): void {
     const request = requestOf(payload);
     if (request === undefined) return;
+    if (request.port === PROBE_PORT) {
+      // This is the frame that a rejected stream sends, without the cost of creating one.
+      this.#send(request.node, keyOf(true, id), {
+        kind: "reset",
+        place: 0,
+        payload: Buffer.alloc(0),
+      });
+      return;
+    }
     const stream = this.#add(id, { ...request, isOurs: false });
     if (!this.#options.onStream(request.port, stream)) stream.destroy();
   }
@@ -184,6 +261,15 @@ export class InterNodeMultiplexer {
       else stream.sendKeepAlive();
     }
     if (this.#open.size > 0) this.#timer = this.#checkLater();
+  }
+
+  #sendOpen(node: string, id: string, { port, ends }: OpenStreamRequest): void {
+    const payload = JSON.stringify({
+      node: this.#options.node,
+      port,
+      ends: serializableEndpoints(ends),
+    });
+    this.#send(node, keyOf(false, id), { kind: "open", place: 0, payload: Buffer.from(payload) });
   }
 
   #send(node: string, key: string, { kind, place, payload }: InterNodeFrame): void {

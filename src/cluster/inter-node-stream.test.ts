@@ -19,6 +19,8 @@ function pair(
       ends: {},
       isOurs: at === 0,
       send,
+      windowFor: () => ({ mustWait: false, wait() {}, cancelWait() {}, addSent() {} }),
+      streamsAhead: new Set(),
       onClose() {},
     });
     stream.on("error", () => {});

@@ -2,16 +2,24 @@
  * One end of a socket-like byte stream between two nodes. Data is split into frames
  * (inter-node-multiplexer.ts), which arrive in order or not at all.
  *
- * Flow control keeps at most WINDOW_BYTES in flight. The receiver grants more credit as it reads.
+ * A data frame needs credit, and room in a window. Credit limits what this stream has sent and the
+ * receiver has not read. The window limits what all streams have in flight (send-window.ts).
  */
 import { Duplex } from "node:stream";
 import type { Readable } from "node:stream";
 import { CronosError } from "../base/errors.ts";
+import type { SendWindow } from "./send-window.ts";
 
 /** The maximum number of bytes that are sent but not yet read by the other end. */
 const WINDOW_BYTES = 1024 * 1024;
 /** The receiver sends a credit frame after reading this many bytes. */
 const CREDIT_BYTES = WINDOW_BYTES / 4;
+/**
+ * Only so many streams to a node may be *ahead*: send more while CREDIT_BYTES are unread. A server
+ * that postpones hundreds of large requests would otherwise hold WINDOW_BYTES for each. The other
+ * streams are slower but never blocked, because reading CREDIT_BYTES always gives new credit.
+ */
+const STREAMS_AHEAD_MAX = 16;
 const FRAME_BYTES = 64 * 1024;
 
 export const interNodeFrameKinds = [
@@ -73,8 +81,14 @@ export interface InterNodeStreamOptions {
   /** Whether this node opened the stream. */
   readonly isOurs: boolean;
   readonly send: (frame: InterNodeFrame) => void;
+  /** Returns the window that a data frame of this size shares with those of other streams. */
+  readonly windowFor: (frameBytes: number) => SharedWindow;
+  /** The streams to the same node that are ahead. Each stream adds and removes itself. */
+  readonly streamsAhead: Set<InterNodeStream>;
   readonly onClose: () => void;
 }
+
+type SharedWindow = Pick<SendWindow, "mustWait" | "wait" | "cancelWait" | "addSent">;
 
 export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   readonly node: string;
@@ -108,6 +122,8 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   #unreported = 0;
   #isReading = false;
   #sendRest: (() => void) | undefined;
+  /** It is set while the next data frame waits for its turn in a window. */
+  #cancelWait: (() => void) | undefined;
   #resolveAccepted: (isTaken: boolean) => void = () => {};
   /**
    * Resolves with true when a server accepts the stream, or with false if the stream breaks first.
@@ -164,7 +180,8 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
         break;
       case "credit":
         this.#creditBytes += payload.readUInt32LE();
-        this.#sendRest?.();
+        if (!this.#awaitsCredit()) this.#options.streamsAhead.delete(this);
+        if (this.#cancelWait === undefined) this.#sendRest?.();
         break;
       case "taken":
         this.#resolveAccepted(true);
@@ -271,6 +288,8 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
     const isOver = this.#hasEnded && this.writableFinished;
     if (!this.#isReset && !isOver) this.#send("reset", nothing);
     this.#sendRest = undefined;
+    this.#cancelWait?.();
+    this.#options.streamsAhead.delete(this);
     this.#resolveAccepted(false);
     this.#options.onClose();
     done(error);
@@ -283,18 +302,49 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
 
   #write(bytes: Buffer, done: (error?: Error) => void): void {
     let at = 0;
+    const sendFrame = (size: number, window: SharedWindow): void => {
+      this.#creditBytes -= size;
+      this.#send("data", bytes.subarray(at, at + size));
+      window.addSent(size);
+      at += size;
+    };
     this.#sendRest = () => {
-      while (at < bytes.length && this.#creditBytes > 0) {
-        const end = Math.min(bytes.length, at + Math.min(this.#creditBytes, FRAME_BYTES));
-        this.#creditBytes -= end - at;
-        this.#send("data", bytes.subarray(at, end));
-        at = end;
+      while (at < bytes.length && this.#mayUseCredit()) {
+        const size = Math.min(bytes.length - at, this.#creditBytes, FRAME_BYTES);
+        const window = this.#options.windowFor(size);
+        if (window.mustWait) {
+          this.#waitForTurn(window, () => sendFrame(size, window));
+          return;
+        }
+        sendFrame(size, window);
       }
       if (at < bytes.length) return;
       this.#sendRest = undefined;
       done();
     };
     this.#sendRest();
+  }
+
+  /** Whether so much is unread that the other end will send a credit frame when it reads. */
+  #awaitsCredit(): boolean {
+    return WINDOW_BYTES - this.#creditBytes >= CREDIT_BYTES;
+  }
+
+  #mayUseCredit(): boolean {
+    if (!this.#awaitsCredit()) return true;
+    const { streamsAhead } = this.#options;
+    if (streamsAhead.size < STREAMS_AHEAD_MAX) streamsAhead.add(this);
+    return this.#creditBytes > 0 && streamsAhead.has(this);
+  }
+
+  #waitForTurn(window: SharedWindow, sendFrame: () => void): void {
+    const onTurn = (): void => {
+      this.#cancelWait = undefined;
+      sendFrame();
+      this.#sendRest?.();
+    };
+    this.#cancelWait = () => window.cancelWait(onTurn);
+    window.wait(onTurn);
   }
 
   #reportRead(): void {

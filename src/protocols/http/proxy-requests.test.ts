@@ -73,6 +73,8 @@ test("the last response of a leader that closes the connection arrives whole", a
       ends: {},
       isOurs: true,
       send,
+      windowFor: () => ({ mustWait: false, wait() {}, cancelWait() {}, addSent() {} }),
+      streamsAhead: new Set(),
       onClose: () => {},
     });
     return stream;
