@@ -108,6 +108,8 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
    * the "end" event.
    */
   returned: SuspendedClient | undefined;
+  /** The bytes of data sent so far. They grow during a write that has to wait for other streams. */
+  sentBytes = 0;
   /** The data received so far for a client connection that is being handed back. */
   #returning: Buffer[] | undefined;
   readonly #options: InterNodeStreamOptions;
@@ -304,6 +306,7 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
     let at = 0;
     const sendFrame = (size: number, window: SharedWindow): void => {
       this.#creditBytes -= size;
+      this.sentBytes += size;
       this.#send("data", bytes.subarray(at, at + size));
       window.addSent(size);
       at += size;
