@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startLinkedNodes } from "../../test/support/linked-nodes.ts";
 import { NodeClock } from "../../test/support/node-clock.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
@@ -35,4 +36,29 @@ test("a stream outlasts a blocked node only while that node is reported as block
     await time.advance(30_000);
     assert.deepEqual([follower.streams.size, leader.streams.size], [size, size]);
   }
+});
+
+test("the reason for closing many streams is reported once", async () => {
+  const closed = (node: string, reason: string) =>
+    `Connections with node ${node} are closed: ${reason}`;
+  const { clock, link, nearNode, warnings, open } = startLinkedNodes();
+  const broken = await open(3);
+  link.alter = () => undefined;
+  for (const { near } of broken) near.write("lost");
+  link.alter = (message) => message;
+  await clock.advance(5_000);
+  assert.deepEqual(warnings.splice(0), [
+    closed("near", "the NATS servers did not deliver all messages"),
+  ]);
+
+  await open(3);
+  nearNode.destroyMatching(() => true, "other is the leader");
+  await clock.advance(100);
+  assert.deepEqual(warnings.splice(0), [closed("far", "other is the leader")]);
+
+  await open(3);
+  link.alter = () => undefined;
+  await clock.advance(20_000);
+  const silence = "nothing has arrived on them for 12 s";
+  assert.deepEqual(warnings.sort(), [closed("far", silence), closed("near", silence)]);
 });

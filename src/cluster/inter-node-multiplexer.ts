@@ -60,6 +60,8 @@ const ALIVE_MS = 4_000;
 const SILENT_MS = 3 * ALIVE_MS;
 
 const FINISH_MS = 5_000;
+/** One failure breaks many streams, and some notice it only with their next keep-alive. */
+const WARN_AGAIN_MS = 2 * ALIVE_MS;
 
 /** The parameters for opening a stream. */
 export interface OpenStreamRequest {
@@ -75,6 +77,8 @@ export interface InterNodeMultiplexerOptions {
   readonly node: string;
   /** Called with each stream that another node opens. It returns false to reject the stream. */
   readonly onStream: (port: string, stream: InterNodeStream) => boolean;
+  /** Reports why streams are closed, once for all that have the same node and reason. */
+  readonly warn?: ((message: string) => void) | undefined;
 }
 
 type StreamFacts = Pick<InterNodeStreamOptions, "node" | "ends" | "isOurs">;
@@ -102,6 +106,8 @@ export class InterNodeMultiplexer {
   readonly #open = new Map<string, OpenStream>();
   readonly #peers = new Map<string, Peer>();
   readonly #windows = new Map<string, SendWindow>();
+  /** The time of the last warning with each text. There are a few texts for each node. */
+  readonly #warnedAt = new Map<string, number>();
   #timer: Timer | undefined;
 
   constructor(options: InterNodeMultiplexerOptions) {
@@ -128,9 +134,16 @@ export class InterNodeMultiplexer {
     return stream;
   }
 
-  /** Destroys the streams that match, such as all streams to a former leader. */
-  destroyMatching(isMeant: (stream: InterNodeStream) => boolean): void {
-    for (const { stream } of this.#open.values()) if (isMeant(stream)) stream.destroy();
+  /**
+   * Destroys the streams that match, such as all streams to a former leader. The reason, if given,
+   * is reported as a warning.
+   */
+  destroyMatching(isMeant: (stream: InterNodeStream) => boolean, reason?: string): void {
+    for (const { stream } of this.#open.values()) {
+      if (!isMeant(stream)) continue;
+      if (reason !== undefined) this.#warnOnce(stream.node, reason);
+      stream.destroy();
+    }
   }
 
   /**
@@ -164,6 +177,7 @@ export class InterNodeMultiplexer {
       send: (frame) => this.#send(node, keyOf(!isOurs, id), frame),
       windowFor: (bytes) => (bytes <= SMALL_FRAME_BYTES ? peer.small : peer.large).window,
       streamsAhead: peer.streamsAhead,
+      onFrameLost: () => this.#warnOnce(node, "the NATS servers did not deliver all messages"),
       onClose: () => {
         this.#open.delete(key);
         this.#leavePeer(node, peer);
@@ -257,10 +271,22 @@ export class InterNodeMultiplexer {
   #checkLiveness(dueAt: number): void {
     this.#timer = undefined;
     for (const { stream, heardAt } of this.#open.values()) {
-      if (heardAt < dueAt - SILENT_MS) stream.destroy();
-      else stream.sendKeepAlive();
+      if (heardAt < dueAt - SILENT_MS) {
+        this.#warnOnce(stream.node, `nothing has arrived on them for ${SILENT_MS / 1000} s`);
+        stream.destroy();
+      } else {
+        stream.sendKeepAlive();
+      }
     }
     if (this.#open.size > 0) this.#timer = this.#checkLater();
+  }
+
+  #warnOnce(node: string, reason: string): void {
+    const message = `Connections with node ${node} are closed: ${reason}`;
+    const now = this.#options.clock.monotonic();
+    if (now - (this.#warnedAt.get(message) ?? -Infinity) < WARN_AGAIN_MS) return;
+    this.#warnedAt.set(message, now);
+    this.#options.warn?.(message);
   }
 
   #sendOpen(node: string, id: string, { port, ends }: OpenStreamRequest): void {

@@ -85,6 +85,8 @@ export interface InterNodeStreamOptions {
   readonly windowFor: (frameBytes: number) => SharedWindow;
   /** The streams to the same node that are ahead. Each stream adds and removes itself. */
   readonly streamsAhead: Set<InterNodeStream>;
+  /** Called before the stream breaks because a frame is missing. */
+  readonly onFrameLost?: () => void;
   readonly onClose: () => void;
 }
 
@@ -157,6 +159,7 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   receive({ kind, place, payload }: InterNodeFrame & { readonly payload: Buffer }): void {
     if (this.destroyed) return;
     if (kind !== "reset" && place !== this.#received) {
+      this.#options.onFrameLost?.();
       this.destroy(connectionLostError(this.node));
       return;
     }

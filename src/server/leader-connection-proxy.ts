@@ -111,7 +111,9 @@ export class LeaderConnectionProxy {
     this.#clock.after(POLL_MS, () => {
       this.#isWatching = false;
       const { leader, streams } = node;
-      streams.destroyMatching((stream) => stream.isOurs && stream.node !== leader);
+      const reason =
+        leader === undefined ? "no renewal of its lease has arrived" : `${leader} is the leader`;
+      streams.destroyMatching((stream) => stream.isOurs && stream.node !== leader, reason);
       if (streams.size > 0) this.#watch(node);
     });
   }

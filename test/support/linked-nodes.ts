@@ -45,6 +45,7 @@ export function startLinkedNodes() {
   const random = new SeededRandom(1);
   const link = new SlowLink(clock);
   const accepted: InterNodeStream[] = [];
+  const warnings: string[] = [];
   const start = (node: string) => {
     return new InterNodeMultiplexer({
       clock,
@@ -55,6 +56,7 @@ export function startLinkedNodes() {
         onMessage: (listener) => void link.listeners.set(node, listener),
       },
       onStream: (port, stream) => port === "resp" && accepted.push(stream) > 0,
+      warn: (message) => void warnings.push(message),
     });
   };
   const nearNode = start("near");
@@ -70,5 +72,5 @@ export function startLinkedNodes() {
     });
   };
   const openOne = async (): Promise<LinkedStream> => must((await open(1))[0]);
-  return { clock, link, open, openOne };
+  return { clock, link, nearNode, warnings, open, openOne };
 }
