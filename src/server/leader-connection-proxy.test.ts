@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { NodeClock } from "../../test/support/node-clock.ts";
 import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
@@ -68,4 +69,44 @@ test("requests that wait for a slow takeover are refused before their server dro
   assert.deepEqual(refused, []);
   await clock.advance(2_000);
   assert.deepEqual(refused, ["draining server: UNAVAILABLE"]);
+});
+
+test("a follower that was blocked reads the lease's renewals before it closes connections", async () => {
+  for (const [leader, afterBlock, later] of [
+    ["n1", [], []],
+    [undefined, [], ["no renewal of its lease has arrived"]],
+    ["n2", ["n2 is the leader"], ["n2 is the leader"]],
+  ] as const) {
+    const time = new SimulatedClock();
+    const clock = new NodeClock(time);
+    const stream = { node: "n1", isOurs: true, isAccepted: true };
+    const reasons: string[] = [];
+    const streams = {
+      size: 1,
+      open: () => stream,
+      destroyMatching: (isMeant: (each: object) => boolean, reason: string) => {
+        if (isMeant(stream)) streams.size -= reasons.push(reason);
+      },
+    };
+    const node = { leader: "n1" as string | undefined, streams };
+    const routes = new LeaderConnectionProxy({
+      clock,
+      node: Promise.resolve(node as unknown as RunningClusterNode),
+      cluster: () => standaloneClusterView,
+      waitMs: leaderWaitTimeoutMs(),
+      refusal: () => undefined,
+    });
+    const reading = { refresh: () => undefined, refreshAllShards: async () => true, hasRows: true };
+    await routes.to("resp", reading, () => false).connect({});
+    clock.pause();
+    await time.advance(3_000);
+    node.leader = undefined;
+    clock.resume();
+    await time.advance(200);
+    node.leader = leader;
+    await time.advance(100);
+    assert.deepEqual(reasons, afterBlock);
+    await time.advance(1_000);
+    assert.deepEqual(reasons, later);
+  }
 });

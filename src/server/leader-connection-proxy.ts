@@ -20,6 +20,8 @@ const POLL_MS = 50;
  * after 5 s, and a client then could not know that its request was never sent.
  */
 const DRAINING_WAIT_MS = 3_000;
+/** The longest time that this node gets to read what has arrived while its thread was blocked. */
+const CATCH_UP_MS_MAX = 1_000;
 
 export interface LeaderConnectionProxyOptions {
   readonly clock: Clock;
@@ -38,6 +40,8 @@ export class LeaderConnectionProxy {
   readonly #waitMs: number;
   readonly #refusal: () => string | undefined;
   #isWatching = false;
+  /** Until this time, the lease may seem expired only because its renewals are still unread. */
+  #catchesUpUntil = 0;
   /** Aborted when the requests of the follower's current server must stop waiting. */
   #patience = new AbortController();
 
@@ -108,13 +112,31 @@ export class LeaderConnectionProxy {
   #watch(node: RunningClusterNode): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
+    const dueAt = this.#clock.monotonic() + POLL_MS;
     this.#clock.after(POLL_MS, () => {
       this.#isWatching = false;
       const { leader, streams } = node;
-      const reason =
-        leader === undefined ? "no renewal of its lease has arrived" : `${leader} is the leader`;
-      streams.destroyMatching((stream) => stream.isOurs && stream.node !== leader, reason);
+      const isCatchingUp = this.#isCatchingUp(dueAt);
+      if (leader !== undefined || !isCatchingUp) {
+        const reason =
+          leader === undefined ? "no renewal of its lease has arrived" : `${leader} is the leader`;
+        streams.destroyMatching((stream) => stream.isOurs && stream.node !== leader, reason);
+      }
       if (streams.size > 0) this.#watch(node);
     });
+  }
+
+  /**
+   * A poll that is late shows that the thread was blocked, and timers run before sockets are read.
+   * A node that is always late still closes its connections when it finds that it is cut off.
+   */
+  #isCatchingUp(pollDueAt: number): boolean {
+    const now = this.#clock.monotonic();
+    const lateMs = now - pollDueAt;
+    if (lateMs > POLL_MS) {
+      const until = now + Math.min(lateMs, CATCH_UP_MS_MAX);
+      this.#catchesUpUntil = Math.max(this.#catchesUpUntil, until);
+    }
+    return now < this.#catchesUpUntil;
   }
 }
