@@ -1,4 +1,5 @@
 /** The use of the message allowance by a connection that runs one request at a time. */
+import type { Writable } from "node:stream";
 import { SMALL_MESSAGE_BYTES } from "./message-allowance.ts";
 import type {
   LargeRequest,
@@ -51,6 +52,20 @@ export class ConnectionAllowance {
   start(): void {
     if (this.#request?.isComplete === true) this.#release();
     else this.#request?.complete();
+  }
+
+  /**
+   * Writes the running request to the leader. It counts until it is sent, even after close().
+   * Otherwise a follower would read new requests faster than it can send them.
+   */
+  forward(leader: Writable, bytes: Buffer): void {
+    const request = this.#request;
+    this.#request = undefined;
+    const release = (): void => {
+      leader.off("close", release);
+      request?.release();
+    };
+    leader.once("close", release).write(bytes, release);
   }
 
   setUnread(bytes: number): void {

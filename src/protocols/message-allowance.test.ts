@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { Writable } from "node:stream";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { schedulerOf } from "../ports/scheduler.ts";
@@ -220,4 +222,20 @@ test("MessageAllowance reads large requests for 10 ms of a turn, and resumes a f
   assert.deepEqual(log, names.slice(10, 26));
   await nextTurn();
   assert.deepEqual(log, names.slice(10));
+});
+
+test("a forwarded request is released if the connection to the leader breaks", async () => {
+  const { allowance, client } = smallAllowance();
+  const connection = new ConnectionAllowance(allowance, {
+    ...client("a"),
+    isBackedUp: () => false,
+  });
+  const leader = new Writable({ write() {} });
+  connection.receive(MiB);
+  connection.start();
+  connection.forward(leader, Buffer.alloc(MiB));
+  connection.close();
+  assert.equal(allowance.bytes, MiB);
+  await once(leader.destroy(), "close");
+  assert.equal(allowance.bytes, 0);
 });

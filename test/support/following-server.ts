@@ -36,6 +36,7 @@ export async function startLeaderAndFollower(t: TestContext) {
     /** Whether new connections to the leader are closed immediately. */
     breaks: false,
     catchUp: async () => true,
+    onConnection: (_connection: RelayedConnection): void => {},
     waitForLeader: async () => {},
   };
   const cluster = () => {
@@ -70,6 +71,7 @@ export async function startLeaderAndFollower(t: TestContext) {
           passedOn.add(connection);
           connection.once("close", () => passedOn.delete(connection));
           if (state.breaks) connection.destroy();
+          state.onConnection(connection);
           return connection;
         },
       }),

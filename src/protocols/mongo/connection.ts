@@ -422,7 +422,7 @@ export class MongoConnection implements ClientConnection {
         connection.destroy();
         return;
       }
-      connection.write(Buffer.concat([bytes, this.#reader.takeRest()]));
+      this.#allowance.forward(connection, Buffer.concat([bytes, this.#reader.takeRest()]));
       this.#served.pipeTo(connection, this.#server.clock);
     } catch (error) {
       this.#isProxied = false;

@@ -175,6 +175,7 @@ export class RespServerConnection implements ClientConnection {
         socket,
         served: this.#served,
         parser: this.#parser,
+        allowance: this.#allowance,
         reply: this.#reply,
         wait: (promise, next) => this.#wait(promise, next),
         run: (request) => this.#runWhenAllowed(request),

@@ -2,6 +2,7 @@
  * Forwards the requests of a follower's connection to the leader: either a single request, or the
  * rest of the connection. relay.ts decides which requests need the leader.
  */
+import type { ConnectionAllowance } from "../connection-allowance.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import type { SuspendableSocket } from "../suspendable-socket.ts";
@@ -17,6 +18,7 @@ export interface LeaderForwarderDependencies {
   readonly socket: ClientSocket;
   readonly served: SuspendableSocket;
   readonly parser: RequestParser;
+  readonly allowance: ConnectionAllowance;
   readonly reply: ReplyWriter;
   /** Suspends the connection's commands until the promise settles, and then calls `next`. */
   readonly wait: (promise: Promise<void>, next?: () => void) => void;
@@ -101,7 +103,7 @@ export class LeaderForwarder {
    * forwarding failed, after the error has been written as the reply.
    */
   async #forwardConnection({ name, spec, args }: RespRequest): Promise<void> {
-    const { client, socket, served, parser, isClosed } = this.#deps;
+    const { client, socket, served, parser, allowance, isClosed } = this.#deps;
     this.ownsConnection = true;
     try {
       const connection = await this.#relay.connect(socket);
@@ -109,7 +111,8 @@ export class LeaderForwarder {
         connection.destroy();
         return;
       }
-      connection.write(Buffer.concat([encodeRequest([name, ...args]), parser.takeRest()]));
+      const input = Buffer.concat([encodeRequest([name, ...args]), parser.takeRest()]);
+      allowance.forward(connection, input);
       served.pipeTo(connection, client.server.clock);
     } catch (error) {
       this.ownsConnection = false;

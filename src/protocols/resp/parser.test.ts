@@ -122,3 +122,11 @@ test("RequestParser pauses after the given number of arguments, however they arr
   }
   assert.deepEqual(outcomes, ["more", "pause", "pause", "1xxxx", "more", ""]);
 });
+
+test("takeRest() keeps neither the input nor the last command in memory", () => {
+  const parser = new RequestParser();
+  parser.push(Buffer.from("*2\r\n$3\r\nGET\r\n$1\r\nk\r\nPING\r\n"));
+  assert.ok(parser.next());
+  assert.equal(parser.takeRest().toString(), "PING\r\n");
+  assert.deepEqual([parser.bufferedBytes, parser.args], [0, []]);
+});

@@ -125,7 +125,8 @@ export class RequestParser {
    */
   takeRest(): Buffer {
     const rest = this.#buffer.subarray(this.#at, this.#end);
-    this.#at = this.#end;
+    // A forwarded connection keeps this parser for as long as it is open.
+    this.#dropInput();
     if (this.#argumentsLeft < 0) return rest;
     const words = this.#name === undefined ? [] : [this.#name, ...this.#args];
     const read = words.map((word) => `$${word.length}\r\n${word.toString("latin1")}\r\n`).join("");

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
+import { until } from "../../../test/support/until.ts";
 import { CronosError } from "../../base/errors.ts";
+import { MessageAllowance } from "../message-allowance.ts";
+import type { RelayedConnection } from "../open-port.ts";
 
 test("a connection is forwarded to the leader with its settings", async (t) => {
   const { connect, led, old } = await startLeaderAndFollower(t);
@@ -100,4 +103,24 @@ test("a stale read of events waits for a long refresh, and gets its error", asyn
   state.refreshEvents = () => Promise.reject(new CronosError("CORRUPTION", "A row is damaged"));
   client.ask("EVENT.GET fresh a", "PING");
   await client.match(/^-[^\r]*A row is damaged\r\n\+PONG\r\n$/);
+});
+
+test("a large request counts in the follower's allowance until it is sent", async (t) => {
+  const { connect, state } = await startLeaderAndFollower(t);
+  const begun = t.mock.method(MessageAllowance.prototype, "begin").mock;
+  const toLeader = new Promise<RelayedConnection>((resolve) => {
+    state.onConnection = (connection) => {
+      connection.cork();
+      resolve(connection);
+    };
+  });
+  const client = await connect();
+  client.ask(["SET", "k", "x".repeat(1_000_000)]);
+  const connection = await toLeader;
+  await until(() => connection.writableLength > 0);
+  const allowance = begun.calls[0]?.this as MessageAllowance;
+  const unsentBytes = allowance.bytes;
+  connection.uncork();
+  await client.expect("+OK\r\n");
+  assert.deepEqual([unsentBytes > 0, allowance.bytes], [true, 0]);
 });
