@@ -125,6 +125,22 @@ test("randomKey: finds some key among few and many", async () => {
   }
 });
 
+test("randomKey: searches all expired keys for a live one, in steps", async () => {
+  const random = new SeededRandom(1);
+  const names = Array.from({ length: 2_000 }, (_, at) => `k${1_000 + at}`);
+  for (const live of ["a", "k1500x", "z", undefined]) {
+    const db = await keysFixture();
+    const expiresAt = db.clock.now() + 1_000;
+    db.run((tx, keys) => {
+      for (const key of names) setStringWithOptions(tx, keys, { key, value, expiry: expiresAt });
+      if (live !== undefined) setString(tx, keys, { key: live, value });
+    });
+    const draw = () => randomKey(db.shard.tip, { ...db.context(), now: expiresAt }, random);
+    for (let draws = 0; draws < 10; draws++) assert.equal(finishSteps(draw()), live);
+    if (live === undefined) assert.ok([...draw()].length >= 6);
+  }
+});
+
 test("redisObjectEncodingOf: returns the same encoding as Redis", async () => {
   const db = await keysFixture();
   const encoding = (text: string): string | undefined => {

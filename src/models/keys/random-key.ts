@@ -5,7 +5,8 @@ import { StepMeter } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
+import type { RowKeyRange } from "../../store/range-tombstones.ts";
+import { rangeWithStops, TombstoneLimitedScan } from "../../store/tombstone-limited-scan.ts";
 import { expiryFromHeader, keyNameFromHeader } from "./header.ts";
 import { countKeys } from "./keys.ts";
 import type { KeyOperationContext } from "./keys.ts";
@@ -27,32 +28,36 @@ export function* randomKey(
   const count = countKeys(view, keys.space);
   if (count === 0) return undefined;
   const from = count <= EVEN_DRAW_KEYS ? "" : yield* randomCursor(view, keys.space, random);
-  const near = yield* liveKeysFrom(view, keys, from);
-  const some = near.length > 0 ? near : yield* liveKeysFrom(view, keys, "");
+  const { headers, headersEnd } = keys.space;
+  const start = headers + from;
+  let some = yield* liveKeysIn(view, keys, { start, end: headersEnd });
+  if (some.length === 0) some = yield* liveKeysIn(view, keys, { start: headers, end: start });
   return some[random.below(Math.max(1, some.length))];
 }
 
-/** Returns the unexpired keys among the next EVEN_DRAW_KEYS. */
-function* liveKeysFrom(
+/**
+ * Returns the unexpired keys among the first EVEN_DRAW_KEYS of the range. If all of them have
+ * expired, it returns the next unexpired key, so an empty result means that the range has none.
+ */
+function* liveKeysIn(
   view: ReadView,
   { space, now }: KeyOperationContext,
-  from: Key,
+  range: RowKeyRange,
 ): Steps<Key[]> {
-  const scan = new TombstoneLimitedScan(space.headers + from, space.headersEnd);
   const meter = new StepMeter();
   const found: Key[] = [];
-  let left = EVEN_DRAW_KEYS;
-  for (;;) {
-    for (const [row, value] of scan.rows(view, left)) {
-      left--;
+  let seen = 0;
+  for (const item of rangeWithStops(view, range)) {
+    if (item !== undefined) {
+      const [row, value] = item;
       const expiry = expiryFromHeader(value);
       if (expiry === 0 || expiry > now)
         found.push(keyNameFromHeader(row.slice(space.headers.length), value));
-      if (meter.add(value.length)) yield;
+      if (++seen >= EVEN_DRAW_KEYS && found.length > 0) break;
     }
-    if (scan.next === undefined) return found;
-    yield;
+    if (meter.add(item?.[1].length ?? 0)) yield;
   }
+  return found;
 }
 
 /** Returns a random scan cursor between the first and last key. */

@@ -66,3 +66,19 @@ test("INFO adds up the traffic and the changes of all processes", async (t) => {
   assert.equal(await other.call("BGSAVE"), "Background saving started");
   assert.equal(await field("rdb_changes_since_last_save"), 0);
 });
+
+for (const version of [2, 3]) {
+  test(`RANDOMKEY in RESP${version} finds the only live key of all shards`, async (t) => {
+    const all = await SimulatedShards.start(t, { count: 3 });
+    const client = all.connect(0);
+    const live = all.keyOn(1, "k5");
+    const writes = Array.from({ length: 3_000 }, (_, n) => `SET k${n}x 1 PX 1000`);
+    await client.pipeline(`HELLO ${version}`, `SET ${live} 1`, ...writes);
+    // The pause keeps the expired keys from being removed.
+    await client.call("CLIENT PAUSE 5000 WRITE");
+    await all.time.advance(2_000);
+    assert.deepEqual(await client.call("DBSIZE"), "3001");
+    for (let draws = 0; draws < 10; draws++)
+      assert.equal(await all.until(client.call("RANDOMKEY")), live);
+  });
+}

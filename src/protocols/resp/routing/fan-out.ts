@@ -121,9 +121,11 @@ export async function runOnAllShards(
     return plan.atomically(() => run(plan.shards));
   };
   const isKeys = command.spec.name === "keys";
+  // RANDOMKEY can take as long as KEYS, because it may have to skip all expired keys.
+  const isLongRead = isKeys || command.spec.name === "randomkey";
   const readKeys = async () => (await tryReadOnSnapshot(coordinator, run)) ?? runLocked();
   const replies = await repeatAfterNamespaceChange(coordinator, () =>
-    isKeys ? inOneNamespace(client.session, readKeys) : runLocked(),
+    isLongRead ? inOneNamespace(client.session, readKeys) : runLocked(),
   );
   if (isKeys)
     return reply.raw(await runInSlices(mergeKeyLists(replies), client.session.sliceClock));

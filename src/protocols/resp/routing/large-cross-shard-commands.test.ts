@@ -394,6 +394,25 @@ test("KEYS reads one moment of all shards, and writers do not wait for it", asyn
   assert.deepEqual(await all.until(client.call("KEYS *token")), [places[1]]);
 });
 
+test("RANDOMKEY pauses among expired keys, and writers do not wait for it", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const client = all.connect(0);
+  const writer = all.connect(1);
+  const tag = all.keyOn(1);
+  const writes = Array.from({ length: 10_000 }, (_, n) => `SET {${tag}}${n} 1 PX 1000`);
+  // The pause keeps the expired keys from being removed.
+  await all.until(writer.pipeline(...writes, "CLIENT PAUSE 5000 WRITE"));
+  await all.time.advance(2_000);
+  const written: unknown[] = [];
+  let writing: Promise<unknown> | undefined;
+  onPause(t, () => {
+    writing ??= writer.pipeline("CLIENT UNPAUSE", `SET ${tag} 1`).then((it) => written.push(...it));
+    return writing;
+  });
+  assert.equal(await all.until(client.call("RANDOMKEY")), undefined);
+  assert.deepEqual(written, ["OK", "OK"]);
+});
+
 test("a command with few keys may use as much memory on a shard as one with many", async (t) => {
   const { all, a, b, client } = await start(t);
   const { mock } = t.mock.method(all.engine(1).shardParts.shard, "begin");
