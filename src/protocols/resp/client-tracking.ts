@@ -20,6 +20,7 @@ import type {
   ParsedCommand,
   ClientTrackingState,
   ClientTrackingOptions,
+  InvalidationSender,
 } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
@@ -38,6 +39,8 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
   readonly #client: RespClient;
   readonly #keys: ClientCacheTracker;
   #options: ClientTrackingOptions;
+  /** Set if the client redirects to a connection of another process. */
+  #sendRemotely: InvalidationSender | undefined;
   #aheadCount = 0;
   #running: ParsedCommand | undefined;
   /** The keys that were invalidated since the running command's read has paused. */
@@ -61,10 +64,13 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
 
   /** Replaces the options, except that new prefixes are added to the existing prefixes. */
   set options(options: ClientTrackingOptions) {
-    const { prefixes } = options;
+    const { prefixes, redirect } = options;
     const before = this.#options === options ? [] : (this.#options.prefixes ?? []);
     const all = prefixes && [...new Set([...before, ...prefixes])];
     this.#options = { ...options, prefixes: all };
+    const { routing } = this.#client.server;
+    const isRemote = redirect !== 0 && routing?.isRemoteClient(redirect) === true;
+    this.#sendRemotely = isRemote ? routing.invalidationSenderFor(redirect) : undefined;
     this.isBroken = false;
     this.#keys.add(this, prefixes ?? []);
   }
@@ -149,14 +155,21 @@ export class ClientTracking implements CachingClient, ClientTrackingState {
   forget(keys: readonly Key[] | undefined): void {
     const { redirect } = this.#options;
     const client = this.#client;
-    const { clients, routing } = client.server;
     if (typeof this.#early === "object") this.#noteEarly(this.#early, keys);
-    if (redirect !== 0 && routing?.isRemoteClient(redirect) === true) {
-      return routing.invalidate(redirect, keys);
+    if (this.#sendRemotely !== undefined) {
+      void this.#sendRemotely(keys).then((isSent) => {
+        if (!isSent && client.tracking === this) this.#reportBroken(redirect);
+      });
+      return;
     }
-    const target = redirect === 0 ? client : clients.get(redirect);
-    if (sendCacheInvalidation(target, keys, redirect !== 0)) return;
-    this.isBroken = true;
+    const target = redirect === 0 ? client : client.server.clients.get(redirect);
+    if (!sendCacheInvalidation(target, keys, redirect !== 0)) this.#reportBroken(redirect);
+  }
+
+  #reportBroken(redirect: number): void {
+    const client = this.#client;
+    // The client may have chosen another target meanwhile, but has still missed an invalidation.
+    if (redirect === this.#options.redirect) this.isBroken = true;
     if (client.version === 3) client.connection.push(brokenPush(redirect));
   }
 

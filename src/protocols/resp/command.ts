@@ -247,9 +247,12 @@ export interface RespRoutingServices {
   portOf(shard: number): ShardClientAddress | undefined;
   /** Whether the client id belongs to another process. */
   isRemoteClient(id: number): boolean;
-  /** Sends a cache invalidation to a client of another process. */
-  invalidate(id: number, keys: readonly Key[] | undefined): void;
+  /** Returns the sender of cache invalidations to the remote client that now has this id. */
+  invalidationSenderFor(id: number): InvalidationSender;
 }
+
+/** Resolves with false if the invalidation may not have reached its client. It never rejects. */
+export type InvalidationSender = (keys: readonly Key[] | undefined) => Promise<boolean>;
 
 /** Serves the stale reads of READONLY clients from this node's replicas, in a sharded cluster. */
 export interface StaleReadHandler {

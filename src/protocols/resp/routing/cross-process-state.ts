@@ -8,17 +8,22 @@ import type { ShardLinkManager, ShardRpcClient } from "../../../cluster/shard-li
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { ScanCursorRegistry } from "../../../engine/keys/scan-cursor-registry.ts";
 import { sendCacheInvalidation } from "../client-tracking.ts";
-import type { RespServer, ShardClientAddress } from "../command.ts";
+import type { InvalidationSender, RespServer, ShardClientAddress } from "../command.ts";
 import { applySettingsWithUndo } from "../commands/config.ts";
 
 type Settings = readonly (readonly [name: string, value: string])[];
 
+/** Release 0.2.0 neither sends nor reads `startedAt`. */
 interface Calls {
-  joined(port: ShardClientAddress | undefined, settings: Settings): void;
+  joined(port: ShardClientAddress | undefined, settings: Settings, startedAt?: number): void;
   configure(settings: Settings): void;
   monitored(isOn: boolean): void;
   show(line: Buffer): void;
-  invalidate(id: number, keys: readonly Key[] | undefined): void;
+  /**
+   * Returns false if the client is gone; release 0.2.0 returns nothing. `startedAt` identifies the
+   * process that the client was connected to, because a restarted process reuses client ids.
+   */
+  invalidate(id: number, keys: readonly Key[] | undefined, startedAt?: number): boolean | undefined;
   placeOf(cursor: number, of: Key): Key;
 }
 
@@ -33,11 +38,14 @@ export class CrossProcessRespState {
    */
   readonly #settings = new Map<string, string>();
   readonly #monitored = new Set<number>();
+  /** The start times of this process and the linked processes, indexed by shard. */
+  readonly #startTimes: (number | undefined)[] = [];
 
   constructor(links: ShardLinkManager, server: RespServer) {
     const { clients } = server;
     const { monitors } = clients;
     this.#links = links;
+    this.#startTimes[links.own] = server.startedAt;
     this.cursors = server.engine.openSession().keys().watcher.cursors;
     for (const numbered of [clients, this.cursors]) numbered.numberFrom(links.own, SHARDS_MAX);
     const configure = (settings: Settings): void => {
@@ -46,14 +54,16 @@ export class CrossProcessRespState {
     };
     const monitored = this.#monitored;
     const service = links.offer<Calls>("clients", {
-      joined: (from, port, settings) => {
+      joined: (...[from, port, settings, startedAt]) => {
+        this.#startTimes[from] = startedAt;
         this.ports[from] = port ?? this.ports[from];
         configure(settings.filter(([name]) => !this.#settings.has(name)));
       },
       configure: (_from, settings) => configure(settings),
       monitored: (from, isOn) => void (isOn ? monitored.add(from) : monitored.delete(from)),
       show: (_from, line) => monitors.show(line),
-      invalidate: (_from, id, keys) => void sendCacheInvalidation(clients.get(id), keys, true),
+      invalidate: (...[, id, keys, startedAt = server.startedAt]) =>
+        startedAt === server.startedAt && sendCacheInvalidation(clients.get(id), keys, true),
       placeOf: (_from, cursor, of) => this.cursors.find(cursor, of),
     });
     this.#service = service;
@@ -69,7 +79,10 @@ export class CrossProcessRespState {
       this.#join(other);
       service.notify(other, "monitored", monitors.hasLocalClients);
     });
-    links.onDown((other) => monitored.delete(other));
+    links.onDown((other) => {
+      monitored.delete(other);
+      this.#startTimes[other] = undefined;
+    });
   }
 
   /** Resolves when the other processes know the port of this shard. */
@@ -85,8 +98,14 @@ export class CrossProcessRespState {
     await Promise.allSettled(all.map((each) => this.#service.call(each, "configure", settings)));
   }
 
-  invalidate(id: number, keys: readonly Key[] | undefined): void {
-    this.#service.notify(id % SHARDS_MAX, "invalidate", id, keys);
+  invalidationSenderFor(id: number): InvalidationSender {
+    const process = id % SHARDS_MAX;
+    const startedAt = this.#startTimes[process];
+    return (keys) =>
+      this.#service.call(process, "invalidate", id, keys, startedAt).then(
+        (isSent) => isSent !== false,
+        () => false,
+      );
   }
 
   /** Fetches the position of a SCAN cursor from the process that issued it. */
@@ -97,6 +116,8 @@ export class CrossProcessRespState {
   }
 
   #join(other: number): void {
-    this.#service.notify(other, "joined", this.ports[this.#links.own], [...this.#settings]);
+    const { own } = this.#links;
+    const settings = [...this.#settings];
+    this.#service.notify(other, "joined", this.ports[own], settings, this.#startTimes[own]);
   }
 }

@@ -3,13 +3,13 @@
  * clients in other processes.
  */
 import { must } from "../../../base/assert.ts";
-import type { Key } from "../../../base/key.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { ShardingRuntime } from "../../../sharding/sharding-runtime.ts";
 import type { UnblockReason } from "../../clients.ts";
 import type {
   CommandRouter,
+  InvalidationSender,
   OutgoingPubSubMessage,
   NamespacedConsumedTopic,
   RespClient,
@@ -107,8 +107,8 @@ export class RespShardRoutingService
     return this.shards.links.others.includes(id % SHARDS_MAX);
   }
 
-  invalidate(id: number, keys: readonly Key[] | undefined): void {
-    this.shared.invalidate(id, keys);
+  invalidationSenderFor(id: number): InvalidationSender {
+    return this.shared.invalidationSenderFor(id);
   }
 
   /** Creates the proxy for a client's session on a shard. The link to that shard must be up. */
