@@ -8,6 +8,13 @@ import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ConnectionEndpoints, SuspendedClient } from "../cluster/inter-node-stream.ts";
 
+/**
+ * The connections that the system keeps until they are accepted. After a deployment or a failover,
+ * thousands of clients connect at once, and those beyond this number are delayed or reset. It is the
+ * default of `net.core.somaxconn`, to which Linux reduces larger values.
+ */
+export const LISTEN_BACKLOG = 4096;
+
 /** A connection forwarded by another node. It reports the addresses of the original connection. */
 export interface RelayedConnection extends Duplex, ConnectionEndpoints {
   /** Must be called when a listener has accepted the connection. */
@@ -70,7 +77,7 @@ export const openPort: PortOpener = async ({ host, port }, acceptor) => {
   });
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ host, port, backlog: 511 }, resolve);
+    server.listen({ host, port, backlog: LISTEN_BACKLOG }, resolve);
   });
   const bound = server.address() as AddressInfo;
   return {

@@ -13,6 +13,7 @@ import { parseSeriesCredentials } from "../../engine/series/access/series-creden
 import { runInSlices } from "../../ports/run-slice.ts";
 import { ClientRegistry } from "../clients.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
+import { LISTEN_BACKLOG } from "../open-port.ts";
 import type { ClientSocket, PortOpener } from "../open-port.ts";
 import { paceClose } from "../paced-close.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
@@ -163,7 +164,8 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
   const { tls, backend } = options;
   const secured = tls && new TlsConnectionAcceptor(server.server, { tls, clock: backend.clock });
   const addresses = secured === undefined ? [] : await listenAddressesOf(options.host);
-  await server.listen({ host: addresses[0] ?? options.host, port: options.port });
+  const host = addresses[0] ?? options.host;
+  await server.listen({ host, port: options.port, backlog: LISTEN_BACKLOG });
   const address = server.server.address();
   const port = typeof address === "object" && address !== null ? address.port : options.port;
   for (const each of addresses.slice(1)) await secured?.listenAt(each, port);

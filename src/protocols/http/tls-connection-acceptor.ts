@@ -7,6 +7,7 @@ import type { Server } from "node:http";
 import { createServer } from "node:net";
 import type { Server as TcpServer, Socket } from "node:net";
 import type { Clock } from "../../ports/clock.ts";
+import { LISTEN_BACKLOG } from "../open-port.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { TlsDetectingPort } from "../tls-detecting-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
@@ -52,7 +53,7 @@ export class TlsConnectionAcceptor {
     });
     await new Promise<void>((resolve) => {
       listener.once("error", () => resolve());
-      listener.listen({ host, port }, resolve);
+      listener.listen({ host, port, backlog: LISTEN_BACKLOG }, resolve);
     });
     if (listener.listening) this.#listeners.push(listener);
   }

@@ -9,6 +9,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { getOrCreate } from "../../base/maps.ts";
+import { LISTEN_BACKLOG } from "../../protocols/open-port.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import { listenError } from "../listen-error.ts";
 import type { HealthProbePort } from "../health-probe-port.ts";
@@ -55,7 +56,7 @@ export class ClientConnectionDistributor {
         if (name === "http" && probes !== undefined) probes.admit(socket, take);
         else take();
       });
-      this.#listeners.push(listener.listen({ ...address, backlog: 511 }));
+      this.#listeners.push(listener.listen({ ...address, backlog: LISTEN_BACKLOG }));
       await once(listener, "listening").catch((error: unknown) => {
         throw listenError(name, address, error);
       });
