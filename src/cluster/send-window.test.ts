@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startLinkedNodes } from "../../test/support/linked-nodes.ts";
+import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { interNodeFrameKinds } from "./inter-node-stream.ts";
+import { SendWindow } from "./send-window.ts";
 
 const KB = 1024;
 const MB = 1024 * KB;
@@ -123,4 +125,23 @@ test("a node that has vanished gets no more probes, and its successor an empty w
   next.near.write(Buffer.alloc(MB));
   await clock.advance(100);
   assert.equal(next.receivedBytes, MB);
+});
+
+test("the window grows on a fast link with a long round trip, and shrinks again", async () => {
+  const clock = new SimulatedClock();
+  const window: SendWindow = new SendWindow(clock, (sentBytes) => {
+    clock.after(20, () => window.confirm(sentBytes));
+  });
+  const fill = async (): Promise<number> => {
+    let bytes = 0;
+    for (; !window.mustWait; bytes += 64 * KB) window.addSent(64 * KB);
+    await clock.advance(20);
+    return bytes;
+  };
+  assert.equal(await fill(), MB);
+  for (let trip = 0; trip < 10; trip++) await fill();
+  assert.equal(await fill(), 4 * MB);
+  await clock.advance(10_000);
+  await fill();
+  assert.equal(await fill(), MB);
 });

@@ -14,8 +14,12 @@
 import type { Clock, Timer } from "../ports/clock.ts";
 
 /** A link of 100 Mbit/s carries this in 84 ms. It is also the most that one stream can use. */
-export const SEND_WINDOW_BYTES = 1024 * 1024;
-const PROBE_EVERY_BYTES = SEND_WINDOW_BYTES / 4;
+const WINDOW_BYTES_MIN = 1024 * 1024;
+/** Several nodes may send to one, and NATS disconnects a node for which 64 MB are pending. */
+const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
+/** The window is what has arrived within this time, so a fast link with a long round trip is used. */
+const PERIOD_MS = 50;
+const PROBE_EVERY_BYTES = WINDOW_BYTES_MIN / 4;
 /** While senders wait, the probe is repeated at this interval, because it may have been lost. */
 const PROBE_AGAIN_MS = 250;
 
@@ -26,6 +30,8 @@ export class SendWindow {
   #sentBytes = 0;
   #probedBytes = 0;
   #arrivedBytes = 0;
+  #windowBytes = WINDOW_BYTES_MIN;
+  #period = { since: -Infinity, arrivedBytes: 0 };
   #timer: Timer | undefined;
 
   constructor(clock: Clock, sendProbe: (sentBytes: number) => void) {
@@ -58,6 +64,7 @@ export class SendWindow {
   /** Handles the answer to the probe that carried `sentBytes`. */
   confirm(sentBytes: number): void {
     this.#arrivedBytes = Math.max(this.#arrivedBytes, sentBytes);
+    this.#resize();
     // The loop also reaches the senders that join the queue again during their turn.
     for (const onTurn of this.#waiting) {
       if (this.#isFull()) break;
@@ -67,8 +74,17 @@ export class SendWindow {
     this.#stopProbingIfIdle();
   }
 
+  #resize(): void {
+    const now = this.#clock.monotonic();
+    const { since, arrivedBytes } = this.#period;
+    if (now - since < PERIOD_MS) return;
+    const bytes = ((this.#arrivedBytes - arrivedBytes) * PERIOD_MS) / (now - since);
+    this.#windowBytes = Math.min(Math.max(bytes, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX);
+    this.#period = { since: now, arrivedBytes: this.#arrivedBytes };
+  }
+
   #isFull(): boolean {
-    return this.#sentBytes - this.#arrivedBytes >= SEND_WINDOW_BYTES;
+    return this.#sentBytes - this.#arrivedBytes >= this.#windowBytes;
   }
 
   #probe(): void {
