@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { connect } from "node:http2";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { startLeaderAndFollower } from "../../../test/support/following-server.ts";
@@ -59,4 +60,15 @@ test("LeaderCallForwarder serves stale reads locally", async (t) => {
   await assert.rejects(names(newest), { code: status.UNAVAILABLE });
   stale.close();
   newest.close();
+});
+
+test("LeaderCallForwarder passes on a response that has only headers, and no gRPC status", async (t) => {
+  const { grpc } = await startLeaderAndFollower(t);
+  const session = connect(`http://${grpc}`);
+  t.after(() => session.destroy());
+  const call = session.request({ ":method": "POST", ":path": "/a/b", "content-type": "text/xml" });
+  call.on("trailers", (trailers) => assert.fail(JSON.stringify(trailers)));
+  const [[headers]] = await Promise.all([once(call, "response"), once(call.end().resume(), "end")]);
+  assert.equal(headers[":status"], 415);
+  session.destroy();
 });

@@ -3,6 +3,7 @@
  * only after all of its data, so a call never succeeds with a part of its messages.
  */
 import type { EventEmitter } from "node:events";
+import { constants } from "node:http2";
 import type { ClientHttp2Stream, IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { lostCallTrailers } from "./upstream-session.ts";
 
@@ -11,7 +12,7 @@ export interface ResponseReceiver {
   readonly client: EventEmitter;
   /** The status message for a call whose server is lost. */
   readonly lostMessage: string;
-  /** It is not called for a response that consists of its status. */
+  /** It is not called for a response that has only headers. */
   begin(headers: IncomingHttpHeaders): void;
   /** Returns false if the client is behind. */
   write(piece: Buffer): boolean;
@@ -21,8 +22,8 @@ export interface ResponseReceiver {
 
 export function passResponse(upstream: ClientHttp2Stream, receiver: ResponseReceiver): void {
   let trailers: IncomingHttpHeaders | undefined;
-  upstream.once("response", (headers) => {
-    if (headers["grpc-status"] !== undefined) trailers = headers;
+  upstream.once("response", (headers, flags) => {
+    if ((flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0) trailers = headers;
     else receiver.begin(headers);
     // Node emits this event late, so a listener that was added earlier could get data before it.
     upstream.on("data", (piece: Buffer) => {
