@@ -311,6 +311,10 @@ export class Engine implements SliceableDatabase, StatsSource {
   }
 
   /** Announces a call that waits before it reaches the events service. See aheadOfDueWork(). */
+  get lastStorageWait(): Promise<void> | undefined {
+    return this.#shard.lastStorageWait;
+  }
+
   announceEventCall(namespace: string, call: EventCall, result: Promise<unknown>): void {
     const { namespaces, keysShard } = this.#services;
     const namespaceId = () => namespaces.find(keysShard.tip, namespace).id;

@@ -45,3 +45,22 @@ test("a transaction that begins while writers wait for storage delays the remain
   await nextTurn();
   assert.deepEqual([order, writers.isPacing], [[1, 2], false]);
 });
+
+test("writers of two kinds that continue together each keep their place", async (t) => {
+  let end!: () => void;
+  let room: Promise<void> | undefined = new Promise((resolve) => (end = resolve));
+  const delays = { transaction: () => undefined, storage: () => room };
+  const writers = new DelayedWriters(new SimulatedClock(), delays);
+  const written = (["bulk", "request", "bulk", "request"] as const).map(async (kind) => {
+    await writers.wait(kind);
+    await Promise.resolve();
+    const again = writers.wait(kind);
+    writers.noteOperation();
+    return again;
+  });
+  room = undefined;
+  const waits = t.mock.method(writers, "wait").mock;
+  end();
+  await Promise.all(written);
+  assert.ok(waits.calls.every(({ result }) => result === undefined));
+});

@@ -18,11 +18,13 @@ interface WriterQueue {
 }
 
 export class DelayedWriters {
+  /** The newest wait that storage has caused. A client's later calls must not overtake it. */
+  lastStorageWait: Promise<void> | undefined;
   readonly #clock: Pick<Clock, "afterPromises">;
   readonly #delays: Delays;
   readonly #queues = new Map<WriterKind, WriterQueue>();
-  /** The queue of the writer that is continuing alone, and has not run its operation yet. */
-  #continuing: WriterQueue | undefined;
+  /** The kind of the writer that is continuing alone, and has not run its operation yet. */
+  #continuing: WriterKind | undefined;
 
   constructor(clock: Pick<Clock, "afterPromises">, delays: Delays) {
     this.#clock = clock;
@@ -34,20 +36,28 @@ export class DelayedWriters {
     return [...this.#queues.values()].some(({ isPaced }) => isPaced);
   }
 
+  isWaiting(writer: WriterKind): boolean {
+    return this.#queues.has(writer);
+  }
+
   wait(writer: WriterKind): Promise<void> | undefined {
     const ended = this.#delays.transaction(writer);
+    // Several layers of one call may ask, and it must keep its place.
+    if (writer === this.#continuing && ended === undefined) return undefined;
     const queue = this.#queues.size === 0 ? undefined : this.#queues.get(writer);
-    if (queue !== undefined) {
-      // Several layers of one call may ask, and it must keep its place.
-      if (queue === this.#continuing && ended === undefined) return undefined;
-      return new Promise((resume) => queue.waiting.push(resume));
-    }
+    if (queue !== undefined) return this.#enqueue(queue, ended === undefined);
     const delay = ended ?? this.#delays.storage(writer);
     if (delay === undefined) return undefined;
     const added = { waiting: new Fifo<() => void>(), isPaced: ended === undefined };
     this.#queues.set(writer, added);
     void this.#serve(writer, added, delay);
-    return new Promise((resume) => added.waiting.push(resume));
+    return this.#enqueue(added, ended === undefined);
+  }
+
+  #enqueue(queue: WriterQueue, isForStorage: boolean): Promise<void> {
+    const wait = new Promise<void>((resume) => queue.waiting.push(resume));
+    if (isForStorage && queue.isPaced) this.lastStorageWait = wait;
+    return wait;
   }
 
   /** Must be called when an operation runs. */
@@ -67,22 +77,24 @@ export class DelayedWriters {
       }
       // This lets the previous writer write, and callers that resume with the delay queue behind.
       if (queue.isPaced) await new Promise<void>((resolve) => this.#clock.afterPromises(resolve));
-      if (this.#continuing === queue) this.#continuing = undefined;
       delay = transaction(writer);
       if (delay !== undefined) hasWaitedForStorage = false;
+      else if (queue.isPaced && this.#continuing !== undefined) continue;
       else if (!hasWaitedForStorage && (delay = storage(writer)) !== undefined)
         hasWaitedForStorage = queue.isPaced = true;
       else {
         hasWaitedForStorage = false;
-        this.#release(queue);
+        this.#release(writer, queue);
       }
     }
     this.#queues.delete(writer);
   }
 
-  #release(queue: WriterQueue): void {
-    if (queue.isPaced) this.#continuing = queue;
-    do queue.waiting.shift()?.();
-    while (!queue.isPaced && queue.waiting.size > 0);
+  #release(writer: WriterKind, { waiting, isPaced }: WriterQueue): void {
+    if (isPaced) {
+      this.#continuing = writer;
+      this.#clock.afterPromises(() => this.noteOperation());
+    }
+    for (let left = isPaced ? 1 : waiting.size; left > 0; left--) waiting.shift()?.();
   }
 }

@@ -8,6 +8,7 @@ import {
   nextTick,
 } from "../../test/support/test-shard.ts";
 import type { TestShard } from "../../test/support/test-shard.ts";
+import { until } from "../../test/support/until.ts";
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
@@ -111,6 +112,21 @@ test("GroupCommit stops bulk writers first, then requests, then due work", async
   assert.deepEqual(stopped, [1, 2, 2, 2, 2, 2, 2, 3]);
   log.release();
   await shard.execute(() => {}, "bulk");
+});
+
+test("a bulk writer does not wait for requests that keep the log above its limit", async () => {
+  const parts = await openTestShard({ memtableBytesMax: 256 * MiB });
+  let refills = 0;
+  const refill = (): void => {
+    parts.shard.run((tx) => {
+      tx.put("key", Buffer.alloc(9 * MiB));
+      if (++refills < 6) tx.onDurable(refill);
+    });
+  };
+  refill();
+  await parts.shard.roomForBulk();
+  assert.ok(refills < 6, `It has waited for ${refills} writes`);
+  await until(() => refills === 6);
 });
 
 test("writers that have waited for the log continue in order, and do not overfill it", async () => {

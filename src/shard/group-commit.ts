@@ -220,7 +220,10 @@ export class GroupCommit {
   }
 
   async #waitForCapacity(writer: WriterKind): Promise<void> {
-    while (!this.#hasCapacity(writer)) {
+    // Writers with a higher limit could keep the log full, so nobody waits for later writes.
+    const last = this.newest;
+    const mustWait = (): boolean => last?.state === "pending" && !this.#hasCapacity(writer);
+    while (mustWait()) {
       // Wait until half of the pending records are durable. Waking every waiter after each record
       // would cost more than writing the records.
       const middle = this.#sealed[(this.#sealed.length - 1) >>> 1] ?? this.#open;

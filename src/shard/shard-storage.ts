@@ -28,10 +28,16 @@ const REQUEST_HEADROOM = 1 / 16;
 const DUE_HEADROOM = 1 / 2;
 
 /**
- * A flush takes up to seconds, so writers stop in this order when it falls behind: the slices of long
- * writes, other requests, and schedules and workflows that are due.
+ * Writers stop in this order when the log or the flush falls behind: large requests and the slices of
+ * long writes, other requests, and schedules and workflows that are due.
  */
 export type WriterKind = "bulk" | "request" | "due";
+
+const BULK_REQUEST_BYTES = 64 * 1024;
+
+export function writerKindOfRequest(bytes: number): WriterKind {
+  return bytes >= BULK_REQUEST_BYTES ? "bulk" : "request";
+}
 
 export interface ShardStorageCallbacks {
   /** Sends the pending writes to the log, and writes all memtables to the base tree. */

@@ -510,9 +510,15 @@ export class Shard {
     return this.#delayedWriters.wait(writer);
   }
 
-  /** Whether a transaction delays the writes of all clients. */
+  /** See DelayedWriters.lastStorageWait. */
+  get lastStorageWait(): Promise<void> | undefined {
+    return this.#delayedWriters.lastStorageWait;
+  }
+
+  /** Whether a transaction or storage delays the writes of all clients. */
   get areWritersDelayed(): boolean {
     const { pauses, retryPriorities, sliced } = this;
+    if (this.#delayedWriters.isWaiting("request")) return true;
     return (pauses.holdEnded ?? retryPriorities.exclusive ?? sliced.writersResume) !== undefined;
   }
 

@@ -95,6 +95,11 @@ export class CallGate {
     if (this.#main !== undefined) this.#main.#hold(work);
   }
 
+  /** Makes later calls wait for a write that waits for storage, until it has taken effect. */
+  holdUntilWritten(room: Promise<void>): void {
+    this.hold(room.then(() => new Promise<void>((resolve) => this.#clock.afterPromises(resolve))));
+  }
+
   #hold(work: Promise<unknown>): void {
     if (this.#holds++ === 0) this.#onChange?.(this, false);
     const release = (): void => this.#release();

@@ -58,6 +58,19 @@ export class LibraryCallGate extends CallGate {
     return isBehind ? this.#shard.backpressure() : undefined;
   }
 
+  /** Starts a call that has passed the gate. If it waits for storage, later calls wait for it. */
+  start<T>(call: () => T): T {
+    const before = this.#shard.lastStorageWait;
+    const result = call();
+    const room = this.#shard.lastStorageWait;
+    if (room !== undefined && room !== before) this.holdUntilWritten(room);
+    return result;
+  }
+
+  override pass<T>(call: () => Promise<T>): Promise<T> {
+    return super.pass(() => this.start(call));
+  }
+
   override paced<T>(result: T): T {
     if (!(result instanceof Promise)) return result;
     return (currentProtectedAttempt()?.pacedOutsideCall(result) ?? this.#pacer.paced(result)) as T;

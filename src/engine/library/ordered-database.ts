@@ -54,7 +54,7 @@ interface Target {
 function inTurn(name: string) {
   const call = createMethodInvoker(name);
   return ({ gate, api, onQueued }: Target, args: OperationArguments, isCopy = false): unknown => {
-    if (gate.isOpen) return gate.paced(call(api, args));
+    if (gate.isOpen) return gate.paced(gate.start(() => call(api, args)));
     // A delayed signal is recognized by its request, so that is copied only once.
     const copied = isCopy ? args : copyArguments(args);
     const result = gate.pass(async () => timeStep(`${name}()`, () => call(api, copied)));

@@ -13,6 +13,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { PendingWrites } from "../../shard/batch.ts";
 import type { InteractiveTransaction, MultiStepSavepoint } from "../../shard/interactive.ts";
 import { isInternalError } from "../../shard/operation.ts";
+import { writerKindOfRequest } from "../../shard/shard-storage.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -20,9 +21,6 @@ import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { InterruptibleOperationTracker } from "./interruptions.ts";
 import { CachedNamespaceResolver } from "./cached-namespace-resolver.ts";
 import type { SessionState } from "./session-state.ts";
-
-/** A request of this size counts as a bulk write when the log or the flush is behind. */
-const BULK_REQUEST_BYTES = 64 * 1024;
 
 /** The error codes that can reveal data which the failed operation has read. */
 const dataRevealingErrorCodes: ReadonlySet<ErrorCode> = new Set([
@@ -277,7 +275,7 @@ export class SessionCallContext {
    * is behind, so the caller must delay the later requests of its own client.
    */
   roomForRequest(bytes: number, keysNamespace?: string): Promise<void> | undefined {
-    const isBulk = bytes >= BULK_REQUEST_BYTES && this.transaction === undefined;
+    const isBulk = writerKindOfRequest(bytes) === "bulk" && this.transaction === undefined;
     const bulk = isBulk ? this.#state.shard.backpressure("bulk") : undefined;
     return bulk?.then(() => this.room(keysNamespace)) ?? this.room(keysNamespace);
   }

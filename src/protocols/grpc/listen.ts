@@ -110,7 +110,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   const { everyMs, timeoutMs } = options.keepalive ?? keepaliveDefault;
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
   const live = new LongLivedCallRegistry();
-  const gates = new ConnectionGates(clock);
+  const gates = new ConnectionGates(clock, engine);
   const clients = options.clients ?? new ClientRegistry(clock, engine.users);
   const intercepting = [...interceptors(options, clients), gates.interceptor];
   const settings = { ...serverOptions, ...keepalive, interceptors: intercepting };

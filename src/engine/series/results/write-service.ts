@@ -24,6 +24,7 @@ import type {
 import { noCardinalityLimits } from "../../../models/series/index/cardinality-limiter.ts";
 import { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { writerKindOfRequest } from "../../../shard/shard-storage.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
@@ -181,7 +182,7 @@ export class SeriesWriteService {
         const expected = `expected at most ${slice.lines}, or a write that may be partial`;
         throw new CronosError("TOO_LARGE", `Body has too many lines with new fields: ${expected}`);
       }
-      await (this.#shard.backpressure("bulk") ?? this.#models.points.room());
+      await this.#roomFor(source);
       const next = this.#validateSlice(source, at);
       if (next === "stored") return this.#shard.tipDurable().then(() => report);
       at = next;
@@ -222,12 +223,18 @@ export class SeriesWriteService {
     }
   }
 
+  /** A small write queues with other requests, so that its client's later calls follow it. */
+  #roomFor({ bytes }: LineIngestInput): Promise<void> | undefined {
+    const writer = writerKindOfRequest(bytes.length);
+    return this.#shard.backpressure(writer) ?? this.#models.points.room();
+  }
+
   async #writeLocally(source: LineIngestInput, isStrict: boolean): Promise<void> {
     const { length } = source.bytes;
     const durable: Promise<void>[] = [];
     for (let at = 0; at < length;) {
       for (let waits = 0; waits < WAITS_MAX; waits++) {
-        const backpressure = this.#shard.backpressure("bulk") ?? this.#models.points.room();
+        const backpressure = this.#roomFor(source);
         // Check again after every wait, because free capacity is guaranteed only within the current
         // tick.
         if (backpressure === undefined) break;

@@ -8,6 +8,7 @@ import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
 import { CallGate } from "../../../engine/common/call-gate.ts";
 import { readUnvalidatedField } from "../../../engine/operations/operation.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
+import type { GrpcEngine } from "./grpc-engine.ts";
 
 type Listener = Parameters<ServerInterceptingCall["start"]>[0];
 type InnerCall = Parameters<ServerInterceptor>[1];
@@ -23,11 +24,21 @@ export const laneHeader = "cronos-lane";
 
 export class ConnectionGates {
   readonly #clock: SchedulerClock;
+  readonly #engine: Pick<GrpcEngine, "lastStorageWait">;
   /** The gates that are not idle, by keyOf(). */
   readonly #held = new Map<string, CallGate>();
 
-  constructor(clock: SchedulerClock) {
+  constructor(clock: SchedulerClock, engine: Pick<GrpcEngine, "lastStorageWait">) {
     this.#clock = clock;
+    this.#engine = engine;
+  }
+
+  /** Passes an event of a call to its handler. If that waits for storage, later calls wait too. */
+  start(call: PeerCall, pass: () => void): void {
+    const before = this.#engine.lastStorageWait;
+    pass();
+    const room = this.#engine.lastStorageWait;
+    if (room !== undefined && room !== before) this.of(call).holdUntilWritten(room);
   }
 
   /** Returns the gate of a call's connection. It must be held in this tick, or not at all. */
@@ -117,12 +128,12 @@ class GatedCall extends ServerInterceptingCall {
   }
 
   #enter(gate: CallGate | undefined, pass: () => void): void {
-    if (gate === undefined) return pass();
+    if (gate === undefined) return this.#gates.start(this, pass);
     this.#waiting++;
     this.#waitingAt = gate;
     gate.enter(() => {
       if (--this.#waiting === 0) this.#waitingAt = undefined;
-      pass();
+      this.#gates.start(this, pass);
     });
   }
 }

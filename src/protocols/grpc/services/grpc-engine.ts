@@ -19,6 +19,8 @@ export interface GrpcEngine extends CommandItemLimitOptions {
   /** Opens a session for interactive transactions. If omitted, Transact is unimplemented. */
   converse?(): LibrarySession;
   readonly shards?: Pick<CrossShardServices, "locator"> | undefined;
+  /** The newest wait of a writer for storage, which its connection's later calls must follow. */
+  readonly lastStorageWait?: Promise<void> | undefined;
   readonly events: EventsApi;
   /** The event operations that take and return encoded events. */
   readonly encoded: EncodedEventsApi;
