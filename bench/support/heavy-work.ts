@@ -122,6 +122,14 @@ export const heavyWork: readonly HeavyWork[] = [
     },
   },
   {
+    name: "large values",
+    isRedis: true,
+    run: ({ redis, sized }) => {
+      const value = Buffer.alloc(sized(1_000_000), "x");
+      return Promise.all(listOf(30, (n) => redis.set(`large:${n}`, value)));
+    },
+  },
+  {
     name: "expiry",
     isRedis: true,
     run: async ({ redis, sized }, id) => {
