@@ -208,7 +208,7 @@ test("no client blocks large replies forever, and none is disconnected for the b
   }
 });
 
-test("MessageAllowance reads large requests for 10 ms of a turn, and resumes a few in each", async (t) => {
+test("MessageAllowance reads large requests for one slice of a turn, and resumes a few in each", async (t) => {
   const { clock, log, client, allowance } = smallAllowance();
   let now = 0;
   t.mock.method(clock, "monotonic", () => now);
@@ -217,11 +217,11 @@ test("MessageAllowance reads large requests for 10 ms of a turn, and resumes a f
     now += 1;
     return allowance.begin(client(name)).receive(MiB / 2);
   });
-  assert.deepEqual(read, names.slice(0, 10));
+  assert.deepEqual(read, names.slice(0, 4));
   await nextTurn();
-  assert.deepEqual(log, names.slice(10, 26));
+  assert.deepEqual(log, names.slice(4, 20));
   await nextTurn();
-  assert.deepEqual(log, names.slice(10));
+  assert.deepEqual(log, names.slice(4));
 });
 
 test("a forwarded request is released if the connection to the leader breaks", async () => {

@@ -14,12 +14,12 @@
  * The requests of a transaction share the *place* of its first one. Otherwise all transactions
  * would grow at the same pace, and fill the memory before one of them ends.
  *
- * Large requests also wait for the next turn of the event loop once they have been read for TURN_MS.
+ * Large requests also wait for the next turn of the event loop once they have been read for a slice.
  * Node reads up to 2 MB from every socket in a turn, which would delay jobs behind a burst of uploads.
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { MemoryPressure } from "../ports/memory-gauge.ts";
-import { schedulerOf } from "../ports/scheduler.ts";
+import { schedulerOf, TIME_SLICE_MS } from "../ports/scheduler.ts";
 import { ReplyQueue } from "./reply-queue.ts";
 import type { ReplyReservation } from "./reply-queue.ts";
 
@@ -34,7 +34,6 @@ const URGENT_ALLOWANCES = 2;
 const REPLY_ALLOWANCES = 4;
 /** The memory that is kept free for the replies of commands that have already started. */
 const REPLY_BYTES = 48 * 1024 * 1024;
-const TURN_MS = 10;
 /** Each request that continues reads a few chunks before it can be stopped again. */
 const RESUMED_PER_TURN_MAX = 16;
 const CHECK_MS = 500;
@@ -227,7 +226,7 @@ export class MessageAllowance {
 
   #isTurnOver(): boolean {
     const { since } = this.#currentTurn();
-    return this.#clock.monotonic() - since >= TURN_MS;
+    return this.#clock.monotonic() - since >= TIME_SLICE_MS;
   }
 
   #currentTurn(): Turn {
