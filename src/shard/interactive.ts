@@ -575,7 +575,7 @@ export class InteractiveTransaction implements Transaction {
       for (let left = through === undefined ? RETRY_PRIORITY_WAITS_MAX : 0; left > 0; left--) {
         const blockingRetry = this.blockingRetry;
         if (blockingRetry === undefined) break;
-        await blockingRetry.ended;
+        await this.#host.turns.whenPassed(blockingRetry);
       }
       return (through ?? this.#host.execute)((tx) => {
         tx.onApplied(() => {

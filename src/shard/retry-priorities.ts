@@ -298,6 +298,15 @@ export class RetryPriorityRegistry {
   }
 
   /**
+   * Resolves when a commit that the priority has blocked may continue. The writers that an exclusive
+   * transaction has delayed go first, because they may be earlier calls of the same client.
+   */
+  whenPassed(priority: RetryPriority): Promise<void> {
+    if (priority !== this.exclusive) return priority.ended;
+    return priority.ended.then(() => new Promise((resolve) => this.#clock.afterPromises(resolve)));
+  }
+
+  /**
    * Notes a call of a remote client's transaction. While transactions conflict, the longer each one
    * takes, the more of them conflict and wait for each other.
    */
