@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { memoryEngine } from "../../test/support/memory-engine.ts";
 import { until } from "../../test/support/until.ts";
 import { withCallOrder } from "../engine/library/ordered-database.ts";
@@ -64,6 +65,54 @@ for (const [name, run] of Object.entries(cases)) {
     });
   }
 }
+
+test("a transaction does not commit before a write that an exclusive one has delayed", async (t) => {
+  const db = createLibraryDatabase((await start(t)).engine);
+  let end: (() => void) | undefined;
+  const exclusive = db.transact(
+    async (tx) => {
+      await tx.keys().set("other", "1");
+      await new Promise<void>((resolve) => (end = resolve));
+    },
+    { exclusive: true },
+  );
+  await until(() => end !== undefined);
+  const calls = [db.keys.set("k", "1"), db.transact(async (tx) => tx.keys().set("k", "2"))];
+  await nextTurn();
+  end?.();
+  await Promise.all([exclusive, ...calls]);
+  assert.equal(String(await db.keys.get("k")), "2");
+});
+
+test("a transaction reads a write that waits in the queue of cache writers", async (t) => {
+  const { engine, shard } = await start(t);
+  const db = createLibraryDatabase(engine);
+  let admit!: () => void;
+  let room: Promise<void> | undefined = new Promise((resolve) => (admit = resolve));
+  shard.cacheWriters = { admit: () => room, isCache: () => false, delaysWriters: true };
+  const write = db.keys.set("k", "1");
+  const read = db.transact(async (tx) => String(await tx.keys().get("k")));
+  for (let turn = 0; turn < 5; turn++) await nextTurn();
+  room = undefined;
+  admit();
+  await write;
+  assert.equal(await read, "1");
+});
+
+test("due work waits for a cancel that is queued between two waits of a burst", async (t) => {
+  const { engine, log, shard, fillLog } = await start(t);
+  const db = withCallOrder(engine);
+  const delays = t.mock.method(engine, "delayDueWorkFor").mock;
+  fillLog();
+  // The gate starts at most 1,000 calls in a slice.
+  const writes = Array.from({ length: 5_000 }, (_, n) => db.keys.set(`${n}`, "x"));
+  log.release();
+  while (shard.areWritersDelayed) await nextTurn();
+  await Promise.all([...writes, db.events.cancel({ topic: "t", ids: ["a"] })]);
+  assert.equal(delays.callCount(), 1);
+  await db.events.cancel({ topic: "t", ids: ["a"] });
+  assert.equal(delays.callCount(), 1);
+});
 
 test("close() lets the writes that wait for the log finish", async (t) => {
   const { engine, log, fillLog } = await start(t);

@@ -90,7 +90,7 @@ export type {
   FollowerEngineDependencies,
 } from "./parts/engine-dependencies.ts";
 import { nextSlice } from "../ports/scheduler.ts";
-import { aheadOfDueWork } from "./events/timely-changes.ts";
+import { delayDueWorkFor } from "./events/timely-changes.ts";
 import type { EventCall } from "./events/timely-changes.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
@@ -310,15 +310,20 @@ export class Engine implements SliceableDatabase, StatsSource {
     return this.#services.buckets.sourceIn(namespace, gate);
   }
 
-  /** Announces a call that waits before it reaches the events service. See aheadOfDueWork(). */
   get lastStorageWait(): Promise<void> | undefined {
     return this.#shard.lastStorageWait;
   }
 
+  /** Announces a call that waits before it reaches the events service. See aheadOfDueWork(). */
   announceEventCall(namespace: string, call: EventCall, result: Promise<unknown>): void {
+    if (this.#model.areWritersDelayed) this.delayDueWorkFor(namespace, call, result);
+  }
+
+  /** Works like announceEventCall(), for a call that is known to wait. */
+  delayDueWorkFor(namespace: string, call: EventCall, result: Promise<unknown>): void {
     const { namespaces, keysShard } = this.#services;
     const namespaceId = () => namespaces.find(keysShard.tip, namespace).id;
-    void aheadOfDueWork({ model: this.#model, namespaceId }, call, result);
+    delayDueWorkFor({ model: this.#model, namespaceId }, call, result);
   }
 
   /** Returns the events service of a namespace. */

@@ -18,7 +18,7 @@ interface WriterQueue {
 }
 
 export class DelayedWriters {
-  /** The newest wait that storage has caused. A client's later calls must not overtake it. */
+  /** The newest wait that storage or an eviction has caused. A client's later calls must not overtake it. */
   lastStorageWait: Promise<void> | undefined;
   readonly #clock: Pick<Clock, "afterPromises">;
   readonly #delays: Delays;

@@ -517,8 +517,11 @@ export class Shard {
 
   /** Whether a transaction or storage delays the writes of all clients. */
   get areWritersDelayed(): boolean {
+    return this.#delayedWriters.isWaiting("request") || this.#isTransactionDelaying;
+  }
+
+  get #isTransactionDelaying(): boolean {
     const { pauses, retryPriorities, sliced } = this;
-    if (this.#delayedWriters.isWaiting("request")) return true;
     return (pauses.holdEnded ?? retryPriorities.exclusive ?? sliced.writersResume) !== undefined;
   }
 
@@ -538,7 +541,11 @@ export class Shard {
     if (this.#operation.running) return this.#failNestedWait();
     const held = this.pauses.writersResume(true);
     if (held !== undefined) return held.then(() => this.room(namespace));
-    return this.cacheWriters ? this.cacheWriters.admit(namespace) : this.roomWithoutCaches();
+    if (this.cacheWriters === undefined) return this.roomWithoutCaches();
+    const wait = this.cacheWriters.admit(namespace);
+    if (wait !== undefined && this.cacheWriters.delaysWriters && !this.#isTransactionDelaying)
+      this.#delayedWriters.lastStorageWait = wait;
+    return wait;
   }
 
   roomWithoutCaches(): Promise<void> | undefined {

@@ -23,6 +23,7 @@ export const slowUnitTests: readonly string[] = [
   "src/client/relayed-cancels.test.ts",
   "src/client/remote-series.test.ts",
   "src/client/remote-transaction.test.ts",
+  "src/client/waiting-writes.test.ts",
   "src/cluster/inter-node-multiplexer.fuzz.test.ts",
   "src/cluster/replica-consistency-checker.test.ts",
   "src/engine/backup/continuous/archive-writer.test.ts",

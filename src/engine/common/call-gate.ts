@@ -30,6 +30,7 @@ export class CallGate {
   #documentWrites = 0;
   /** Whether a waiting call is starting. What it calls in turn is a part of it. */
   #isStarting = false;
+  #isBehindStorage = false;
 
   constructor(clock: SchedulerClock, onChange?: GateListener) {
     this.#clock = clock;
@@ -39,6 +40,11 @@ export class CallGate {
   /** Whether a call may start now. */
   get isOpen(): boolean {
     return this.#holds === 0 && (this.#waiting.size === 0 || this.#isStarting);
+  }
+
+  /** Whether a write has waited for storage since the gate was last open. */
+  get isBehindStorage(): boolean {
+    return this.#isBehindStorage;
   }
 
   get hasWaitingCalls(): boolean {
@@ -97,6 +103,7 @@ export class CallGate {
 
   /** Makes later calls wait for a write that waits for storage, until it has taken effect. */
   holdUntilWritten(room: Promise<void>): void {
+    this.#isBehindStorage = true;
     this.hold(room.then(() => new Promise<void>((resolve) => this.#clock.afterPromises(resolve))));
   }
 
@@ -118,7 +125,10 @@ export class CallGate {
     if (--this.#holds > 0) return;
     const end = this.#clock.monotonic() + TIME_SLICE_MS;
     for (let count = 0; this.#holds === 0; count++) {
-      if (this.#waiting.size === 0) return this.#onChange?.(this, !this.hasDocumentWrites);
+      if (this.#waiting.size === 0) {
+        this.#isBehindStorage = false;
+        return this.#onChange?.(this, !this.hasDocumentWrites);
+      }
       if (count === SLICE_CALLS_MAX || (count > 0 && this.#clock.monotonic() > end))
         return this.hold(schedulerOf(this.#clock).nextSlice());
       this.#isStarting = true;

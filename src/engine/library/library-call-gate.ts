@@ -67,6 +67,15 @@ export class LibraryCallGate extends CallGate {
     return result;
   }
 
+  /** Whether a call made now waits behind writes that storage has delayed. */
+  override get isBehindStorage(): boolean {
+    return this.#ownGate?.isBehindStorage === true;
+  }
+
+  override holdUntilWritten(room: Promise<void>): void {
+    this.#laneGate().holdUntilWritten(room);
+  }
+
   override pass<T>(call: () => Promise<T>): Promise<T> {
     return super.pass(() => this.start(call));
   }
@@ -93,8 +102,12 @@ export class LibraryCallGate extends CallGate {
   }
 
   override hold(work: Promise<unknown>): void {
+    this.#laneGate().hold(work);
+  }
+
+  #laneGate(): CallGate {
     const gate = this.#ownGate ?? this.#createGate(currentLane());
-    (usesPriorityLane() ? gate.priorityLane : gate).hold(work);
+    return usesPriorityLane() ? gate.priorityLane : gate;
   }
 
   /** Works like pass(), but also waits for the earlier calls of all other lanes. */

@@ -37,6 +37,7 @@ import type { EventCall } from "../events/timely-changes.ts";
 export interface SliceableDatabase extends EmbeddedDatabase {
   createGate(): LibraryCallGate;
   announceEventCall(namespace: string, call: EventCall, result: Promise<unknown>): void;
+  delayDueWorkFor(namespace: string, call: EventCall, result: Promise<unknown>): void;
   namespace(name: string, gate?: CallGate): NamespaceWithoutJobs;
   namespacesFor: NamespacesService["apiFor"];
   bucket<T extends object>(name: string, gate?: CallGate): BucketApi<T>;
@@ -156,7 +157,15 @@ const seriesCalls = {
 export function withCallOrder(db: SliceableDatabase): EmbeddedDatabase {
   const gate = db.createGate();
   const eventsIn = (namespace: string, api: object): EventsApi =>
-    orderedEvents({ gate, api, onQueued: (...call) => db.announceEventCall(namespace, ...call) });
+    orderedEvents({
+      gate,
+      api,
+      // A burst of writes waits for storage only part of the time, and for time slices in between.
+      onQueued: (...call) =>
+        gate.isBehindStorage
+          ? db.delayDueWorkFor(namespace, ...call)
+          : db.announceEventCall(namespace, ...call),
+    });
   const eventsOf = memoized((api) => eventsIn(globalNamespace.name, api));
   const treeOf = memoized(() => orderedTree({ gate, api: db.namespacesFor(undefined, gate) }));
   const keysOf = memoized(() => {
