@@ -7,7 +7,7 @@ import asyncHooks, { AsyncLocalStorage } from "node:async_hooks";
 import type { AsyncHook } from "node:async_hooks";
 import type * as NodeTest from "node:test";
 
-type Suites = Pick<typeof NodeTest, "after" | "before" | "describe">;
+type Suites = Pick<typeof NodeTest, "after" | "before" | "beforeEach" | "describe">;
 
 const hooks: AsyncHook[] = [];
 let isTracking = true;

@@ -67,10 +67,30 @@ test("runProcess() leaves no hook on promises from one file to the next", async 
   assert.deepEqual(failuresOf([await run(t, [text, text])]), []);
 });
 
+test("runProcess() releases what a finished test has given to t.after()", async (t) => {
+  const text = `
+    import assert from "node:assert/strict";
+    const calls = [];
+    let database;
+    test("a", (t) => {
+      const opened = { name: "closed" };
+      database = new WeakRef(opened);
+      t.after(async () => calls.push(await opened.name));
+      t.after((_, done) => setImmediate(() => done(void calls.push("called back"))));
+    });
+    test("b", async () => {
+      await new Promise(setImmediate);
+      gc();
+      assert.deepEqual([calls, database.deref()], [["closed", "called back"], undefined]);
+    });`;
+  assert.deepEqual(failuresOf([await run(t, [text], { nodeOptions: ["--expose-gc"] })]), []);
+});
+
 const never = "new Promise(() => {})";
 const faults: Readonly<Record<string, readonly [text: string, expected: RegExp]>> = {
   "a file that does not load": ['throw new Error("at load")', /at load/],
   "a hook that fails": ['after(() => { throw new Error("hook"); }); test("a", () => {});', /hook/],
+  "a cleanup that fails": ['test("a", (t) => t.after(() => Promise.reject("late")));', /late/],
   "after() inside a test": ['test("a", () => after(() => {}));', /expected t\.after\(\)/],
   "an uncaught error": [
     `test("a", () => { setImmediate(() => { throw new Error("late"); }); return ${never}; });`,

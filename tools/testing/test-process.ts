@@ -12,6 +12,7 @@ import { watchLeftovers } from "./leftovers.ts";
 import { loadModule } from "./load-module.ts";
 import { report } from "./process-events.ts";
 import { loadNodeTest, stopPromiseTracking, trackStorages } from "./promise-tracking.ts";
+import { releaseCleanups } from "./release-cleanups.ts";
 
 /** Linux reports processor time in hundredths of a second. */
 const TICK_MS = 10;
@@ -19,7 +20,7 @@ const TICK_MS = 10;
 const EXIT_MS_MAX = Number(process.env["TEST_EXIT_MS"] ?? 60_000);
 
 const files = process.argv.splice(2);
-const { after, before, describe } = await loadNodeTest();
+const { after, before, beforeEach, describe } = await loadNodeTest();
 const disableStorages = trackStorages();
 
 // Loading fast-check takes time, so only where it is used.
@@ -37,6 +38,8 @@ after(() => {
     endWith(`All tests have ended, but one of them has left something running: ${leftovers()}`);
   }, EXIT_MS_MAX).unref();
 });
+
+beforeEach(releaseCleanups);
 
 // The test that was running may now wait for ever.
 process.on("uncaughtException", endWith).on("unhandledRejection", endWith);
