@@ -1,0 +1,3 @@
+import { testEvery } from "../sweep.ts";
+
+testEvery(12, /^grpc (?!.*(?:transaction|atomic\(\))).*\/divided/);

@@ -1,3 +1,0 @@
-import { testEvery } from "../sweep.ts";
-
-testEvery(12, /^grpc (?!.*(?:transaction|atomic\(\)))/);

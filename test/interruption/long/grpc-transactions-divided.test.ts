@@ -1,0 +1,3 @@
+import { testEvery } from "../sweep.ts";
+
+testEvery(32, /^grpc .*transaction.*\/divided/);

@@ -1,3 +1,0 @@
-import { testEvery } from "../sweep.ts";
-
-testEvery(32, /^grpc .*transaction/);
