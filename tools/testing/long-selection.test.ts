@@ -39,3 +39,12 @@ test("selectLongTests() defers the older changes of an estimate, and none of a k
     deferred: exact.files.slice(ESTIMATED_FILES_MAX),
   });
 });
+
+test("selectLongTests() lets the seed choose among the files that one change triggers", () => {
+  const all = [..."abcdefg"].map((name) => `test/torture/${name}.test.ts`);
+  const changes = { files: ["src/cluster/members.ts"], isExact: false };
+  // These seeds have an empty share.
+  const chosen = all.flatMap((_, n) => selectLongTests(all, changes, 10 + n).files);
+  assert.equal(chosen.length, all.length * ESTIMATED_FILES_MAX);
+  assert.deepEqual([...new Set(chosen)].toSorted(), all);
+});

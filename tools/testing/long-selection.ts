@@ -24,7 +24,9 @@ export function selectLongTests(
   { files: changed = [], isExact }: Changes,
   seed: number,
 ): LongSelection {
-  const triggered = files
+  // One change often triggers more files than an estimate may run, so the seed decides among them.
+  const first = seed % files.length;
+  const triggered = [...files.slice(first), ...files.slice(0, first)]
     .map((file) => ({ file, age: indexOfTrigger(file, changed) }))
     .filter(({ age }) => age >= 0)
     .sort((a, b) => a.age - b.age)
