@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { codePoints } from "../../test/support/code-points.ts";
 import { documentOf } from "../../test/support/documents-fixture.ts";
 import { areEqual, compareUtf8, compareValues, isDocumentOrArray } from "./compare.ts";
 import { parseDecimal } from "./decimal-text.ts";
@@ -84,7 +85,7 @@ test("compareValues() uses a collation for texts, also within documents", () => 
 });
 
 test("compareUtf8() sorts by UTF-8 bytes", () => {
-  const text = fc.string({ unit: "binary" });
+  const text = fc.string({ unit: codePoints });
   const property = fc.property(text, text, (a, b) => {
     assert.equal(Math.sign(compareUtf8(a, b)), Buffer.from(a).compare(Buffer.from(b)));
   });

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { createTraceState, defaultTextMapGetter, ROOT_CONTEXT, trace } from "@opentelemetry/api";
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import fc from "fast-check";
+import { codePoints } from "../../test/support/code-points.ts";
 import { exampleTraceContext } from "../../test/support/recorded-spans.ts";
 import { parseTraceContext, formatTraceFields } from "./trace-context.ts";
 
@@ -43,7 +44,7 @@ test("formatTraceFields() writes what was read", () => {
 test("formatTraceFields() writes only what a header can hold, whatever the state is", () => {
   const read = parseTraceContext(exampleTraceContext) ?? assert.fail("Not read");
   fc.assert(
-    fc.property(fc.string({ unit: "binary", size: "+1" }), (text) => {
+    fc.property(fc.string({ unit: codePoints, size: "+1" }), (text) => {
       const sent =
         parseTraceContext({ ...exampleTraceContext, tracestate: `a=b,c=${text}` }) ??
         assert.fail("Not read");

@@ -1,5 +1,6 @@
 /** Generators of random values of every BSON type. Many of the values are nearly equal. */
 import * as fc from "fast-check";
+import { codePoints } from "./code-points.ts";
 import { packDecimal128 } from "../../src/bson/decimal.ts";
 import {
   Binary,
@@ -19,7 +20,7 @@ import type { BsonDocument, BsonValue } from "../../src/bson/types.ts";
 
 const texts = fc.oneof(
   fc.constantFrom("", "a", "b", "ab", "a\0", "a\0b", "B", "é", "\u{1f600}", "\uffee", "10", "2"),
-  fc.string({ unit: "binary", maxLength: 5 }),
+  fc.string({ unit: codePoints, maxLength: 5 }),
 );
 /** Generates field names, which cannot contain a zero byte. */
 export const fieldNames: fc.Arbitrary<string> = texts.map((text) => text.replaceAll("\0", "0"));

@@ -3,6 +3,7 @@
  * rejected.
  */
 import fc from "fast-check";
+import { codePoints } from "../../../test/support/code-points.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
@@ -18,7 +19,7 @@ for (const seed of seeds(1, 20)) {
   const options = { seed, numRuns: rounds(1000, 20_000) };
 
   test(`tokenize() round-trips strings, bytes and JSON, seed ${seed}`, () => {
-    const texts = fc.array(fc.oneof(fc.string({ unit: "binary" }), lineOf(` "'\\{[]}ax`)));
+    const texts = fc.array(fc.oneof(fc.string({ unit: codePoints }), lineOf(` "'\\{[]}ax`)));
     const isSame = (all: string[], bytes: Uint8Array, value: unknown): void => {
       const json = JSON.stringify([value], null, 1).replaceAll("\n", "");
       const typed = `"${escapeBytes(Buffer.from(bytes)).replaceAll('"', '\\"')}"`;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { codePoints } from "../../../../test/support/code-points.ts";
 import { bsonDocuments } from "../../../../test/support/bson-values.ts";
 import { validateBsonDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -20,7 +21,7 @@ test("the result of decodeBsonToPlainObject() can always be encoded again", () =
 
 const names = fc.oneof(
   fc.constantFrom("__proto__", "constructor", "10", "2", ""),
-  fc.string({ maxLength: 40, unit: "binary" }).map((name) => name.replaceAll("\0", "")),
+  fc.string({ maxLength: 40, unit: codePoints }).map((name) => name.replaceAll("\0", "")),
 );
 const leaves = fc.oneof(
   fc.string({ maxLength: 50 }),

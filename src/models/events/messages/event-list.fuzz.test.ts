@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { codePoints } from "../../../../test/support/code-points.ts";
 import { rounds } from "../../../../test/support/torture.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { encodeBytesField } from "../../../base/protobuf.ts";
 import { EventList } from "./event-list.ts";
 import { decodeEvent } from "./stored-event.ts";
 
-const text = (maxLength: number) => fc.string({ maxLength, unit: "binary" });
+const text = (maxLength: number) => fc.string({ maxLength, unit: codePoints });
 const event = fc.record({
   topic: text(300),
   id: text(200),
