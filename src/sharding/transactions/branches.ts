@@ -69,7 +69,8 @@ export interface TransactionBranchCalls {
   validate(client: number): void;
   /** Returns when the reservation that has aborted a begin() with these lock names has ended. */
   whenUnreserved(names: readonly Key[], isAllKeys?: boolean, waiter?: ReservationWaiter): void;
-  keepAlive(client: number, isLong?: boolean): void;
+  /** With `id`, it also applies to a part that is prepared. Earlier releases ignore the id. */
+  keepAlive(client: number, isLong?: boolean, id?: string): void;
   operate(client: number, request: KeyOperationRequest): unknown;
   resultPage(client: number, id: number, from: number): unknown[];
   /** Stores rows of a locked key outside of the transaction. See rename-large-key.ts. */
@@ -139,7 +140,8 @@ export class TransactionBranchServer {
       join: (from, client, request) => this.of(from, client).join(request),
       validate: (from, client) => this.of(from, client).validate(),
       whenUnreserved: (_from, ...request) => whenUnreserved(host, request),
-      keepAlive: (from, client, isLong) => {
+      keepAlive: (...[from, client, isLong, id]) => {
+        if (id !== undefined) prepared.keepAlive(id);
         const branch = this.find(from, client);
         return isLong === true ? branch?.prolong() : branch?.keepAlive();
       },

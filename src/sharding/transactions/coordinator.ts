@@ -483,7 +483,7 @@ export class CrossShardCoordinator implements TransactionControl {
     const { session } = this.branch;
     const namespace = tryOrUndefined(() => session.findNamespace(session.namespaceName));
     let hasChanged = false;
-    await this.#orRollBack(open, async () => {
+    const lockAll = async (): Promise<void> => {
       for (const shard of shards) await this.#host.links.whenUp(shard);
       for (const shard of shards) {
         const claimsAll = shard !== META_SHARD && claimed.includes(shard);
@@ -500,7 +500,8 @@ export class CrossShardCoordinator implements TransactionControl {
         if (hasChanged) return;
         open.used.add(shard);
       }
-    });
+    };
+    await this.#orRollBack(open, () => open.keepAliveDuring(lockAll()));
     return hasChanged;
   }
 

@@ -37,9 +37,14 @@ import {
 } from "../links/local-shard.ts";
 import type { LocalShardServices } from "../links/local-shard.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
+import { LONG_LOCK_MS_MAX } from "./long-commits.ts";
 
 /** The minimum interval between keep-alive messages to the shards of an active transaction. */
 const KEEP_ALIVE_MS = 250;
+/** The interval of keep-alive messages while the coordinator waits for a shard. */
+const WAITING_KEEP_ALIVE_MS = 1_000;
+/** No coordinator has this number, so a keep-alive message for it only shows that a shard replies. */
+const NO_CLIENT = -1;
 /**
  * A validation visits all reads so far. So that the total is not quadratic, one may be skipped until
  * the number of calls has grown by this factor. The first 256 calls are all validated.
@@ -220,6 +225,41 @@ export class CrossShardTransaction {
     }
   }
 
+  /**
+   * Keeps the transaction's locks and prepared parts until `wait` settles. In a burst, the wait for
+   * one shard's locks or storage can exceed the time that the shards allow a silent coordinator.
+   *
+   * Each round of messages needs the replies to the previous one. So if this process or one of the
+   * shards hangs, the others still give up after their usual time.
+   */
+  async keepAliveDuring<T>(wait: Promise<T>): Promise<T> {
+    const { clock } = this.#host;
+    const end = clock.monotonic() + LONG_LOCK_MS_MAX;
+    let isWaiting = true;
+    const round = async (): Promise<void> => {
+      if (this.#isAbandoned || clock.monotonic() > end) return;
+      const areAllUp = await this.#keepAliveEverywhere();
+      if (areAllUp && isWaiting) timer = clock.after(WAITING_KEEP_ALIVE_MS, () => void round());
+    };
+    let timer = clock.after(WAITING_KEEP_ALIVE_MS, () => void round());
+    try {
+      return await wait;
+    } finally {
+      isWaiting = false;
+      timer.cancel();
+    }
+  }
+
+  /** Returns whether all shards have replied. */
+  async #keepAliveEverywhere(): Promise<boolean> {
+    const calls = Array.from(new Set([...this.used, ...this.links.keys()]), (shard) => {
+      // The message would start the timeout of a lock that begin() is still waiting for.
+      const client = this.used.has(shard) ? this.#client : NO_CLIENT;
+      return this.#service.call(shard, "keepAlive", client, false, this.id);
+    });
+    return (await Promise.allSettled(calls)).every(({ status }) => status === "fulfilled");
+  }
+
   /** Makes all shards wait longer for this process. A shard that fails is noticed at its next use. */
   async prolong(): Promise<void> {
     this.#isLong = true;
@@ -253,7 +293,9 @@ export class CrossShardTransaction {
     const lost = shards.find((shard) => !this.isIntact(shard));
     if (lost !== undefined) throw abortedByShardDownError(lost);
     for (const shard of this.links.keys()) if (!this.used.has(shard)) this.#rollBackBranch(shard);
-    return this.#commitOn(shards, token);
+    const takesLocks = this.isLocked || (this.hasWrites && shards.length > 1);
+    const committed = this.#commitOn(shards, token);
+    return takesLocks ? this.keepAliveDuring(committed) : committed;
   }
 
   /**

@@ -77,6 +77,7 @@ interface Entry extends PreparedTransaction {
   /** The notifications to send on commit. A restart loses them, as it does for any write. */
   readonly hooks: readonly (() => void)[];
   readonly hold: RowLock | undefined;
+  outcomeTimeoutMs: number;
   timer: Timer;
   /**
    * The version of the namespaces when the transaction was prepared and counted against quotas. If
@@ -207,9 +208,16 @@ export class PreparedTransactionStore {
   /** Waits longer for the outcome, because another shard is still working on the commit. */
   prolong(id: string): void {
     const entry = this.#entries.get(id);
+    if (entry !== undefined) entry.outcomeTimeoutMs = LONG_LOCK_MS_MAX;
+    this.keepAlive(id);
+  }
+
+  /** Restarts the wait for the outcome, because the coordinator still waits for another shard. */
+  keepAlive(id: string): void {
+    const entry = this.#entries.get(id);
     if (entry === undefined) return;
     entry.timer.cancel();
-    entry.timer = this.#own.clock.after(LONG_LOCK_MS_MAX, () => this.resolve(id));
+    entry.timer = this.#own.clock.after(entry.outcomeTimeoutMs, () => this.resolve(id));
   }
 
   /**
@@ -336,7 +344,7 @@ export class PreparedTransactionStore {
     const { version } = this.#own.namespaces;
     const state = { isAsking: false, isCommitted: undefined, finishing: undefined };
     const hold = promised.footprint.isEmpty ? undefined : this.#own.held.hold(promised.footprint);
-    const entry = { ...promised, ...state, hooks, hold, timer, version };
+    const entry = { ...promised, ...state, hooks, hold, outcomeTimeoutMs, timer, version };
     this.#entries.set(id, entry);
     this.count++;
     return entry;
