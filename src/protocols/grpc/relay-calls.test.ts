@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
 import { connect as connectSocket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -14,6 +15,7 @@ import { directPathOf } from "./messages/direct-calls.ts";
 import { encodeDataValue } from "./messages/data-values.ts";
 import { findRpcMethod } from "./messages/proto-file.ts";
 import type { ServiceName } from "./messages/proto-file.ts";
+import { orderedRequestHeader } from "./envelopes/ordered-requests.ts";
 
 /** Serves two databases, so that a response shows which of them handled the call. */
 async function served(t: TestContext) {
@@ -60,6 +62,41 @@ test("publishes are served locally, and other calls are relayed with their error
   const ids = Array.from({ length: 20_000 }, (_, n) => `${n}`.repeat(20));
   const cancel = { topic: "there", message_ids: [...ids, "a"] };
   assert.equal((await caller.call("EventService", "Cancel", cancel))["cancelled_count"], 1);
+});
+
+test("ordered calls start after an earlier one is complete, cancelled or malformed", async (t) => {
+  const { other, meta } = await served(t);
+  const session = connectHttp2(`http://${meta.address}`).on("error", () => {});
+  t.after(() => session.destroy());
+  const { path, requestSerialize } = findRpcMethod("DataService", "Call");
+  const headers = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
+  const begin = () =>
+    session
+      .request({ ...headers, [orderedRequestHeader]: "1" })
+      .on("error", () => {})
+      .resume();
+  const frame = (message: Buffer) =>
+    Buffer.concat([Buffer.of(0, 0, 0, 0, message.length), message]);
+  const set = (value: string) =>
+    frame(
+      requestSerialize({ operation: "keys.set", arguments: ["k", value].map(encodeDataValue) }),
+    );
+  const [cancelled, malformed, doubled, first, last] = [
+    begin(),
+    begin(),
+    begin(),
+    begin(),
+    begin(),
+  ];
+  const answered = once(last.end(set("last")), "close");
+  await once(session.request(headers).end(set("unordered")).resume(), "close");
+  assert.equal(String(await other.keys.get("k")), "unordered");
+  first.end(set("first"));
+  doubled.end(Buffer.concat([set("1"), set("2")]));
+  malformed.end(frame(Buffer.of(0xff)));
+  cancelled.destroy(new Error("Cancelled"));
+  await answered;
+  assert.equal(String(await other.keys.get("k")), "last");
 });
 
 test("calls fail as unavailable when either end stops", async (t) => {

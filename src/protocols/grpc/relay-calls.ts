@@ -2,6 +2,9 @@
  * Relays gRPC calls from the process of any other shard to the meta shard, message by message and
  * without decoding them. messages/direct-calls.ts decides which calls are served locally instead.
  *
+ * A call with one request is relayed when that is complete, and keeps its order among such calls of
+ * its connection (envelopes/ordered-requests.ts).
+ *
  * forward-calls.ts proxies whole HTTP/2 streams instead, so it parses local calls twice.
  */
 import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
@@ -11,8 +14,9 @@ import type { MetaShardConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { cancelUpstream } from "./cancel-requests.ts";
 import { isRelayedToMetaShard } from "./messages/direct-calls.ts";
+import { orderedRequestHeader } from "./envelopes/ordered-requests.ts";
 import { failCall } from "./services/long-lived-call-registry.ts";
-import type { LongLivedCallRegistry } from "./services/long-lived-call-registry.ts";
+import type { LongLivedCallRegistry, StreamingCall } from "./services/long-lived-call-registry.ts";
 import { passResponse } from "./upstream-response.ts";
 import { notRunTrailers, UpstreamSession } from "./upstream-session.ts";
 
@@ -22,7 +26,7 @@ const HEADER_BYTES = 5;
 const hopByHopHeaders =
   /^(?::|content-type$|date$|te$|grpc-(?:status|message|timeout|.*encoding)$)/;
 
-type Call = ServerDuplexStream<Buffer, Buffer>;
+type Call = StreamingCall<Buffer, Buffer>;
 
 export class MetaShardCallRelay {
   readonly #route: MetaShardConnector;
@@ -49,9 +53,10 @@ export class MetaShardCallRelay {
   /** Registers handlers for a service's relayed rpcs, and returns the rpcs to serve locally. */
   addTo(server: Server, service: ServiceDefinition): ServiceDefinition {
     const asIs = (bytes: Buffer): Buffer => bytes;
-    for (const { path, responseStream } of Object.values(service)) {
+    for (const { path, requestStream, responseStream } of Object.values(service)) {
       const relay = (call: Call): void => void this.#relay(call, path, responseStream);
-      if (isRelayedToMetaShard(path)) server.register(path, relay, asIs, asIs, "bidi");
+      const type = requestStream ? "bidi" : "serverStream";
+      if (isRelayedToMetaShard(path)) server.register(path, relay, asIs, asIs, type);
     }
     return Object.fromEntries(
       Object.entries(service).filter(([, { path }]) => !isRelayedToMetaShard(path)),
@@ -64,7 +69,8 @@ export class MetaShardCallRelay {
       const peer = this.#peers.get(call.getPeer());
       if (peer === undefined) throw new Error("The client has disconnected");
       const own = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
-      const headers = { ...call.metadata.toHttp2Headers(), ...own, te: "trailers" };
+      const order = "request" in call && { [orderedRequestHeader]: "1" };
+      const headers = { ...call.metadata.toHttp2Headers(), ...own, ...order, te: "trailers" };
       request = await peer.request(headers, () => !call.cancelled);
     } catch (error) {
       return end(call, notRunTrailers(error));
@@ -78,15 +84,21 @@ export class MetaShardCallRelay {
       cancel();
     };
     if (isEndless) request.once("close", this.#live.add(stop));
-    return relayRequests(call, request);
+    return "request" in call
+      ? void request.end(framed(call.request))
+      : relayRequests(call, request);
   }
 }
 
-function relayRequests(call: Call, request: ClientHttp2Stream): void {
+function framed(message: Buffer): Buffer {
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.writeUInt32BE(message.length, 1);
+  return Buffer.concat([header, message]);
+}
+
+function relayRequests(call: ServerDuplexStream<Buffer, Buffer>, request: ClientHttp2Stream): void {
   call.on("data", (message: Buffer) => {
-    const header = Buffer.alloc(HEADER_BYTES);
-    header.writeUInt32BE(message.length, 1);
-    if (request.writable && !request.write(Buffer.concat([header, message]))) call.pause();
+    if (request.writable && !request.write(framed(message))) call.pause();
   });
   request.on("drain", () => call.resume());
   call.once("end", () => request.end());

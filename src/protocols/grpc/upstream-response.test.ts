@@ -19,8 +19,8 @@ const MESSAGE_BYTES = 1_000;
 const MESSAGES = 200;
 const grpcHeaders = { "content-type": "application/grpc" };
 
-/** Starts a call whose client neither reads nor ends its request. */
-async function startCall(t: TestContext, role: "leader" | "front") {
+/** Starts a call whose client does not read. It ends its request only if the rpc is unary. */
+async function startCall(t: TestContext, role: "leader" | "front", isUnary = false) {
   const server = createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
@@ -37,15 +37,17 @@ async function startCall(t: TestContext, role: "leader" | "front") {
     server.close();
     await listener.close().then(() => engine.close());
   });
-  const path = "/cronos_db.TopicService/ListTopics";
+  const path = isUnary ? "/cronos_db.TopicService/ListTopics" : "/cronos_db.DataService/Transact";
   const call = session.request({
     ":method": "POST",
     ":path": path,
     te: "trailers",
     ...grpcHeaders,
   });
+  if (isUnary) call.end(Buffer.alloc(5));
   const trailers = once(call, "trailers");
   const [stream] = (await once(server, "stream")) as [ServerHttp2Stream];
+  const serverSession = must(stream.session);
   stream.on("error", () => {}).resume();
   stream.respond({ ":status": 200, ...grpcHeaders }, { waitForTrailers: true });
   const message = Buffer.alloc(MESSAGE_BYTES);
@@ -58,9 +60,9 @@ async function startCall(t: TestContext, role: "leader" | "front") {
     },
     /** Closes the server's connection after the proxy has received everything that was sent. */
     stop: async () => {
-      await new Promise((resolve) => setImmediate(() => must(stream.session).ping(resolve)));
+      await new Promise((resolve) => setImmediate(() => serverSession.ping(resolve)));
       const closed = new Promise((resolve) => socket.once("close", resolve));
-      must(stream.session).destroy();
+      serverSession.destroy();
       await closed;
     },
     read: async () => {
@@ -79,12 +81,13 @@ async function succeed(stream: ServerHttp2Stream): Promise<void> {
   stream.sendTrailers({ "grpc-status": status.OK });
 }
 
-for (const [proxy, role] of [
-  ["a follower", "leader"],
-  ["a shard's process", "front"],
+for (const [proxy, role, isUnary] of [
+  ["a follower", "leader", false],
+  ["a shard's process", "front", false],
+  ["in a unary call, a shard's process", "front", true],
 ] as const) {
   test(`${proxy} gives a slow client the whole response of a server that has stopped`, async (t) => {
-    const { stream, send, stop, read } = await startCall(t, role);
+    const { stream, send, stop, read } = await startCall(t, role, isUnary);
     await send(MESSAGES);
     await succeed(stream);
     await stop();
@@ -92,7 +95,7 @@ for (const [proxy, role] of [
   });
 
   test(`${proxy} fails a call whose server stops before its status`, async (t) => {
-    const { send, stop, read } = await startCall(t, role);
+    const { send, stop, read } = await startCall(t, role, isUnary);
     await send(1);
     await stop();
     assert.deepEqual(await read(), [1, status.UNAVAILABLE]);

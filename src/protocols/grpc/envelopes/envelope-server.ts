@@ -3,6 +3,8 @@ import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
 import type { MessageAllowance } from "../../message-allowance.ts";
 import type { ClientSocket } from "../../open-port.ts";
+import { OrderedRequestCall } from "./ordered-requests.ts";
+import type { RequestQueues } from "./ordered-requests.ts";
 import { isUrgentRpc } from "./message-meter.ts";
 import { meterGrpcCall } from "./meter-grpc-call.ts";
 import type { MultiplexedStreamOptions } from "./serve-multiplexed-stream.ts";
@@ -29,6 +31,7 @@ export class EnvelopeServer extends Server {
     const { interceptors = [] } = options;
     const rpcs = new Map<string, RegisteredRpc>();
     const exchangeOptions = { rpcs, interceptors, ...shared };
+    const queues: RequestQueues = new Map();
     // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
       const isUrgent = isUrgentRpc(method.path);
@@ -39,7 +42,7 @@ export class EnvelopeServer extends Server {
       }
       const call = interceptors.reduce<InterceptedCall>(
         (inner, each) => each(method, inner),
-        outer,
+        method.requestStream ? outer : new OrderedRequestCall(outer, queues),
       );
       return call instanceof ServerInterceptingCall ? call : new ServerInterceptingCall(call);
     };
