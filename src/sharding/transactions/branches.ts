@@ -33,6 +33,7 @@ import {
   transactionAbortedError,
 } from "../links/local-shard.ts";
 import { whenLocksUnreserved } from "./reserved-locks.ts";
+import { WaitingWrites } from "./waiting-writes.ts";
 
 export interface KeyOperationRequest extends CommandKeyUsage {
   readonly namespace: string;
@@ -129,6 +130,7 @@ export class TransactionBranchServer {
     this.#host = host;
     const { links, prepared, routes } = host;
     this.#all = createPerShardArray(() => new Map());
+    const operating = { ...host, waitingWrites: new WaitingWrites(host.shard) };
     // A coordinator that continues after I/O no longer knows its request, but the transaction does.
     const named = (step: string, branch: TransactionBranch): TransactionBranch => {
       const origin = branch.requestOrigin;
@@ -146,7 +148,7 @@ export class TransactionBranchServer {
         return isLong === true ? branch?.prolong() : branch?.keepAlive();
       },
       operate: (from, client, request) =>
-        operate(host, named("branch.operate", this.of(from, client)), request),
+        operate(operating, named("branch.operate", this.of(from, client)), request),
       resultPage: (...[from, client, id, start]) =>
         servePage(this.find(from, client)?.resultPages, { id, start }, host.clock),
       sendAhead: (from, client, elements) => host.storeAhead(this.of(from, client), elements),
@@ -246,8 +248,12 @@ export class TransactionBranchServer {
   }
 }
 
+interface OperationDependencies extends TransactionBranchDependencies {
+  readonly waitingWrites: WaitingWrites;
+}
+
 async function operate(
-  { routes, shard, locks, prepared }: TransactionBranchDependencies,
+  { routes, shard, locks, prepared, waitingWrites }: OperationDependencies,
   branch: TransactionBranch,
   request: KeyOperationRequest,
 ): Promise<unknown> {
@@ -255,7 +261,10 @@ async function operate(
   const { namespace, name, args } = request;
   const ready =
     routes.whenVersion(request.version) ?? (request.isWrite ? session.room(namespace) : undefined);
-  if (ready !== undefined) await ready;
+  if (request.isWrite) waitingWrites.add(request, ready);
+  const isPlainRead = !request.isWrite && request.transaction === undefined;
+  const wait = ready ?? (isPlainRead ? waitingWrites.before(request) : undefined);
+  if (wait !== undefined) await wait;
   // A scan locks nothing, but must find the keys of a transaction that has committed elsewhere.
   if (name === "slice" && request.transaction === undefined)
     await locks.whenReleased(prepared.writeLocks.filter(({ names }) => names?.length !== 0));
