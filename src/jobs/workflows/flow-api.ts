@@ -80,7 +80,7 @@ export interface Flow<Signals extends SignalSchemas = SignalSchemas> {
   ): Promise<T>;
   /**
    * Like transact(), with the calls of db.atomic(), so the step takes one request. The default
-   * namespace of `tx` is that of the run.
+   * namespace of `tx` is that of the run, also in `undo`.
    */
   atomic<const Calls extends readonly AtomicCall[]>(
     name: string,

@@ -27,6 +27,8 @@ export interface FunctionPlan {
   readonly isTransaction: boolean;
   /** Whether `run` only describes the calls of the transaction. */
   readonly isAtomic?: boolean;
+  /** Whether the default namespace of the transaction is the run's, as in the step that it undoes. */
+  readonly usesRunNamespace?: boolean;
   readonly options: StepOptions<never, never>;
   readonly undoes?: string;
   readonly run: (context: never) => unknown;

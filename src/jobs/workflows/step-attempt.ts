@@ -172,6 +172,7 @@ export class StepAttempt {
   #transaction(tx: RemoteTransaction): RemoteTransaction {
     const { store, workflow, warnOnce } = this.#session.worker;
     if (!store.isOtherNamespace) return tx;
+    if (this.plan.usesRunNamespace === true) return tx.namespace(store.namespace);
     return transactionInNamespace(tx, () => {
       const fact = `Workflow ${workflow.name} runs in namespace "${store.namespace}"`;
       const effect = `the transaction of step "${this.plan.name}" uses the default namespace`;

@@ -266,3 +266,22 @@ for (const retry of ["fails at an undone step", "is cancelled before it begins"]
     );
   });
 }
+
+test("the undo of an atomic step writes to the run's namespace, like the step", async (t) => {
+  const db = await openLibrary(t);
+  await db.namespaces.create("acme");
+  const acme = db.namespace("acme");
+  const workflow = defineWorkflow("w", async (flow) => {
+    await flow.atomic("fee", (tx) => [tx.keys().increment("balance", -5n)], {
+      undo: (_, tx) => tx.keys().increment("balance", 7n),
+    });
+    await flow.waitFor("never");
+  });
+  acme.workflows.work(workflow);
+  const handle = await acme.workflows.start(workflow, "a", undefined);
+  await db.clock.advance(0);
+  await handle.cancel();
+  await db.clock.advance(1000);
+  const balances = [await acme.keys.get("balance"), await db.keys.get("balance")];
+  assert.deepEqual(balances.map(String), ["2", "undefined"]);
+});

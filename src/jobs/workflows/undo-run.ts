@@ -112,6 +112,7 @@ function undoPlan(
     name: undoStepName(name, round),
     undoes: name,
     isTransaction,
+    usesRunNamespace: plan?.isAtomic === true,
     options,
     run,
   };
