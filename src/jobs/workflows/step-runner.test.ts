@@ -104,3 +104,39 @@ test("a tenant's run knows its namespace, and is warned once about the default o
   const counts = [await tenant.bucket("orders").count(), await db.bucket("orders").count()];
   assert.deepEqual([...counts, warn.mock.callCount()], [2, 3, 1]);
 });
+
+const ownCancels = {
+  "its run": (tx) => tx.workflows.cancel("inner", "outer/a/c"),
+  "its parent": (tx) => tx.workflows.cancel("outer", "a"),
+  "its parent's tag": (tx) => tx.events.cancel({ topic: "workflow.outer", meta: { user: "ann" } }),
+} satisfies Record<string, (tx: RemoteTransaction) => unknown>;
+
+for (const [target, cancel] of Object.entries(ownCancels)) {
+  for (const kind of ["transact", "atomic"] as const) {
+    test(`a ${kind} step that cancels ${target} fails at once, and says why`, async (t) => {
+      const db = await openLibrary(t);
+      let calls = 0;
+      let failure = "";
+      const close = (tx: RemoteTransaction) => {
+        calls++;
+        return [tx.keys().set("closed", 1), cancel(tx)];
+      };
+      const inner = defineWorkflow("inner", async (flow) => {
+        const step =
+          kind === "atomic"
+            ? flow.atomic("close", close as never)
+            : flow.transact("close", (tx) => Promise.all(close(tx)));
+        await step.catch((error: unknown) => (failure = String(error)));
+        await flow.step("cancel", () => db.workflows.cancel("outer", "a"));
+      });
+      const outer = defineWorkflow("outer", (flow) => flow.child("c", inner, undefined));
+      db.workflows.work(inner);
+      db.workflows.work(outer);
+      const handle = await db.workflows.start(outer, "a", undefined, { meta: { user: "ann" } });
+      await db.clock.advance(dayMs);
+      assert.match(failure, /Nothing was stored, because the transaction cancels its own run/);
+      assert.deepEqual([calls, await db.keys.get("closed")], [1, undefined]);
+      await assert.rejects(handle.result(), { state: "cancelled" });
+    });
+  }
+}

@@ -4,6 +4,8 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { PermanentError } from "../../base/permanent-error.ts";
+import { runTakenError } from "../../models/events/runs/run-errors.ts";
 import type { StepChange } from "../../models/events/run-data/run-requests.ts";
 import type { DescribeCalls } from "../atomic/described-calls.ts";
 import type { ChildPlan, FunctionPlan, StepPlan } from "./flow.ts";
@@ -208,10 +210,20 @@ export class StepRunner {
         const until = session.now() + Math.ceil(error.retryAfterMs ?? 0) + OUTAGE_PAUSE_MS;
         const postponed = { failure: toStepFailure(error), isPostponed: true, until };
         this.#outcomes.push({ ...changeOf(plan, "waiting"), ...postponed });
-      } else this.#outcomes.push(attempt.failed(error));
+      } else this.#outcomes.push(attempt.failed(this.#explained(error)));
     } finally {
       this.transaction = undefined;
     }
+  }
+
+  /** The worker still has the run, so only the step's own transaction can have taken it away. */
+  #explained(error: unknown): unknown {
+    const taken = runTakenError(this.#session.run);
+    if (!isCronosError(error, taken.code) || !error.message.endsWith(taken.message)) return error;
+    return new PermanentError(
+      "Nothing was stored, because the transaction cancels its own run, directly or through a " +
+        "parent or a tag: cancel it in a later flow.step()",
+    );
   }
 
   async #startChildren(plans: readonly ChildPlan[]): Promise<void> {
