@@ -14,7 +14,7 @@ import type { Flow, SelectOptions, StepOptions, WaitOptions } from "./flow-api.t
 import type { KnownStep } from "./run-history.ts";
 import { signalCheck, startRequest, tagsAsText } from "./run-inputs.ts";
 import type { AnyWorkflow } from "./run-inputs.ts";
-import { fitIntoId } from "./run-names.ts";
+import { fitIntoId } from "../../models/events/run-data/step-ids.ts";
 import { decodeValue, isParsedValue } from "./stored-values.ts";
 import { checkStepOptions, optionShapes, toDelay } from "./workflow-arguments.ts";
 

@@ -25,7 +25,8 @@ import { chainAwaitable } from "../job-store.ts";
 import type { Awaitable } from "../job-store.ts";
 import { parseGivenValue, parseHandlerInput } from "../json-values.ts";
 import type { FieldAndSchema } from "../json-values.ts";
-import { fitIntoId, runAddress } from "./run-names.ts";
+import { fitIntoId } from "../../models/events/run-data/step-ids.ts";
+import { runAddress } from "./run-names.ts";
 import { decodeValue, encodeValue, encodeWithTypes, hasTypes } from "./stored-values.ts";
 import { optionShapes } from "./workflow-arguments.ts";
 

@@ -1,14 +1,12 @@
 /** The names of workflows' topics, and the names and keys that are derived from steps. */
-import { createHash } from "node:crypto";
 import { invalidArgumentError } from "../../base/invalid-argument.ts";
 import { checkIdFormat } from "../../engine/events/batch-queries.ts";
 import type { WorkflowRef } from "../../engine/library/workflows-api.ts";
 import { readUnvalidatedField } from "../../engine/operations/operation.ts";
-import { EVENT_ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import { workflowOfTopic } from "../../models/events/runs/run-errors.ts";
 import type { RunAddress } from "../../models/events/run-data/run-requests.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../../models/events/run-data/run-types.ts";
-import { ID_HASH_CHARACTERS, ID_KEPT_CHARACTERS } from "../../models/events/run-data/step-ids.ts";
+import { fitIntoId } from "../../models/events/run-data/step-ids.ts";
 
 const NAME_BYTES_MAX = 200;
 
@@ -52,11 +50,4 @@ export function stepIdempotencyKey(
 
 export function undoStepName(step: string, round = 0): string {
   return fitIntoId(round === 0 ? `${step} (undo)` : `${step} (undo ${round + 1})`);
-}
-
-/** Shortens a long text with its hash. */
-export function fitIntoId(text: string): string {
-  if (text.length <= EVENT_ID_CHARACTERS_MAX) return text;
-  const hash = createHash("sha256").update(text).digest("hex").slice(0, ID_HASH_CHARACTERS);
-  return `${text.slice(0, ID_KEPT_CHARACTERS).toWellFormed()}#${hash}`;
 }

@@ -23,7 +23,8 @@ import { retryUntilAvailable } from "../until-available.ts";
 import { encodeAtomicResults } from "./atomic-step.ts";
 import type { RunHistory } from "./run-history.ts";
 import type { AnyWorkflow } from "./run-inputs.ts";
-import { fitIntoId, refOfRun, stepIdempotencyKey } from "./run-names.ts";
+import { fitIntoId } from "../../models/events/run-data/step-ids.ts";
+import { refOfRun, stepIdempotencyKey } from "./run-names.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
 
 const NAMES_PER_REQUEST = 1000;

@@ -1,10 +1,27 @@
-/** Recognizes the ids that a workflow derives from its steps for their child runs and jobs. */
+/** The ids that a workflow derives from its steps for their child runs and jobs. */
+import { sha256 } from "../../../base/sha256.ts";
 import { EVENT_ID_CHARACTERS_MAX } from "../messages/event-error.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "./run-types.ts";
 
 /** An id that is too long is cut off, and ends in "#" and a hash of this length. */
-export const ID_HASH_CHARACTERS = 32;
-export const ID_KEPT_CHARACTERS = EVENT_ID_CHARACTERS_MAX - ID_HASH_CHARACTERS - 1;
+const ID_HASH_CHARACTERS = 32;
+const ID_KEPT_CHARACTERS = EVENT_ID_CHARACTERS_MAX - ID_HASH_CHARACTERS - 1;
+
+/** Shortens a long text with its hash. */
+export function fitIntoId(text: string): string {
+  if (text.length <= EVENT_ID_CHARACTERS_MAX) return text;
+  const digest = Buffer.from(sha256(Buffer.from(text).toString("latin1")), "latin1");
+  const hash = digest.toString("hex").slice(0, ID_HASH_CHARACTERS);
+  return `${text.slice(0, ID_KEPT_CHARACTERS).toWellFormed()}#${hash}`;
+}
+
+/**
+ * Returns the id that a child gets if the usual one is in use. That happens when a run has the id of
+ * an expired run, whose child has not ended.
+ */
+export function alternativeChildId(id: string, historyId: number): string {
+  return fitIntoId(`${id}/${historyId}`);
+}
 
 /** Whether the id begins with the URL-encoded name of the topic's workflow and a slash. */
 export function isStepIdOfWorkflow(topic: string, id: string): boolean {

@@ -11,10 +11,11 @@ import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
+import { alternativeChildId } from "../run-data/step-ids.ts";
 import { wakeRun } from "./run-scheduling.ts";
 import { findStep, putStep, stepNamesIn } from "./run-steps.ts";
 import type { RunWithSteps } from "./run-steps.ts";
-import type { RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
+import type { RunRow, RunStop, StepLink, StepRow } from "../run-data/run-types.ts";
 
 /** The child or job that a step has started last. */
 interface StartedChild extends RunAddress {
@@ -44,8 +45,10 @@ export function startChild(run: ParentRun, change: StepChange, before: StepRow |
   if (change.start === undefined || before?.state === "waiting") return;
   if (run.tx.get(keys.named("childEnd", change.name)) !== undefined) return;
   const isRetry = before?.child !== undefined;
-  const { topic, id, isNewOnly } = change.start;
-  const request = change.start;
+  const otherId = isRetry ? alternativeChildId(change.start.id, run.row.historyId) : undefined;
+  const isRenamed = otherId !== undefined && otherId === before?.child?.id;
+  const request = isRenamed ? { ...change.start, id: otherId } : change.start;
+  const { topic, id, isNewOnly } = request;
   const link = linkTo(run, change.name);
   // The receiver of a message cannot refuse it.
   op.deps.events.check(eventOfRequest(request, op.now));
@@ -77,9 +80,33 @@ function recordDeadChild(run: OpenRun, link: StepLink, child: StartedChild): voi
   run.write(keys.named("deadChild", link.step), child);
   // A draft that has listed the dead children notices a new one by the run's row.
   run.write(runRowKey(op.topic.id, run.id), row);
-  if (row.stop === undefined || (row.stop.state === "failed" && row.hasUndo !== true)) return;
+  const stop = stopSentToChildren(row);
   // The child has failed before its cancellation reached it.
-  op.send(child, { kind: "disownChild", link, stop: stopOfChildren(row.stop), isLate: true });
+  if (stop !== undefined) op.send(child, { kind: "disownChild", link, stop, isLate: true });
+}
+
+/** The children of a failed run continue, unless it undoes its steps. */
+function stopSentToChildren({ stop, hasUndo }: RunRow): RunStop | undefined {
+  if (stop === undefined || (stop.state === "failed" && hasUndo !== true)) return undefined;
+  return stopOfChildren(stop);
+}
+
+/** Records a child's real id, and repeats a cancellation that was sent to the usual one. */
+export function receiveChildRenamed(run: OpenRun, link: StepLink, child: RunAddress): void {
+  const { row, keys, tx, op } = run;
+  const stop = stopSentToChildren(row);
+  const isEarlier = link.historyId !== row.historyId;
+  if (isEarlier) {
+    const key = earlierChildKey(run, link);
+    if (tx.get(key) !== undefined) run.write(key, { child, link } satisfies EarlierChild);
+  } else {
+    const key = keys.named("openChild", link.step);
+    if (tx.get(key) !== undefined) run.write(key, child satisfies StartedChild);
+    const step = findStep(tx, keys, link.step);
+    if (step !== undefined) putStep(run, { ...step, child });
+  }
+  if (stop === undefined || (isEarlier && stop.isResumable === true)) return;
+  op.send(child, { kind: "cancelChild", link: { ...link, retries: row.retries }, stop });
 }
 
 /**

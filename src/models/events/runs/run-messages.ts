@@ -23,6 +23,7 @@ import {
   cancelChildren,
   eventOfRequest,
   receiveChildEnd,
+  receiveChildRenamed,
   receiveRedriveCancelled,
   repeatChildCancellation,
 } from "./run-children.ts";
@@ -31,6 +32,7 @@ import { needsForceError } from "./run-errors.ts";
 import { nextEventOfRun, scheduleRun } from "./run-scheduling.ts";
 import { acceptsCancel, isRunUnfinished } from "../run-data/run-types.ts";
 import type { StepLink } from "../run-data/run-types.ts";
+import { alternativeChildId } from "../run-data/step-ids.ts";
 import { cancelIfSkipped } from "./skipped-runs.ts";
 import { createRun, firstDueTime } from "./start-run.ts";
 
@@ -61,6 +63,8 @@ export function receiveRunMessage(op: RunOperation, { id, action }: RunMessage):
       return includeInRetry(run, action.link);
     case "childStartedLate":
       return run && repeatChildCancellation(run, action.link);
+    case "childRenamed":
+      return run && receiveChildRenamed(run, action.link, action.child);
     case "freeSlot":
       return action.topicId === op.topic.id ? freeSlot(op, action.key) : undefined;
     case "timeOut": {
@@ -109,13 +113,25 @@ function startChildRun(op: RunOperation, action: Action<"startChild">) {
     const { parent } = old.row;
     if (parent?.topic !== link.topic || parent.id !== link.id) return replyIdInUse(op, link);
     // A step starts its child once, so this one belongs to an expired run with the parent's id.
-    // The new child starts afterwards, so that its step does not receive this cancellation.
-    if (isRunUnfinished(old.row)) cancelRun(old, { state: "cancelled", skipsUndo: true }, true);
+    if (isRunUnfinished(old.row) || isRedriven(old)) return startUnderOtherId(op, action);
     deleteRun(old);
     return op.send(request, action);
   }
   const run = createChildRun(op, action);
   return scheduleRun(run, firstDueTime(run));
+}
+
+/** Starts a child or job beside the unfinished one that has its id. */
+function startUnderOtherId(op: RunOperation, action: Action<"startChild" | "startJob">): void {
+  const { link } = action;
+  const child = { topic: op.topic.name, id: alternativeChildId(action.request.id, link.historyId) };
+  const { tx, topic, deps } = op;
+  if ((op.find(child.id) ?? deps.events.find(tx, topic, child.id)) !== undefined) {
+    return replyIdInUse(op, link);
+  }
+  const renamed = { ...action, request: { ...action.request, id: child.id } };
+  receiveRunMessage(op, { kind: "run", namespaceId: topic.namespaceId, ...child, action: renamed });
+  op.send(link, { kind: "childRenamed", link, child });
 }
 
 function createChildRun(op: RunOperation, { link, request, retentionMs }: Action<"startChild">) {
@@ -177,7 +193,7 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
     // As in jobs.add(), a known id adds nothing.
     if (known.end !== undefined) return reply(op, link, known.end);
     return linkOf(op, id) === undefined ? putLink(op, id, link) : replyIdInUse(op, link);
-  } else if (known !== undefined) deps.events.cancel(tx, topic, id);
+  } else if (known !== undefined && known.end === undefined) return startUnderOtherId(op, action);
   putLink(op, id, link);
   return deps.events.publish(tx, topic, eventOfRequest(request, op.now));
 }
