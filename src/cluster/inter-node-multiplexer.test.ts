@@ -3,6 +3,8 @@ import { test } from "node:test";
 import { startLinkedNodes } from "../../test/support/linked-nodes.ts";
 import { NodeClock } from "../../test/support/node-clock.ts";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
+import { until } from "../../test/support/until.ts";
+import { must } from "../base/assert.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { InterNodeMultiplexer } from "./inter-node-multiplexer.ts";
@@ -61,4 +63,15 @@ test("the reason for closing many streams is reported once", async () => {
   await clock.advance(20_000);
   const silence = "nothing has arrived on them for 12 s";
   assert.deepEqual(warnings.sort(), [closed("far", silence), closed("near", silence)]);
+});
+
+test("a node's stream to itself does not depend on its link to NATS", async () => {
+  const { clock, link, open } = startLinkedNodes();
+  link.alter = () => undefined;
+  const stream = must((await open(1, "near"))[0]);
+  stream.near.write(Buffer.alloc(3_000_000));
+  await until(() => stream.receivedBytes === 3_000_000);
+  stream.far.destroy();
+  await clock.advance(0);
+  assert.ok(stream.near.destroyed && !stream.near.readableEnded);
 });

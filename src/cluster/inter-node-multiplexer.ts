@@ -20,6 +20,9 @@
  * return frames. Messages can be lost when a node reconnects. A stream that loses one breaks at
  * both ends, like a connection.
  *
+ * A new leader opens streams to itself for the requests that waited for its takeover. They must end
+ * before its former server has drained, so their frames do not cross the link to NATS.
+ *
  * The streams to a node share two windows (send-window.ts). A window's probe is an open frame for
  * the port "", and the answer is the reset that rejects it. So every release answers probes.
  *
@@ -305,7 +308,9 @@ export class InterNodeMultiplexer {
     message.write(key, 1, "latin1");
     message.writeUInt32LE(place, SEQUENCE_AT);
     message.set(payload, HEADER_BYTES);
-    this.#options.peers.send(node, message);
+    const { clock, peers, node: ownNode } = this.#options;
+    if (node === ownNode) clock.soon(() => this.#receive(message));
+    else peers.send(node, message);
   }
 }
 

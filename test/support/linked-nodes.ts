@@ -61,9 +61,9 @@ export function startLinkedNodes() {
   };
   const nearNode = start("near");
   start("far");
-  const open = async (count: number): Promise<LinkedStream[]> => {
+  const open = async (count: number, to = "far"): Promise<LinkedStream[]> => {
     const request = { port: "resp", ends: {} };
-    const opened = Array.from({ length: count }, () => nearNode.open("far", request));
+    const opened = Array.from({ length: count }, () => nearNode.open(to, request));
     await clock.advance(10);
     return opened.map((near) => {
       const stream = { near, far: must(accepted.shift()), receivedBytes: 0 };
