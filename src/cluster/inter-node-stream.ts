@@ -112,6 +112,8 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   returned: SuspendedClient | undefined;
   /** The bytes of data sent so far. They grow during a write that has to wait for other streams. */
   sentBytes = 0;
+  /** Whether all data of the other end has arrived. Some of it may still be unread. */
+  hasEnded = false;
   /** The data received so far for a client connection that is being handed back. */
   #returning: Buffer[] | undefined;
   readonly #options: InterNodeStreamOptions;
@@ -137,7 +139,6 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   });
   #source: Readable | undefined;
   #isReset = false;
-  #hasEnded = false;
 
   constructor(options: InterNodeStreamOptions) {
     super({ allowHalfOpen: true });
@@ -172,7 +173,7 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
         this.#reportRead();
         break;
       case "end":
-        this.#hasEnded = true;
+        this.hasEnded = true;
         this.returned = this.#returning && readReturned(Buffer.concat(this.#returning));
         this.push(null);
         break;
@@ -198,11 +199,11 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
         this.#isReset = true;
         // If the server has ended the stream gracefully, destroy it only after its last replies
         // have been read.
-        if (this.isOurs && this.#hasEnded && !this.readableEnded) {
+        if (this.isOurs && this.hasEnded && !this.readableEnded) {
           this.once("end", () => this.destroy());
         } else
           this.destroy(
-            this.#hasEnded && this.writableFinished ? undefined : connectionLostError(this.node),
+            this.hasEnded && this.writableFinished ? undefined : connectionLostError(this.node),
           );
     }
   }
@@ -290,7 +291,7 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    const isOver = this.#hasEnded && this.writableFinished;
+    const isOver = this.hasEnded && this.writableFinished;
     if (!this.#isReset && !isOver) this.#send("reset", nothing);
     this.#sendRest = undefined;
     this.#cancelWait?.();

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { startLinkedNodes } from "../../test/support/linked-nodes.ts";
 import { NodeClock } from "../../test/support/node-clock.ts";
 import { leaderWaitTimeoutMs } from "../cluster/deadlines.ts";
 import type { RunningClusterNode } from "../engine/open/open-node.ts";
@@ -109,4 +110,32 @@ test("a follower that was blocked reads the lease's renewals before it closes co
     await time.advance(1_000);
     assert.deepEqual(reasons, later);
   }
+});
+
+test("a slow client can read the replies that a former leader has sent completely", async () => {
+  const { clock, nearNode, openOne } = startLinkedNodes();
+  const node = { leader: "far", streams: nearNode };
+  const routes = new LeaderConnectionProxy({
+    clock,
+    node: Promise.resolve(node as unknown as RunningClusterNode),
+    cluster: () => standaloneClusterView,
+    waitMs: leaderWaitTimeoutMs(),
+    refusal: () => undefined,
+  });
+  const reading = { refresh: () => undefined, refreshAllShards: async () => true, hasRows: true };
+  const [read, abandoned, unfinished] = [await openOne(), await openOne(), await openOne()];
+  // This starts the polling for another leader.
+  routes
+    .to("resp", reading, () => false)
+    .connect({})
+    .catch(() => {});
+  for (const { far } of [read, abandoned, unfinished]) far.write("reply");
+  for (const { far } of [read, abandoned]) far.destroySoon();
+  await clock.advance(100);
+  node.leader = "other";
+  await clock.advance(1_000);
+  assert.ok(unfinished.near.destroyed && !unfinished.near.readableEnded);
+  assert.equal((await read.near.toArray()).join(""), "reply");
+  await clock.advance(20_000);
+  assert.ok(abandoned.near.destroyed);
 });

@@ -120,7 +120,10 @@ export class LeaderConnectionProxy {
       if (leader !== undefined || !isCatchingUp) {
         const reason =
           leader === undefined ? "no renewal of its lease has arrived" : `${leader} is the leader`;
-        streams.destroyMatching((stream) => stream.isOurs && stream.node !== leader, reason);
+        // A stream that has ended closes by itself, after its client has read the last replies.
+        streams.destroyMatching((stream) => {
+          return stream.isOurs && stream.node !== leader && !stream.hasEnded;
+        }, reason);
       }
       if (streams.size > 0) this.#watch(node);
     });

@@ -117,3 +117,19 @@ for (const [method, path, runs] of [
     assert.equal(received, runs);
   });
 }
+
+for (const [framing, head, body] of [
+  ["a length", "content-length: 10", "abc"],
+  ["chunks", "transfer-encoding: chunked", "3\r\nabc\r\n"],
+] as const) {
+  test(`a response with ${framing} that is cut off does not look complete`, async (t) => {
+    const [meta, front] = [await named(t, "meta"), await named(t, "front")];
+    meta.server.removeAllListeners("request").on("request", ({ socket }) => {
+      socket.end(`HTTP/1.1 200 OK\r\n${head}\r\n\r\n${body}`);
+    });
+    const route = { connect: async () => connect(meta.port), takesPoints: () => true };
+    routeGatewayRequests(front.server, { ...route, isAwake: async () => true }, { routes });
+    const response = await fetch(`http://127.0.0.1:${front.port}/query`);
+    await assert.rejects(response.text());
+  });
+}
