@@ -30,6 +30,7 @@
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
+import { AheadPlaces } from "./ahead-places.ts";
 import {
   interNodeFrameKinds,
   InterNodeStream,
@@ -95,7 +96,7 @@ interface OpenStream {
 interface Peer {
   readonly small: NamedWindow;
   readonly large: NamedWindow;
-  readonly streamsAhead: Set<InterNodeStream>;
+  readonly places: AheadPlaces;
   streamCount: number;
 }
 
@@ -179,7 +180,7 @@ export class InterNodeMultiplexer {
       ...about,
       send: (frame) => this.#send(node, keyOf(!isOurs, id), frame),
       windowFor: (bytes) => (bytes <= SMALL_FRAME_BYTES ? peer.small : peer.large).window,
-      streamsAhead: peer.streamsAhead,
+      places: peer.places,
       onFrameLost: () => this.#warnOnce(node, "the NATS servers did not deliver all messages"),
       onClose: () => {
         this.#open.delete(key);
@@ -197,7 +198,7 @@ export class InterNodeMultiplexer {
     const peer = this.#peers.get(node) ?? {
       small: this.#addWindow(node),
       large: this.#addWindow(node),
-      streamsAhead: new Set(),
+      places: new AheadPlaces(this.#options.clock),
       streamCount: 0,
     };
     peer.streamCount++;

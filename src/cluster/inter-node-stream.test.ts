@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../../test/support/until.ts";
+import { AheadPlaces } from "./ahead-places.ts";
 import { InterNodeStream } from "./inter-node-stream.ts";
 import type { InterNodeFrame } from "./inter-node-stream.ts";
 
@@ -20,7 +21,7 @@ function pair(
       isOurs: at === 0,
       send,
       windowFor: () => ({ mustWait: false, wait() {}, cancelWait() {}, addSent() {} }),
-      streamsAhead: new Set(),
+      places: new AheadPlaces({ monotonic: () => 0 }),
       onClose() {},
     });
     stream.on("error", () => {});

@@ -8,18 +8,16 @@
 import { Duplex } from "node:stream";
 import type { Readable } from "node:stream";
 import { CronosError } from "../base/errors.ts";
+import type { AheadPlaces } from "./ahead-places.ts";
 import type { SendWindow } from "./send-window.ts";
 
 /** The maximum number of bytes that are sent but not yet read by the other end. */
 const WINDOW_BYTES = 1024 * 1024;
-/** The receiver sends a credit frame after reading this many bytes. */
-const CREDIT_BYTES = WINDOW_BYTES / 4;
 /**
- * Only so many streams to a node may be *ahead*: send more while CREDIT_BYTES are unread. A server
- * that postpones hundreds of large requests would otherwise hold WINDOW_BYTES for each. The other
- * streams are slower but never blocked, because reading CREDIT_BYTES always gives new credit.
+ * The receiver sends a credit frame after reading this many bytes. To send more while so many are
+ * unread, a stream needs a place (ahead-places.ts).
  */
-const STREAMS_AHEAD_MAX = 16;
+const CREDIT_BYTES = WINDOW_BYTES / 4;
 const FRAME_BYTES = 64 * 1024;
 
 export const interNodeFrameKinds = [
@@ -83,8 +81,8 @@ export interface InterNodeStreamOptions {
   readonly send: (frame: InterNodeFrame) => void;
   /** Returns the window that a data frame of this size shares with those of other streams. */
   readonly windowFor: (frameBytes: number) => SharedWindow;
-  /** The streams to the same node that are ahead. Each stream adds and removes itself. */
-  readonly streamsAhead: Set<InterNodeStream>;
+  /** The places that all streams to the same node share. */
+  readonly places: AheadPlaces;
   /** Called before the stream breaks because a frame is missing. */
   readonly onFrameLost?: () => void;
   readonly onClose: () => void;
@@ -186,7 +184,8 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
         break;
       case "credit":
         this.#creditBytes += payload.readUInt32LE();
-        if (!this.#awaitsCredit()) this.#options.streamsAhead.delete(this);
+        this.#options.places.noteRead(this);
+        if (!this.#awaitsCredit()) this.#options.places.release(this);
         if (this.#cancelWait === undefined) this.#sendRest?.();
         break;
       case "taken":
@@ -295,7 +294,7 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
     if (!this.#isReset && !isOver) this.#send("reset", nothing);
     this.#sendRest = undefined;
     this.#cancelWait?.();
-    this.#options.streamsAhead.delete(this);
+    this.#options.places.release(this);
     this.#resolveAccepted(false);
     this.#options.onClose();
     done(error);
@@ -339,9 +338,7 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
 
   #mayUseCredit(): boolean {
     if (!this.#awaitsCredit()) return true;
-    const { streamsAhead } = this.#options;
-    if (streamsAhead.size < STREAMS_AHEAD_MAX) streamsAhead.add(this);
-    return this.#creditBytes > 0 && streamsAhead.has(this);
+    return this.#creditBytes > 0 && this.#options.places.take(this);
   }
 
   #waitForTurn(window: SharedWindow, sendFrame: () => void): void {

@@ -93,6 +93,33 @@ test("a stream stops being ahead when its data is read or it is closed", async (
   }
 });
 
+test("stalled readers do not slow down a stream that is read", async () => {
+  const { clock, link, open, openOne } = startLinkedNodes();
+  const moving = await openOne();
+  const stalled = await open(20);
+  link.latencyMs = 25;
+  const timeTransfer = async (): Promise<number> => {
+    const [since, total] = [clock.monotonic(), moving.receivedBytes + 4 * MB];
+    moving.near.write(Buffer.alloc(4 * MB));
+    while (moving.receivedBytes < total) await clock.advance(10);
+    return clock.monotonic() - since;
+  };
+  const aloneMs = await timeTransfer();
+  for (const { near, far } of stalled) {
+    far.pause();
+    near.write(Buffer.alloc(2 * MB));
+  }
+  await clock.advance(3_000);
+  // The first transfer needs one more round trip to show that it is read.
+  for (const extraMs of [60, 10]) {
+    const ms = await timeTransfer();
+    assert.ok(ms <= aloneMs + extraMs, `It took ${ms} ms, and ${aloneMs} ms alone`);
+  }
+  for (const { far } of stalled) far.resume();
+  await clock.advance(3_000);
+  assert.ok(stalled.every(({ receivedBytes }) => receivedBytes === 2 * MB));
+});
+
 test("lost frames, probes and answers take no room for good", async () => {
   for (const lostTo of ["near", "far"]) {
     const { clock, link, open, openOne } = startLinkedNodes();

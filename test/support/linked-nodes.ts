@@ -6,7 +6,6 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 
 const BYTES_PER_MS = 12_500;
-const LATENCY_MS = 1;
 
 interface LinkedStream {
   readonly near: InterNodeStream;
@@ -16,6 +15,7 @@ interface LinkedStream {
 }
 
 class SlowLink {
+  latencyMs = 1;
   /** The longest time that a message has taken. A heartbeat behind it would have taken as long. */
   delayMsMax = 0;
   /** Returns the message as it arrives, or undefined if it is lost. */
@@ -34,7 +34,7 @@ class SlowLink {
     const now = this.#clock.monotonic();
     const sentAt = Math.max(now, this.#busyUntil.get(to) ?? 0) + message.length / BYTES_PER_MS;
     this.#busyUntil.set(to, sentAt);
-    const delayMs = Math.ceil(sentAt - now) + LATENCY_MS;
+    const delayMs = Math.ceil(sentAt - now) + this.latencyMs;
     this.delayMsMax = Math.max(this.delayMsMax, delayMs);
     this.#clock.after(delayMs, () => this.listeners.get(to)?.(message));
   }

@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { AheadPlaces } from "../../cluster/ahead-places.ts";
 import { InterNodeStream } from "../../cluster/inter-node-stream.ts";
 import { routeGatewayRequests } from "./gateway-requests.ts";
 import { healthProbeRoutes } from "./routes/operation-routes.ts";
@@ -74,7 +75,7 @@ test("the last response of a leader that closes the connection arrives whole", a
       isOurs: true,
       send,
       windowFor: () => ({ mustWait: false, wait() {}, cancelWait() {}, addSent() {} }),
-      streamsAhead: new Set(),
+      places: new AheadPlaces({ monotonic: () => 0 }),
       onClose: () => {},
     });
     return stream;
