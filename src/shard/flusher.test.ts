@@ -109,6 +109,31 @@ test("Shard.flush() throws on failure, keeps the rows, and retries", async () =>
   assert.equal(shard.stats.memtableBytes, 0);
 });
 
+test("a failed trim of the log is not a failed flush", async (t) => {
+  const errors: string[] = [];
+  const parts = await openTestShard({
+    onFlushError: ({ code }) => errors.push(`flush: ${code}`),
+    onTrimError: ({ code }) => errors.push(`trim: ${code}`),
+  });
+  const { shard, log, storage, clock } = parts;
+  const trim = t.mock.method(log, "trim", async () => {
+    throw new CronosError("UNAVAILABLE", "simulated");
+  });
+  await put(parts, "a");
+  await shard.flush();
+  assert.deepEqual([errors, storage.rows.size, log.first], [["trim: UNAVAILABLE"], 1, 1]);
+  trim.mock.restore();
+  // The time for which flushes may fail has not begun, so a first failure blocks no writes.
+  await clock.advance(10_000);
+  await put(parts, "b");
+  storage.faults = { beforeSlice: fail("IO") };
+  await assert.rejects(shard.flush(), hasCode("IO"));
+  assert.equal(shard.cause, undefined);
+  storage.faults = {};
+  await shard.flush();
+  assert.equal(log.first, 3);
+});
+
 test("Shard rejects writes with the cause while the base tree keeps failing", async () => {
   const states: (string | undefined)[] = [];
   const onStateChange = (cause?: CronosError) => states.push(cause?.message);

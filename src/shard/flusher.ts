@@ -11,6 +11,8 @@
  * timer, since a shard whose memory is full has no commits that would trigger a flush. When flushes
  * have kept failing for FAILING_MS_MAX, `cause` is set and the shard rejects writes. A full disk
  * does not set `cause`, because deletions must remain possible.
+ *
+ * A failed trim is not a failed flush, because the rows are on disk. The next flush trims again.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
@@ -49,6 +51,7 @@ export interface MemtableFlusherOptions {
   readonly onProgress?: () => void;
   readonly onFlush?: ((durationMs: number) => void) | undefined;
   readonly onFlushError?: ((cause: CronosError) => void) | undefined;
+  readonly onTrimError?: ((cause: CronosError) => void) | undefined;
   /** Called when repeated flush failures start or stop blocking writes. */
   readonly onCause?: () => void;
 }
@@ -187,8 +190,17 @@ export class MemtableFlusher {
     this.#failingSince = undefined;
     this.#setCause(undefined);
     onFlush?.(clock.monotonic() - start);
-    await log.trim(await this.#firstNeeded(applied));
+    await this.#trim(applied);
     return true;
+  }
+
+  async #trim(applied: LogIndex): Promise<void> {
+    const { log, onTrimError } = this.#options;
+    try {
+      await log.trim(await this.#firstNeeded(applied));
+    } catch (error) {
+      onTrimError?.(toCronosError(error));
+    }
   }
 
   /**

@@ -73,6 +73,8 @@ export interface ShardOptions {
   readonly onSnapshotEnded?: (why: CronosError) => void;
   /** Called when writing to the base tree fails. The flush is retried. */
   readonly onFlushError?: (cause: CronosError) => void;
+  /** Called when flushed records cannot be removed from the log. The next flush tries again. */
+  readonly onTrimError?: (cause: CronosError) => void;
 }
 
 /** The additional shard options that a cluster node supplies when it becomes the leader. */

@@ -55,6 +55,9 @@ export function buildShardOptions(deps: EngineDependencies): ShardOptions {
       if (message !== flushError) warn(`Memtable could not be written to disk: ${message}`);
       flushError = message;
     },
+    onTrimError: ({ message }) => {
+      rare.warn("trim", `Old records could not be removed from the log yet: ${message}`);
+    },
     onRefused: () => metrics.count("writesRefused"),
     onSnapshotEnded: ({ message }) => {
       metrics.count("snapshotsEnded");
