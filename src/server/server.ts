@@ -32,6 +32,7 @@ import type { LeaderConnector } from "../protocols/leader-connector.ts";
 import type { CommandRelayChannel } from "../protocols/mongo/command-relay-channel.ts";
 import type { PortOpener } from "../protocols/open-port.ts";
 import type { ListenerTlsSettings } from "../protocols/tls-detecting-port.ts";
+import type { Shard } from "../shard/shard.ts";
 import { formatListenAddress, listenerNames } from "./config/listen-address.ts";
 import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
@@ -72,6 +73,7 @@ interface DocumentsOfNamespaces {
 export interface ServerEngine extends StatsSource, RespEngine, MemoryUseSource {
   readonly events: EventsApi;
   readonly shardParts?: NonNullable<RespEngine["shardParts"]> & {
+    readonly shard: Pick<Shard, "backpressure">;
     readonly topics: { readonly model: Pick<EventsModel, "leases"> };
   };
   /** The bindings through which a topic's events write documents. */

@@ -1,6 +1,7 @@
 /** Serves the document routes of an in-memory database over a real HTTP connection. */
 import assert from "node:assert/strict";
 import { openEngineWithTestLayout } from "./layout-engine.ts";
+import type { Engine } from "../../src/engine/engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
 import { HttpDocumentService } from "../../src/protocols/http/documents/http-document-service.ts";
@@ -14,9 +15,9 @@ export interface DocumentRequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export async function serveHttpDocuments() {
+export async function serveHttpDocuments(given?: Engine) {
   const clock = new RealClock();
-  const { engine } = await openEngineWithTestLayout(clock);
+  const engine = given ?? (await openEngineWithTestLayout(clock)).engine;
   const documents = new HttpDocumentService({ engine, clock, random: new RealRandom() });
   const listener = await listenHttp({
     host: "127.0.0.1",

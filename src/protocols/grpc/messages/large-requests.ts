@@ -27,6 +27,13 @@ export interface LargeDataRequest extends DataRequest {
   readonly encodedArguments: Buffer;
 }
 
+const largeSizes = new WeakMap<DataRequest, number>();
+
+/** Returns the encoded size of a request, or 0 if it is below LARGE_REQUEST_BYTES. */
+export function sizeIfLarge(request: DataRequest): number {
+  return largeSizes.get(request) ?? 0;
+}
+
 export function isLargeDataRequest(request: DataRequest): request is LargeDataRequest {
   return "encodedArguments" in request;
 }
@@ -46,6 +53,12 @@ export function withLargeRequestsEncoded(service: ServiceDefinition): ServiceDef
 
 /** Decodes a DataRequest, or only its head if it is a LargeDataRequest. */
 export function decodeDataRequest(bytes: Buffer): DataRequest {
+  const request = decodeWholeOrHead(bytes);
+  if (bytes.length >= LARGE_REQUEST_BYTES) largeSizes.set(request, bytes.length);
+  return request;
+}
+
+function decodeWholeOrHead(bytes: Buffer): DataRequest {
   const { requestDeserialize: decode } = findRpcMethod("DataService", "Call");
   const at = bytes.length < LARGE_REQUEST_BYTES ? undefined : startOfArguments(bytes);
   const head = at === undefined ? undefined : (decode(bytes.subarray(0, at)) as DataRequest);

@@ -12,6 +12,7 @@ import type { GrpcEngine } from "./grpc-engine.ts";
 
 type Listener = Parameters<ServerInterceptingCall["start"]>[0];
 type InnerCall = Parameters<ServerInterceptor>[1];
+type GatedEngine = Pick<GrpcEngine, "lastStorageWait" | "shardParts">;
 
 interface PeerCall extends Pick<InnerCall, "getPeer"> {
   readonly metadata?: Metadata | undefined;
@@ -24,21 +25,31 @@ export const laneHeader = "cronos-lane";
 
 export class ConnectionGates {
   readonly #clock: SchedulerClock;
-  readonly #engine: Pick<GrpcEngine, "lastStorageWait">;
+  readonly #engine: GatedEngine;
   /** The gates that are not idle, by keyOf(). */
   readonly #held = new Map<string, CallGate>();
 
-  constructor(clock: SchedulerClock, engine: Pick<GrpcEngine, "lastStorageWait">) {
+  constructor(clock: SchedulerClock, engine: GatedEngine) {
     this.#clock = clock;
     this.#engine = engine;
   }
 
   /** Passes an event of a call to its handler. If that waits for storage, later calls wait too. */
-  start(call: PeerCall, pass: () => void): void {
+  start<T>(call: PeerCall, pass: () => T): T {
     const before = this.#engine.lastStorageWait;
-    pass();
+    const result = pass();
     const room = this.#engine.lastStorageWait;
     if (room !== undefined && room !== before) this.of(call).holdUntilWritten(room);
+    return result;
+  }
+
+  /** Starts a large write. While storage is behind, only other clients' small writes overtake it. */
+  startBulk<T>(call: PeerCall, write: () => Promise<T>): Promise<T> {
+    const room = this.#engine.shardParts?.shard.backpressure("bulk");
+    const start = () => this.start(call, write);
+    // The write waits for a transaction by itself. Closing the gate for that would also stop reads.
+    const isForStorage = room !== undefined && room === this.#engine.lastStorageWait;
+    return isForStorage ? this.of(call).after(room, start) : start();
   }
 
   /** Returns the gate of a call's connection. It must be held in this tick, or not at all. */

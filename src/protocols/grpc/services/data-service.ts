@@ -10,6 +10,7 @@ import { onRevoked, permissionOfAccount } from "../../../engine/auth/while-allow
 import { authorizeOperation } from "../../../engine/operations/authorize.ts";
 import { orderedMapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
+import { writerKindOfRequest } from "../../../shard/shard-storage.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { ConnectionGates } from "./connection-gates.ts";
 import type { DataServiceBackend } from "./data-operations.ts";
@@ -19,13 +20,14 @@ import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import { encodeCallReply } from "../messages/data-replies.ts";
 import type { DataReply } from "../messages/data-replies.ts";
 import { decodeDataValue } from "../messages/data-values.ts";
-import { decodeArguments, isLargeDataRequest } from "../messages/large-requests.ts";
+import { decodeArguments, isLargeDataRequest, sizeIfLarge } from "../messages/large-requests.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import type { LongLivedCallRegistry } from "./long-lived-call-registry.ts";
 import { locateShardHandler } from "./locate.ts";
 import { authenticateCaller } from "./namespace-handlers.ts";
+import { isWriteRequest } from "./request-writes.ts";
 import { transactHandler } from "./transact.ts";
 import { unaryHandler } from "./unary.ts";
 
@@ -62,14 +64,18 @@ export function dataServiceHandlers(
       blocking?.end();
     }
   };
+  const start = (call: DataCall, values: readonly DataValue[]): Promise<DataReply> => {
+    if (!isBulkWrite(call.request)) return run(call, values);
+    return gates.startBulk(call, () => run(call, values));
+  };
   const callHandler = (call: DataCall, callback: sendUnaryData<DataReply>) => {
     const serve = unaryHandler(async (request: DataRequest) => {
       if (!isLargeDataRequest(request)) {
         const values = request.arguments.map((each) => decodeDataValue(each));
-        return run(call, values);
+        return start(call, values);
       }
       const decoded = runInSlices(decodeArguments(request), clock);
-      return gates.of(call).after(decoded, (values) => run(call, values));
+      return gates.of(call).after(decoded, (values) => start(call, values));
     });
     serve(call, callback);
   };
@@ -82,6 +88,12 @@ export function dataServiceHandlers(
 }
 
 type DataCall = ServerUnaryCall<DataRequest, DataValueMessage>;
+
+/** Calls on events are never bulk writes, as in the other protocols. */
+function isBulkWrite(request: DataRequest): boolean {
+  if (writerKindOfRequest(sizeIfLarge(request)) !== "bulk") return false;
+  return !request.operation.startsWith("events.") && isWriteRequest("Call", request);
+}
 
 /** Serves WatchMap. A watch ends when the key changes, the client cancels or the server stops. */
 function watchHandler(

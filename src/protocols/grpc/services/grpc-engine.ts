@@ -12,6 +12,7 @@ import type { SeriesWriteService } from "../../../engine/series/results/write-se
 import type { DataServiceBackend } from "./data-operations.ts";
 import type { CommandItemLimitOptions } from "../../../engine/operations/item-limit.ts";
 import type { CrossShardServices } from "../../../engine/parts/cross-shard-services.ts";
+import type { Shard } from "../../../shard/shard.ts";
 
 export interface GrpcEngine extends CommandItemLimitOptions {
   /** The keys, ordered maps and namespaces. If omitted, DataService is not served. */
@@ -21,6 +22,7 @@ export interface GrpcEngine extends CommandItemLimitOptions {
   readonly shards?: Pick<CrossShardServices, "locator"> | undefined;
   /** The newest wait of a writer for storage, which its connection's later calls must follow. */
   readonly lastStorageWait?: Promise<void> | undefined;
+  readonly shardParts?: { readonly shard: Pick<Shard, "backpressure"> };
   readonly events: EventsApi;
   /** The event operations that take and return encoded events. */
   readonly encoded: EncodedEventsApi;

@@ -99,8 +99,8 @@ export class CallerDocumentAccess {
   }
 
   /** Waits for backpressure to clear, runs `write`, and returns its result once it is durable. */
-  async writeDurably<T>(write: () => MaybePromise<T>): Promise<T> {
-    await this.context.room();
+  async writeDurably<T>(write: () => MaybePromise<T>, requestBytes = 0): Promise<T> {
+    await this.context.roomForRequest(requestBytes);
     // Wait even if the write throws, because the error may reveal data that is not durable yet.
     return this.settled(new Promise<T>((resolve) => resolve(write())));
   }

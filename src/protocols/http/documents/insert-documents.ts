@@ -49,7 +49,8 @@ export async function insertOne(
 ): Promise<BsonValue> {
   const documents = [await runInSlices(toBson(decodeUserText(body, "Body"), inBody), scope.clock)];
   const request = { bucket, documents, isAtomic: true, pausesIfLarge: true };
-  const { ids } = await scope.writeDurably(() => scope.documents.insert(scope.context, request));
+  const insert = () => scope.documents.insert(scope.context, request);
+  const { ids } = await scope.writeDurably(insert, body.length);
   return ids[0] ?? null;
 }
 
@@ -157,6 +158,8 @@ class BatchInserter {
   #count = 0;
   #inserted = 0;
   #failed = 0;
+  /** The size of all documents so far, because that of a streamed request is not known in advance. */
+  #totalBytes = 0;
   /** The number of bytes read since the last yield to the event loop. */
   #bytes = 0;
 
@@ -169,6 +172,7 @@ class BatchInserter {
     this.#documents.push(document);
     this.#indexes.push(this.#count++);
     this.#bytes += document.length;
+    this.#totalBytes += document.length;
     const isEnough = this.#bytes >= STEP_BYTES || this.#documents.length >= STEP_DOCUMENTS;
     if (isEnough) await this.#insert().catch(this.#fail);
   }
@@ -197,7 +201,7 @@ class BatchInserter {
     this.#bytes = 0;
     if (documents.length === 0) return;
     const { context, clock, documents: service } = this.#scope;
-    await context.room();
+    await context.roomForRequest(this.#totalBytes);
     const request = { bucket: this.#bucket, documents, isOrdered: false, pausesIfLarge: true };
     const { ids, inserted, failed } = await service.insert(context, request);
     this.#inserted += inserted;

@@ -56,6 +56,7 @@ interface QueryRequest {
   readonly fields: RequestFieldReader;
   readonly form: { readonly json?: string; readonly format?: string };
   readonly accept: string;
+  readonly bodyBytes: number;
 }
 
 type QueryHandler = (
@@ -91,7 +92,7 @@ function getRoute(path: string, question: QueryDefinition): RoutesByName {
     async handle({ params: { bucket }, query, accept }, backend) {
       const given = RequestFieldReader.fromQuery(query, jsonValuedFieldNames);
       return answer(
-        { bucket, fields: given, form: query, accept },
+        { bucket, fields: given, form: query, accept, bodyBytes: 0 },
         openCallerDocumentAccess(backend),
       );
     },
@@ -119,7 +120,7 @@ function postRoute(path: string, question: QueryDefinition): RoutesByName {
       const steps = RequestFieldReader.fromBodyInSteps(body, Object.keys(fields));
       const given = await runInSlices(steps, backend.clock);
       return answer(
-        { bucket, fields: given, form: query, accept },
+        { bucket, fields: given, form: query, accept, bodyBytes: body.length },
         openCallerDocumentAccess(backend),
       );
     },
@@ -237,9 +238,10 @@ const distinctValues: QueryHandler = async ({ bucket, fields, form }, scope) => 
   return documentResponse(scope.clock, { values: { values }, ...jsonStyleOf(form) });
 };
 
-const aggregate: QueryHandler = async ({ bucket, fields, form, accept }, scope) => {
+const aggregate: QueryHandler = async ({ bucket, fields, form, accept, bodyBytes }, scope) => {
   const pipeline = fields.required("pipeline", fields.array("pipeline"));
-  if (documentOperations.aggregate.writes([pipeline])) await scope.context.room();
+  if (documentOperations.aggregate.writes([pipeline]))
+    await scope.context.roomForRequest(bodyBytes);
   const request = { bucket, pipeline, let: fields.document("let"), ...optionsIn(fields) };
   const cursor = await scope.documents.aggregate(scope.context, request);
   return streamDocuments(scope, cursor, {
@@ -327,7 +329,7 @@ const updateMany = postRoute(`${bucketPath}/update`, {
   fields: updateFields,
   form: jsonStyleFieldSchemas,
   responses: { 200: jsonResponseSpec("What was done", UpdateResultSchema) },
-  async answer({ bucket, fields, form }, scope) {
+  async answer({ bucket, fields, form, bodyBytes }, scope) {
     const update = fields.required("update", updateIn(fields));
     const isMulti = fields.flag("multi") ?? true;
     if (isMulti && isReplacement(update)) throw replacesMany();
@@ -342,7 +344,7 @@ const updateMany = postRoute(`${bucketPath}/update`, {
       arrayFilters: fields.array("arrayFilters"),
     };
     const { documents, context } = scope;
-    const result = await scope.writeDurably(() => documents.update(context, request));
+    const result = await scope.writeDurably(() => documents.update(context, request), bodyBytes);
     const { matched, modified, upsertedId } = result;
     return documentResponse(scope.clock, {
       values: { upsertedId },

@@ -201,9 +201,8 @@ const replaceDocument = defineRoute({
     }
     const filter = await idFilter(scope, params);
     const request = { bucket, filter, update, isMulti: false, pausesIfLarge: true, isUpsert: true };
-    const { matched } = await scope.writeDurably(() =>
-      scope.documents.update(scope.context, request),
-    );
+    const replace = () => scope.documents.update(scope.context, request);
+    const { matched } = await scope.writeDurably(replace, body.length);
     const created = matched === 0;
     return { status: created ? 201 : 200, body: { created } };
   },
@@ -251,7 +250,7 @@ const patchDocument = defineRoute({
         update,
         pausesIfLarge: true,
       });
-    });
+    }, body.length);
     if (changed === undefined) throw notFound(params);
     return answerDocument(scope, changed, query);
   },
