@@ -26,7 +26,7 @@ export type RunAction =
   | { kind: "childEnded"; link: StepLink; end: BatchChildOutcome; at: number }
   /** Notifies a parent that has moved that its former shard has only now started its child. */
   | { kind: "childStartedLate"; link: StepLink }
-  /** Tells a parent that its child has started under another id, because the usual one is in use. */
+  /** Notifies a parent that its child has started under another id, because the usual one is in use. */
   | { kind: "childRenamed"; link: StepLink; child: RunAddress }
   /** Frees the slot that a cancelled run has held, unless its topic was deleted since. */
   | { kind: "freeSlot"; key: string; topicId: number }
