@@ -58,7 +58,8 @@ export class LineProtocolPointParser {
   constructor({ bytes, points, target }: LineProtocolBlock, nowMs: number) {
     const precision = parsePrecisionName(target.precision ?? "");
     this.#bytes = bytes;
-    this.#source = { bytes, precision, now: pointTimeFromMs(nowMs, precision) };
+    const now = pointTimeFromMs(nowMs, precision);
+    this.#source = { bytes, precision, defaultTime: () => now };
     this.#isForeign = !isUtf8(bytes.subarray(points[0]?.start, points.at(-1)?.end));
   }
 

@@ -19,6 +19,7 @@ import type {
   SeriesWriteService,
   LineWriteRequest,
 } from "../series/results/write-service.ts";
+import { joinRequests } from "../series/results/write-service.ts";
 import { throwIfPointsRejected } from "../series/statements/series-api.ts";
 import { isPauseUnsafe } from "./protected-attempt.ts";
 
@@ -28,7 +29,6 @@ const JOINED_BODY_BYTES_MAX = 16 * 1024;
 const GROUP_BODIES_MAX = 500;
 /** Fewer bytes are stored within about 25 ms, even if each line begins a series. */
 const DRAFTED_BYTES_MIN = 128 * 1024;
-const newline = Buffer.from("\n");
 /** endOfLine() ignores a backslash in the last two bytes. */
 const padding = Buffer.from("\n\n\n");
 
@@ -152,17 +152,16 @@ class DeferredSeries implements CommitPreparation {
   *#sources(mayJoin: boolean): Iterable<LineIngestInput> {
     for (const group of this.#groups) {
       const isJoined = mayJoin && group.bodies.length > 1;
-      for (const body of isJoined ? [joinBodies(group.bodies)] : group.bodies) {
+      const bodies = isJoined
+        ? [joinRequests(group.bodies)]
+        : group.bodies.map((lines) => ({ lines }));
+      for (const body of bodies) {
         const source = group.write.sourceOf(body);
         this.#last = { group, report: source.report, isJoined };
         yield source;
       }
     }
   }
-}
-
-function joinBodies(bodies: readonly Buffer[]): Buffer {
-  return Buffer.concat(bodies.flatMap((body) => [body, newline]));
 }
 
 /** Returns false if an open quote or a backslash would make the next body a part of the last line. */
@@ -177,11 +176,11 @@ function endsOutsideOfLine(body: Buffer): boolean {
 function writeGroup(tx: Transaction, { bodies, write }: WriteGroup): void {
   if (bodies.length > 1) {
     try {
-      return tx.savepoint(() => throwIfPointsRejected(write.writeIn(tx, joinBodies(bodies))));
+      return tx.savepoint(() => throwIfPointsRejected(write.writeIn(tx, joinRequests(bodies))));
     } catch (error) {
       // The message and the counts must be those of the first call that is rejected.
       if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
     }
   }
-  for (const body of bodies) throwIfPointsRejected(write.writeIn(tx, body));
+  for (const lines of bodies) throwIfPointsRejected(write.writeIn(tx, { lines }));
 }

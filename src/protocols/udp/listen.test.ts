@@ -3,6 +3,7 @@ import { createSocket } from "node:dgram";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { until } from "../../../test/support/until.ts";
+import { open } from "../../engine/open/open.ts";
 import { openSeriesModels } from "../../engine/series/state/series-models.ts";
 import { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import { UdpListener } from "./listen.ts";
@@ -51,4 +52,22 @@ test("UdpListener writes datagrams together and counts what it drops", async () 
   assert.equal(nowhere.counts.datagramsDropped, 1);
   assert.equal(dropped.at(-1), "database not found: none");
   socket.close();
+});
+
+test("UdpListener gives each datagram of a batch its own default time", async (t) => {
+  const db = await open(":memory:");
+  t.after(() => db.close());
+  await db.series("udp").createDatabase();
+  const host = "127.0.0.1";
+  const target = { database: "udp", precision: "", writes: db.seriesWrites, clock: db.clock };
+  const listener = await UdpListener.listen({ host, port: 0, ...target, onDropped: assert.fail });
+  const socket = createSocket("udp4");
+  t.after(() => socket.close());
+  for (let sent = 1; sent <= 3; sent++) {
+    socket.send("m v=1", listener.port, host);
+    await until(() => listener.counts.datagrams === sent);
+  }
+  await listener.close();
+  const [result] = await db.series("udp").query("SELECT v FROM m");
+  assert.equal(result?.rows.length, 3);
 });

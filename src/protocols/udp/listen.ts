@@ -13,6 +13,7 @@ import { isIPv6 } from "node:net";
 import { isError } from "../../base/any-realm.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
+import { joinRequests } from "../../engine/series/results/write-service.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import { normalizeEncodingAndNewlines } from "../../models/series/lines/normalize-lines.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -181,9 +182,8 @@ export class UdpListener {
 
   async #writeTogether(datagrams: readonly Buffer[]): Promise<void> {
     const { writes, database, precision, onDropped } = this.#options;
-    const lines = Buffer.concat(datagrams.flatMap((each) => [each, newline]));
     try {
-      const report = await writes.write({ database, precision, lines });
+      const report = await writes.write({ database, precision, ...joinRequests(datagrams) });
       this.#counts.points += report.stored;
       this.#counts.pointsDropped += report.dropped + report.unreadable;
       if (report.message !== undefined) onDropped(report.message);
@@ -203,5 +203,3 @@ function endsItsLines(datagram: Buffer): boolean {
 
 const QUOTE = 34;
 const BACKSLASH = 92;
-
-const newline = Buffer.from("\n");

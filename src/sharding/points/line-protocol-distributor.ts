@@ -17,6 +17,7 @@ import type { ShardLinkManager, ShardRpcClient } from "../../cluster/shard-link-
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { createPacingContext, EventLoopPacer } from "../../influxql/select/plan/pacer.ts";
+import type { PointTime } from "../../models/series/catalog/precision.ts";
 import { WriteBatchBuilder } from "../../models/series/lines/batch-builder.ts";
 import { CachedLineParser } from "../../models/series/lines/cached-line-parser.ts";
 import type { LineParserMetadata } from "../../models/series/lines/cached-line-parser.ts";
@@ -41,7 +42,9 @@ const SLICE_LINES = 2_500;
  */
 const GROUPS_MAX = 100_000;
 
-interface Body extends Omit<LineIngestInput, "report"> {
+interface Body extends Omit<LineIngestInput, "report" | "defaultTime"> {
+  /** The time of lines without a timestamp. */
+  readonly now: PointTime;
   /**
    * Identifies the state of the catalog for which cached series ids are valid. See
    * LineProtocolIngester.generation.
@@ -157,8 +160,8 @@ export class LineProtocolDistributor {
     const isDrained = await spread.outbox.drained()?.catch(() => false);
     if (isDrained === false || generation !== writer.generation) return false;
     if (!this.#mayBypass(source)) return false;
-    const { report, ...rest } = source;
-    const body = { ...rest, generation, map: spread.map.toJSON() };
+    const { report, defaultTime, ...rest } = source;
+    const body = { ...rest, now: defaultTime(0), generation, map: spread.map.toJSON() };
     const process = held?.process ?? this.#leastBusy();
     this.#load[process] = (this.#load[process] ?? 0) + 1;
     const read = this.#service.call(process, "read", body, held?.id);
@@ -225,7 +228,7 @@ class BodyReader {
     if (this.#map.version !== body.map.version) this.#map = new SlotMap(body.map);
     const map = this.#map;
     const pacer = new EventLoopPacer(createPacingContext(clock));
-    const source = { ...body, report: new WriteReport() };
+    const source = { ...body, defaultTime: () => body.now, report: new WriteReport() };
     const parts: (readonly [number, WriteBatch])[] = [];
     for (let from = 0; from < body.bytes.length;) {
       if (pacer.isDue()) await pacer.pause();

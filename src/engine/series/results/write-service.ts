@@ -8,13 +8,14 @@
  * Valid points are stored even if other points are rejected, and the report describes both.
  */
 import { isUtf8 } from "node:buffer";
+import { asBuffer } from "../../../base/as-buffer.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
 import { WriteBatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineIngestInput } from "../../../models/series/lines/line-ingest-input.ts";
 import { LineProtocolIngester } from "../../../models/series/lines/line-protocol-ingester.ts";
 import { normalizeEncodingAndNewlines } from "../../../models/series/lines/normalize-lines.ts";
-import { parsePrecisionName, pointTimeFromMs } from "../../../models/series/catalog/precision.ts";
+import { parsePrecisionName } from "../../../models/series/catalog/precision.ts";
 import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import { ensureShardGroup } from "../../../models/series/catalog/shard-groups.ts";
 import type {
@@ -51,6 +52,8 @@ export interface LineWriteRequest {
   readonly precision?: string;
   /** The points in line protocol. */
   readonly lines: Uint8Array;
+  /** Set by joinRequests(): where each request ends in `lines`. Not for `isUnordered` writes. */
+  readonly requestEnds?: readonly number[];
   /**
    * If true, the write fails if it gives a field several types in a new shard group, as in InfluxDB
    * 1.x. The group is still created, so a retry stores all points except those with the later
@@ -84,9 +87,21 @@ export type LineWriteWatcher = (
   at: { readonly databaseId: number; readonly policy: string },
 ) => void;
 
+export type LineWriteBody = Pick<LineWriteRequest, "lines" | "requestEnds">;
+
 export interface PreparedLineWrite {
-  writeIn(tx: Transaction, lines: Uint8Array): WriteReport;
-  sourceOf(lines: Uint8Array): LineIngestInput;
+  writeIn(tx: Transaction, body: LineWriteBody): WriteReport;
+  sourceOf(body: LineWriteBody): LineIngestInput;
+}
+
+/**
+ * Joins the bodies of several requests into one write, in which each keeps its own time for points
+ * without a timestamp. The bodies must be results of normalizeEncodingAndNewlines().
+ */
+export function joinRequests(bodies: readonly Buffer[]): LineWriteBody {
+  let end = -eol.length;
+  const requestEnds = bodies.map((body) => (end += eol.length + body.length));
+  return { lines: Buffer.concat(bodies.flatMap((body) => [body, eol])), requestEnds };
 }
 
 export class SeriesWriteService {
@@ -275,13 +290,13 @@ export class SeriesWriteService {
    */
   prepare(request: LineWriteRequest): PreparedLineWrite {
     const target = this.#source({ ...request, lines: eol });
-    const checked = (lines: Uint8Array): LineWriteRequest => {
+    const checked = (body: LineWriteBody): LineWriteRequest => {
       this.#checkStillExists(target);
-      return { ...request, lines };
+      return { ...request, ...body };
     };
     return {
-      writeIn: (tx, lines) => this.writeIn(tx, checked(lines)),
-      sourceOf: (lines) => this.#source(checked(lines)),
+      writeIn: (tx, body) => this.writeIn(tx, checked(body)),
+      sourceOf: (body) => this.#source(checked(body)),
     };
   }
 
@@ -330,17 +345,18 @@ export class SeriesWriteService {
     policy: policyName,
     precision: unit,
     lines,
+    requestEnds,
     widensIntegers = false,
     replacesPoints = false,
   }: LineWriteRequest): LineIngestInput {
-    const { catalog } = this.#models;
+    const { catalog, pointClock } = this.#models;
     const database = catalog.requireDatabase(name);
     const policy = catalog.requirePolicy(database, policyName);
     const precision = parsePrecisionName(unit ?? "");
-    // Use the wall clock. The shard's time may be ahead, which would expire points early or
-    // timestamp them in the future.
+    // Use the wall clock. The shard's time may be ahead, which would expire points early.
     const now = this.#clock.now();
-    const bytes = normalizeEncodingAndNewlines(lines);
+    // A second normalization could move the ends of joined requests.
+    const bytes = requestEnds ? asBuffer(lines) : normalizeEncodingAndNewlines(lines);
     return {
       bytes,
       isForeign: !isUtf8(bytes),
@@ -349,7 +365,7 @@ export class SeriesWriteService {
       database,
       policy,
       precision,
-      now: pointTimeFromMs(now, precision),
+      defaultTime: pointClock.defaultTimes(precision, requestEnds),
       oldest: retentionCutoff(policy, now),
       report: new WriteReport(),
     };

@@ -22,7 +22,6 @@ import type { MeasurementInfo, SelectDataSource } from "../../../influxql/select
 import { createPacingContext, EventLoopPacer } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findCandidateSeries } from "../../../influxql/select/plan/series-finder.ts";
-import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { pointRemovalToWriteBatch } from "../../../models/series/points/point-removal-log.ts";
 import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
@@ -244,13 +243,13 @@ export class StandingSelectRunner {
   }
 
   #context(data: SelectDataSource, { database, policy }: DefaultDatabaseAndPolicy): SelectContext {
-    const { clock, random, queryMemory } = this.#options;
+    const { clock, models, random, queryMemory } = this.#options;
     return {
       ...createPacingContext(clock),
       data,
       database,
       policy,
-      now: BigInt(clock.now()) * MILLISECOND_NS,
+      now: models.pointClock.now(),
       limits,
       memory: queryMemory,
       random: () => random.next(),

@@ -14,7 +14,6 @@ import type {
 } from "../../../models/series/catalog/catalog-objects.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { EngineStats } from "../../common/metrics.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesTaskKind, SeriesTaskPermissions } from "../results/task-owners.ts";
@@ -236,7 +235,7 @@ export class SeriesTaskManager {
   }
 
   #now(): bigint {
-    return BigInt(this.#options.clock.now()) * MILLISECOND_NS;
+    return this.#options.models.pointClock.now();
   }
 
   #continuousPlan(databaseId: number, text: string): ContinuousQueryPlan {

@@ -3,6 +3,7 @@
  * rebuilds its memory when the shard rolls back uncommitted writes.
  */
 import { SeriesLookupCache } from "./lookup-cache.ts";
+import { PointClock } from "./point-clock.ts";
 import { Catalog } from "../../../models/series/catalog/catalog.ts";
 import {
   CatalogObjectStore,
@@ -34,6 +35,7 @@ import type { PointStore } from "../points/point-store.ts";
 
 export interface SeriesModels {
   readonly clock: Clock;
+  readonly pointClock: PointClock;
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
   readonly lookups: SeriesLookupCache;
@@ -100,6 +102,7 @@ export function openSeriesModels(
   const sharded = new ShardedPointStore(shard, own, background.clock);
   return {
     clock: background.clock,
+    pointClock: new PointClock(background.clock),
     catalog,
     index,
     lookups: new SeriesLookupCache(shard, index),

@@ -312,8 +312,8 @@ export class QueryService {
   }
 
   #stateOf({ database }: QueryRequest): SeriesStatementContext {
-    const { models, shard, clock } = this.#options;
-    return { models, view: shard.tip, database, now: BigInt(clock.now()) * 1_000_000n };
+    const { models, shard } = this.#options;
+    return { models, view: shard.tip, database, now: models.pointClock.now() };
   }
 }
 

@@ -208,7 +208,7 @@ export class SelectStatementRunner {
     shards?: SelectContext["shards"],
   ): SelectContext {
     const { request, memory, messages } = run;
-    const { clock, random } = this.#options;
+    const { clock, models, random } = this.#options;
     return {
       signal: run.query.signal,
       pause: run.pause,
@@ -217,7 +217,7 @@ export class SelectStatementRunner {
       shards,
       database: request.database,
       policy: request.policy,
-      now: BigInt(request.time ?? clock.now()) * 1_000_000n,
+      now: request.time === undefined ? models.pointClock.now() : BigInt(request.time) * 1_000_000n,
       limits: this.#limitsOf(request),
       memory,
       random: () => random.next(),

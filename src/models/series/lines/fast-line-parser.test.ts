@@ -48,7 +48,7 @@ function readFast(text: string): number {
     database,
     policy,
     precision: nanosecondPrecision,
-    now: { seconds: 0, nanos: 0 },
+    defaultTime: () => ({ seconds: 0, nanos: 0 }),
     oldest: undefined,
     report: new WriteReport(),
   };

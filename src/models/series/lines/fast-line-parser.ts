@@ -418,10 +418,11 @@ export class FastLineParser {
     return words.getInt32(start, true) === words.getInt32(last, true);
   }
 
-  #parseTime({ now, precision: unit }: LineIngestInput, fieldsEnd: number): number {
+  #parseTime({ defaultTime, precision: unit }: LineIngestInput, fieldsEnd: number): number {
     const bytes = this.#bytes;
     const end = this.#end;
     if (fieldsEnd === end || bytes[fieldsEnd] === asciiCodes.newline) {
+      const now = defaultTime(fieldsEnd);
       this.#seconds = now.seconds;
       this.#nanos = now.nanos;
       return fieldsEnd;

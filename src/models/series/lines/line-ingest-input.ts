@@ -17,8 +17,11 @@ export interface LineIngestInput {
   readonly database: SeriesDatabase;
   readonly policy: RetentionPolicy;
   readonly precision: TimestampPrecision;
-  /** The time that is given to points without a timestamp. */
-  readonly now: PointTime;
+  /**
+   * Returns the time of a line without a timestamp whose fields end at `position`. It is the same
+   * for all lines of one request, however often they are parsed.
+   */
+  readonly defaultTime: (position: number) => PointTime;
   /**
    * The retention cutoff, before which points are dropped. It is undefined for unlimited retention.
    */

@@ -39,7 +39,7 @@ async function openReader(): Promise<Reader> {
       report,
       oldest: undefined,
       precision: parsePrecisionName(precision),
-      now: { seconds: 7, nanos: 8 },
+      defaultTime: () => ({ seconds: 7, nanos: 8 }),
     };
     const points: string[] = [];
     for (let at = 0; at < bytes.length;) {

@@ -26,7 +26,7 @@ test("LineProtocolIngester rejects new series over the limit, but accepts existi
       database,
       policy: catalog.requirePolicy(database),
       precision: nanosecondPrecision,
-      now: { seconds: 0, nanos: 0 },
+      defaultTime: () => ({ seconds: 0, nanos: 0 }),
       oldest: undefined,
       report,
     };

@@ -549,11 +549,11 @@ function valueOf(bytes: Buffer, start: number, end: number): LineField["value"] 
 
 /** Returns the time of a line, or an error message. */
 export function parseLineTime(
-  source: Pick<LineIngestInput, "bytes" | "now" | "precision">,
+  source: Pick<LineIngestInput, "bytes" | "defaultTime" | "precision">,
   { time }: LineByteRanges,
   end: number,
 ): PointTime | string {
-  if (time.start === time.end) return source.now;
+  if (time.start === time.end) return source.defaultTime(end);
   const { bytes } = source;
   try {
     const found = parsePointTime(binaryStringAt(bytes, time.start, time.end), source.precision);
