@@ -20,7 +20,7 @@ import type {
   LineWriteRequest,
 } from "../series/results/write-service.ts";
 import { joinRequests } from "../series/results/write-service.ts";
-import { throwIfPointsRejected } from "../series/statements/series-api.ts";
+import { throwIfNotAllStored } from "../series/statements/series-api.ts";
 import { isPauseUnsafe } from "./protected-attempt.ts";
 
 /** The approximate memory overhead of a queued write, excluding its lines. */
@@ -146,7 +146,7 @@ class DeferredSeries implements CommitPreparation {
       this.#isDraftApplied = this.#draft?.applyTo(tx) === true;
     }
     if (!this.#isDraftApplied) writeGroup(tx, group);
-    else if (group === this.#last?.group) throwIfPointsRejected(this.#last.report);
+    else if (group === this.#last?.group) throwIfNotAllStored(this.#last.report);
   }
 
   *#sources(mayJoin: boolean): Iterable<LineIngestInput> {
@@ -176,11 +176,11 @@ function endsOutsideOfLine(body: Buffer): boolean {
 function writeGroup(tx: Transaction, { bodies, write }: WriteGroup): void {
   if (bodies.length > 1) {
     try {
-      return tx.savepoint(() => throwIfPointsRejected(write.writeIn(tx, joinRequests(bodies))));
+      return tx.savepoint(() => throwIfNotAllStored(write.writeIn(tx, joinRequests(bodies))));
     } catch (error) {
       // The message and the counts must be those of the first call that is rejected.
-      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
+      if (!isCronosError(error) || !("dropped" in error.details)) throw error;
     }
   }
-  for (const lines of bodies) throwIfPointsRejected(write.writeIn(tx, { lines }));
+  for (const lines of bodies) throwIfNotAllStored(write.writeIn(tx, { lines }));
 }

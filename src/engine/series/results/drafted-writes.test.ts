@@ -214,7 +214,7 @@ test("a draft reports the first rejected call, and the commit parses nothing", a
   }));
   await assert.rejects(commitPoints(fixture.engine, writes), {
     message: /field type conflict.*dropped=2/,
-    details: { stored: 300, dropped: 2, unreadable: 1 },
+    details: { stored: 0, dropped: 2, unreadable: 1 },
   });
   assert.deepEqual([mock.callCount(), await state()], [0, before]);
   assert.equal(fixture.engine.seriesModels.index.observers.size, 0);

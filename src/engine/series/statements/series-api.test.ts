@@ -176,3 +176,37 @@ async function openSeries(t: TestContext) {
   await series.createDatabase();
   return { db, series };
 }
+
+test("a rejected point in a transaction reports that nothing was stored, and why", async (t) => {
+  const { db, series } = await openSeries(t);
+  await series.write("m,t=a v=1 1");
+  await db.limits.set({ kind: "databases", name: "db" }, { series: 1 });
+  const large = `m,t=a s="${"x".repeat(1000)}" 2\n`.repeat(150);
+  const cases = [
+    ["m,t=b v=1 3", "LIMIT_EXCEEDED", "max-series-per-database limit exceeded: (1) dropped=1"],
+    ["m,t=a v=true 3", "INVALID_ARGUMENT", "field type conflict"],
+    // Waiting for room would not help this write.
+    ["m,t=b v=1 3\nbad", "INVALID_ARGUMENT", "max-series-per-database"],
+  ] as const;
+  for (const [bad, code, reason] of cases) {
+    const lines = `m,t=a v=2 2\n${bad}`;
+    const afterWriting = (first: string) => () =>
+      db.transactAsync(async (tx) => {
+        await tx.series("db").write(first);
+        await tx.series("db").write(lines);
+      });
+    const sync = () => db.transact((tx) => tx.series("db").write(lines));
+    for (const run of [sync, afterWriting("m,t=a v=4 4"), afterWriting(large)]) {
+      await assert.rejects(run, (error) => {
+        assert.ok(isCronosError(error));
+        assert.deepEqual([error.code, error.details["stored"]], [code, 0]);
+        assert.equal(error.details["limit"], code === "LIMIT_EXCEEDED" ? "series" : undefined);
+        assert.match(error.message, /^Nothing was stored/);
+        return error.message.includes(`partial write: ${reason}`);
+      });
+    }
+  }
+  assert.equal((await series.query("SELECT * FROM m"))[0]?.rows.length, 1);
+  const partial = { code: "INVALID_ARGUMENT", message: /^partial write: max-series/ };
+  await assert.rejects(series.write("m,t=b v=1 3"), partial);
+});

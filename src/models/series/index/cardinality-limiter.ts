@@ -116,10 +116,15 @@ export class CardinalityLimiter {
     }
   }
 
-  /** Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point. */
-  reportDroppedPoint(database: SeriesDatabase): void {
+  /**
+   * Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point.
+   * Returns the quota if it is used up.
+   */
+  reportDroppedPoint(database: SeriesDatabase): number | undefined {
     const max = this.quota?.seriesMax(database) ?? Infinity;
-    if (max < Infinity && this.#seriesIn(database) >= max) this.quota?.refused(database);
+    if (max === Infinity || this.#seriesIn(database) < max) return undefined;
+    this.quota?.refused(database);
+    return max;
   }
 
   /** Must be called once the rows of the counted series have been written. */

@@ -271,7 +271,8 @@ export class LineProtocolIngester implements SeriesKeyResolver {
     }
     const series = this.#seriesOf(slice, shape, { key: parts.key, tags });
     if (typeof series === "string") {
-      this.limits.reportDroppedPoint(source.database);
+      const max = this.limits.reportDroppedPoint(source.database);
+      if (max !== undefined) source.report.noteOverQuota({ name: source.database.name, max });
       return series;
     }
     batch.endRow({ ...time, measurementId: shape.measurement.id, seriesId: series });
