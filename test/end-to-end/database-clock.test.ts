@@ -55,6 +55,28 @@ test("an on-disk database can use a simulated clock, which never goes back", asy
   await again.close();
 });
 
+test("a simulated clock continues after reopening, also without a write", async (t) => {
+  const directory = await directoryFor(t);
+  let db = await open(directory, { clock: "simulated" });
+  t.after(() => db.close());
+  const reopen = async (): Promise<void> => {
+    await db.close();
+    db = await open(directory, { clock: "simulated" });
+  };
+  await db.series("db").createDatabase();
+  const end = db.clock.now() + 2 * hour;
+  for (let times = 0; times < 2; times++) {
+    await db.clock.advance(hour);
+    await reopen();
+  }
+  assert.equal(db.clock.now(), end);
+  await db.series("db").write("m v=1");
+  await reopen();
+  await db.series("db").write("m v=1");
+  const [result] = await db.series("db").query("SELECT v FROM m WHERE time <= now()");
+  assert.equal(result?.rows.length, 2);
+});
+
 test("advance() resolves when all events that fell due are handled, however many", async () => {
   const db = await open(":memory:");
   const handled = new Set<string>();

@@ -199,7 +199,8 @@ export async function openDirectory(
     const logDirectory = await openLogDirectory(disk, path);
     const log = await openSegmentLog(logDirectory, { disk, clock, random }, settings);
     const { head } = log;
-    if (clock instanceof SimulatedClock && options.clock === "simulated") {
+    const resumesClock = clock instanceof SimulatedClock && options.clock === "simulated";
+    if (resumesClock) {
       // Resume at the time of the last record, in case the simulated clock had been advanced.
       clock.step(Math.max(log.headTime - clock.now(), 0));
     }
@@ -222,6 +223,7 @@ export async function openDirectory(
       ignoresQuotas: options.ignoresQuotas,
       logNeededFrom: backedUp && (() => firstUnsentRecord(disk, backedUp.dataDir, backedUp.shard)),
       release: () => spillFiles.close().finally(unlock),
+      storesClosingTime: resumesClock,
       spillFiles,
       pressure: components.pressure,
       marks: openInProgressEventsFile(disk, `${path}/in-work`, resolveMetricsAndWarn(options).warn),

@@ -27,6 +27,8 @@ export interface EngineDependencies {
   /** Receives warnings for the operator: a full disk, a flush that failed. */
   readonly warn: (message: string) => void;
   readonly release: () => Promise<void>;
+  /** Whether closing stores the time, at which a simulated clock continues after reopening. */
+  readonly storesClosingTime?: boolean;
   /** Returns the free space on the database's file system, or 0 for an in-memory database. */
   readonly freeBytes: () => Promise<number>;
   /** The disk that holds the log and the base tree. It is absent for an in-memory database. */

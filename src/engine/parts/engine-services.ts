@@ -50,7 +50,7 @@ import type { ResultDelay } from "../library/transact.ts";
 import { ZMapWatchRegistry } from "../keys/zmap-watch-registry.ts";
 import { MonitorService } from "../monitor/monitor-service.ts";
 import { LimitEnforcer } from "../limits/limits.ts";
-import { closeEngineDependencies } from "./open-parts.ts";
+import { closeEngineDependencies, storeClosingTime } from "./open-parts.ts";
 import { blockDocumentWritesForRecovery } from "../layout/protect-prepared.ts";
 import type { MonitorServiceDependencies } from "../monitor/monitor-service.ts";
 import { WebhookManager } from "../webhooks/webhook-manager.ts";
@@ -408,6 +408,8 @@ export class EngineServices {
     await this.seriesModels.storage.close();
     if (this.keysShard !== this.#shard) await this.keysShard.close();
     await this.#shard.close();
+    if (this.#deps.storesClosingTime === true)
+      await storeClosingTime(this.#deps, this.seriesModels.pointClock);
     await closeEngineDependencies(this.#deps);
   }
 }

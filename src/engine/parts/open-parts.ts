@@ -1,7 +1,8 @@
 /**
  * Builds the shard options and the events model from EngineDependencies, and closes those parts.
  */
-import { epoch } from "../../base/ids.ts";
+import { toCronosError } from "../../base/errors.ts";
+import { epoch, logIndex } from "../../base/ids.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
 import { GROUP_BLOCK_CACHE_BYTES } from "../../models/events/groups/group-block-cache.ts";
@@ -25,6 +26,25 @@ export async function closeEngineDependencies(deps: EngineDependencies): Promise
   const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = deps;
   marks?.close();
   await allSettledOrThrow([log.close(), isBaseLent ? undefined : base.close()]).finally(release);
+}
+
+/**
+ * Appends an empty record with the current time, because a simulated clock resumes at the time of
+ * the last record. The shard must be closed. A failure only causes a warning, as no data is lost.
+ */
+export async function storeClosingTime(
+  { log, clock, warn }: EngineDependencies,
+  points: { readonly isMillisecondInUse: boolean },
+): Promise<void> {
+  // The default times that points have taken in this millisecond are known only in memory. After
+  // reopening in the same millisecond, new points would replace them.
+  const time = clock.now() + Number(points.isMillisecondInUse);
+  if (time <= log.headTime) return;
+  try {
+    await log.append({ index: logIndex(log.head + 1), time, epoch: log.headEpoch, chunks: [] });
+  } catch (error) {
+    warn(`The simulated time was not stored: ${toCronosError(error).message}`);
+  }
 }
 
 export function buildShardOptions(deps: EngineDependencies): ShardOptions {
