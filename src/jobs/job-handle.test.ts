@@ -70,3 +70,43 @@ test("events.cancel() still withdraws a completed job from its observer", async 
   await db.clock.advance(60_000);
   assert.deepEqual(observed, [false]);
 });
+
+for (const result of ["paid", undefined]) {
+  test(`a job that ran after a long pause keeps its result ${result} from its end`, async (t) => {
+    const db = await openLibrary(t);
+    const late = defineJob<string, string | undefined>(topic);
+    db.jobs.work(late, {}, () => result);
+    const handle = await db.jobs.add(late, "x", { id: "a", in: 1000 });
+    await db.events.pauseTopic(topic, true);
+    await db.clock.advance(10 * dayMs);
+    await db.events.pauseTopic(topic, false);
+    await db.clock.advance(6 * dayMs);
+    assert.equal(await handle.result(), result);
+    assert.equal(await db.events.eventState(topic, "a"), "acknowledged");
+    await db.clock.advance(2 * dayMs);
+    assert.equal(await db.events.result(topic, "a"), undefined);
+    assert.equal(await db.events.eventState(topic, "a"), undefined);
+  });
+}
+
+for (const days of [6.5, 10]) {
+  test(`a job that succeeds on a retry after ${days} days has a state and a result`, async (t) => {
+    const db = await openLibrary(t);
+    const retried = defineJob<string, string>(topic, { retry: { backoffMs: [days * dayMs] } });
+    db.jobs.work(retried, ignoreFailures, (data, { attempt }) => {
+      if (attempt === 1) throw new Error("Declined");
+      return data;
+    });
+    const handle = await db.jobs.add(retried, "paid", { id: "a" });
+    await db.clock.advance((days + 4) * dayMs);
+    assert.equal(await db.events.eventState(topic, "a"), "acknowledged");
+    assert.equal(await handle.result(), "paid");
+  });
+}
+
+test("eventState() reports a dead letter that has outlived its event", async (t) => {
+  const { db, handle } = await withObserver(t, "bad");
+  await db.clock.advance(20 * dayMs);
+  assert.equal(await db.events.eventState(topic, "a"), "dead");
+  await assert.rejects(handle.result(), { state: "failed" });
+});

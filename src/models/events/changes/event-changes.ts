@@ -62,6 +62,7 @@ import { TrackedChange } from "./tracked-change.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "../topics/partition.ts";
+import { eventResultKey } from "../topics/rows.ts";
 import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
 
@@ -490,7 +491,8 @@ export class CancelRescheduleService {
     // Fall back to any unfinished event if no complete one is found. While an event waits for a
     // retry or for its key's limit, retention may reduce its entry in the block to the id.
     const newestOpen = newestEventLocation(durable, open) ?? open[0];
-    if (newestOpen !== undefined || !hasMore) return newestOpen ?? known;
+    const ended = known ?? this.#newestWithOutcome(places);
+    if (newestOpen !== undefined || !hasMore) return newestOpen ?? ended;
     return this.#reads.run(async (view, pause) => {
       for (const found of searchRepeatedIds(view, topic, new Set([id]))) {
         if (found === undefined) await pause();
@@ -499,8 +501,19 @@ export class CancelRescheduleService {
           if (isOpen(location)) return location;
         }
       }
-      return known;
+      return ended;
     });
+  }
+
+  /** Finds the newest of these removed events that has left a dead letter or a result. */
+  #newestWithOutcome(places: readonly EventLocation[]): EventLocation | undefined {
+    const { tip } = this.#shard;
+    const createdAt = ({ partition, offset }: EventLocation): number =>
+      findStoredEvent(tip, partition, offset)?.createdAt ?? 0;
+    const hasOutcome = ({ partition, offset }: EventLocation): boolean =>
+      tip.get(eventResultKey(partition.topic.id, partition.number, offset)) !== undefined ||
+      eventStateAt(tip, this.#hooks.open, { partition, offset }) === "dead";
+    return places.toSorted((a, b) => createdAt(b) - createdAt(a)).find(hasOutcome);
   }
 
   /**

@@ -73,6 +73,23 @@ export function lastFinishTime(
   return last;
 }
 
+/** Returns the offsets in [offset, end) whose stored finish time is later than `time`. */
+export function offsetsFinishedAfter(
+  view: ReadView,
+  partition: Partition,
+  { offset, end, time }: { readonly offset: number; readonly end: number; readonly time: number },
+): number[] {
+  const offsets: number[] = [];
+  for (const [key, row] of view.range(rowKey(partition, offset), keyAt(partition, end))) {
+    const first = eventOffsetFromKeySuffix(key);
+    for (const [k, finishedAt] of timesOf(row).entries()) {
+      const at = first + k;
+      if (finishedAt > Math.max(time, 0) && at >= offset && at < end) offsets.push(at);
+    }
+  }
+  return offsets;
+}
+
 /**
  * Returns the due time up to which subscriptions without a named group have consumed the partition,
  * or 0.

@@ -8,11 +8,15 @@
  * necessary (id-blocks.ts). A block is deleted when it has no events left and none of its ids is
  * needed.
  *
+ * An event's age counts from its firing, but that of its result from its end. So an event that was
+ * finished late leaves its result row, which is deleted with the block.
+ *
  * One operation removes a bounded number of events; callers repeat it until it removes nothing.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { deleteResultRows } from "../results/result-row.ts";
+import { offsetsFinishedAfter } from "../dedup/finish-times.ts";
+import { deleteResultRows, putResultRow, readResultRow } from "../results/result-row.ts";
 import type { EventBlock } from "../topics/block.ts";
 import { encodedBlockBytes, writeBlock } from "../topics/block.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
@@ -120,7 +124,7 @@ export function removeFiredEvents(
         youngAt = firedRowTime(row);
         break;
       }
-      if (!removal.add({ ...span, count })) break;
+      if (!removal.add({ ...span, count }, isOld)) break;
       if (count < span.count) {
         skip = count;
         break;
@@ -138,7 +142,7 @@ export function removeFiredEvents(
     partition.bytes = bytesBefore;
   });
   for (const cut of cuts) trimFiredRow(tx, partition, cut);
-  removal.store();
+  removal.store(rule.firedBefore);
   countCancelledInFiredLog(tx, partition, -removal.cancelledEvents);
   // Store the partition's counters. If the log of fired events is now empty, a restart could not
   // otherwise recover the next sequence number.
@@ -164,8 +168,11 @@ class FiredEventRemover {
     this.#now = context.now;
   }
 
-  /** Adds a range of events to remove. Returns false if the operation is already full. */
-  add({ offset, count }: FiredSpan): boolean {
+  /**
+   * Adds a range of events to remove, for their age if `isOld`, and otherwise for their size.
+   * Returns false if the operation is already full.
+   */
+  add({ offset, count }: FiredSpan, isOld: boolean): boolean {
     if (this.events >= OPERATION_EVENTS) return false;
     const isFull = this.#rewrittenBytes >= OPERATION_BYTES;
     if (isFull && this.#last?.holds(offset) !== true) return false;
@@ -177,6 +184,7 @@ class FiredEventRemover {
       const removal = this.#removalAt(at);
       const next = Math.min(end, removal?.endOffset ?? at + 1);
       if (removal !== undefined) this.bytes += removal.add(at, next, this.#now);
+      if (removal !== undefined && isOld) removal.hasOldEvents = true;
       at = next;
     }
     return true;
@@ -189,8 +197,9 @@ class FiredEventRemover {
     return count;
   }
 
-  store(): void {
-    const context = { partition: this.#partition, now: this.#now };
+  /** The results of old events that were finished after `endedBefore` are kept. */
+  store(endedBefore: number): void {
+    const context = { partition: this.#partition, now: this.#now, endedBefore };
     for (const removal of this.#blocks.values()) removal.store(this.#tx, context);
   }
 
@@ -214,8 +223,15 @@ class FiredEventRemover {
   }
 }
 
+interface BlockRemovalContext {
+  readonly partition: Partition;
+  readonly now: number;
+  readonly endedBefore: number;
+}
+
 /** Collects the events to remove from one block, and then rewrites or deletes the block. */
 class BlockRemoval {
+  hasOldEvents = false;
   readonly #block: EventBlock;
   readonly #neededUntil: () => number;
   /**
@@ -268,19 +284,32 @@ class BlockRemoval {
     return this.#keepIdsUntil <= now;
   }
 
-  store(
-    tx: Transaction,
-    { partition, now }: { readonly partition: Partition; readonly now: number },
-  ): void {
+  /** Deletes the results of the removed events, except those that are too recent. */
+  #removeResults(tx: Transaction, { partition, endedBefore }: BlockRemovalContext): void {
+    const block = this.#block;
+    const expired = new Set(this.#positions);
+    const range = { offset: block.firstOffset, end: block.endOffset, time: endedBefore };
+    for (const offset of this.hasOldEvents ? offsetsFinishedAfter(tx, partition, range) : []) {
+      if (!expired.delete(offset - block.firstOffset)) continue;
+      // Only a row distinguishes a success without a result from a result that has expired.
+      const location = { partition, offset };
+      if (readResultRow(tx, location) === undefined) putResultRow(tx, location, {});
+    }
+    deleteResultRows(tx, { partition, block }, expired);
+  }
+
+  store(tx: Transaction, context: BlockRemovalContext): void {
+    const { partition, now } = context;
     const block = this.#block;
     const { bytes } = block;
     const key = partition.blocksPrefix + encodeKeyU48(block.firstOffset);
     partition.bytes -= bytes.length;
-    deleteResultRows(tx, { partition, block }, this.#isWhole(now) ? undefined : this.#positions);
     if (this.#isWhole(now)) {
+      deleteResultRows(tx, { partition, block });
       tx.delete(key);
       return;
     }
+    this.#removeResults(tx, context);
     const until = this.#keepIdsUntil;
     if (until !== undefined) scheduleIdOnlyBlockExpiry(tx, { partition, block, now }, until);
     const starts: number[] = [];

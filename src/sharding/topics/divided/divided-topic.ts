@@ -276,9 +276,11 @@ export class DividedTopicFanOut {
     if (shards.length <= 1) return shards[0] ?? shardOfPartition(this.#topic);
     const found = shards.map(async (shard) => {
       const event = await on(shard, "get", args);
-      const state = event && (await on(shard, "eventState", args));
+      // An event that retention has removed may still have a state.
+      const state = await on(shard, "eventState", args);
       const isOpen = state !== undefined && isUnfinished(state);
-      return { shard, isOpen: Number(isOpen), createdAt: event?.createdAt ?? -1 };
+      const createdAt = event?.createdAt ?? (state === undefined ? -1 : 0);
+      return { shard, isOpen: Number(isOpen), createdAt };
     });
     const ranked = (await Promise.all(found)).sort((a, b) => {
       return b.isOpen - a.isOpen || b.createdAt - a.createdAt;
