@@ -1,4 +1,4 @@
-/** A run that has the id of an expired run, whose child or job has not ended yet. */
+/** A run that has the id of an expired run, which has left a child or job. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -77,4 +77,33 @@ test("get() names the child that had to take another id", async (t) => {
   assert.match(id, /^parent\/a\/c\/\d+$/);
   assert.equal((await workflows.get("fee", id))?.input, "new");
   assert.equal((await workflows.get("fee", "parent/a/c"))?.input, "old");
+});
+
+test("a retry does not take the result of the expired run's job for its own", async (t) => {
+  const { workflows, jobs, clock } = await openLibrary(t);
+  const ship = defineJob<string, string>("ship");
+  let isDeclined = false;
+  const order = defineWorkflow(
+    "order",
+    async (flow, item: string) => {
+      await flow.step("reserve", () => {}, { undo: () => {} });
+      const label = flow.job("ship", ship, item, { in: 1000 });
+      await flow.step("pay", () => {
+        if (isDeclined) throw new PermanentError("Declined");
+      });
+      return label;
+    },
+    { retentionMs: dayMs },
+  );
+  jobs.work(ship, {}, (item) => `label for ${item}`);
+  workflows.work(order, ignoreFailures);
+  await workflows.start(order, "a", "tea");
+  await clock.advance(3 * dayMs);
+  isDeclined = true;
+  const handle = await workflows.start(order, "a", "cups");
+  await clock.advance(500);
+  isDeclined = false;
+  await workflows.retry(order, "a");
+  await clock.advance(2000);
+  assert.equal(await handle.result(), "label for cups");
 });

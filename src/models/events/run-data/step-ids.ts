@@ -17,7 +17,7 @@ export function fitIntoId(text: string): string {
 
 /**
  * Returns the id that a child gets if the usual one is in use. That happens when a run has the id of
- * an expired run, whose child has not ended.
+ * an expired run, whose child or job is left.
  */
 export function alternativeChildId(id: string, historyId: number): string {
   return fitIntoId(`${id}/${historyId}`);

@@ -121,7 +121,10 @@ function startChildRun(op: RunOperation, action: Action<"startChild">) {
   return scheduleRun(run, firstDueTime(run));
 }
 
-/** Starts a child or job beside the unfinished one that has its id. */
+/**
+ * Starts a child or job beside the one that has its id. A job cannot even share the id of a finished
+ * one: if it were cancelled, a retry would find that job's result.
+ */
 function startUnderOtherId(op: RunOperation, action: Action<"startChild" | "startJob">): void {
   const { link } = action;
   const child = { topic: op.topic.name, id: alternativeChildId(action.request.id, link.historyId) };
@@ -193,7 +196,7 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
     // As in jobs.add(), a known id adds nothing.
     if (known.end !== undefined) return reply(op, link, known.end);
     return linkOf(op, id) === undefined ? putLink(op, id, link) : replyIdInUse(op, link);
-  } else if (known !== undefined && known.end === undefined) return startUnderOtherId(op, action);
+  } else if (known !== undefined) return startUnderOtherId(op, action);
   putLink(op, id, link);
   return deps.events.publish(tx, topic, eventOfRequest(request, op.now));
 }
