@@ -11,6 +11,10 @@ import type {
   StepRow,
   StoredSignal,
 } from "../../models/events/run-data/run-types.ts";
+import {
+  NAMESPACE_DEPTH_MAX,
+  NAMESPACE_NAME_BYTES_MAX,
+} from "../../models/namespaces/namespace-path.ts";
 import { objectShape, objectWithFields, oneOf, optional, shapeError } from "../common/shape.ts";
 import type { FieldShapes, Shape } from "../common/shape.ts";
 import {
@@ -240,6 +244,7 @@ const writeShapes: Record<keyof writes.RunWrites, Shape> = {
     epoch: optional(count),
     hasNoDocument: optional(flag),
     skipsImported: optional(flag),
+    namespaceName: optional(textBetween(1, NAMESPACE_DEPTH_MAX * (NAMESPACE_NAME_BYTES_MAX + 1))),
   }),
   saveRun,
   writeOutput: objectWithFields<writes.WriteOutputRequest>({

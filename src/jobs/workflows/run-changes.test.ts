@@ -323,3 +323,43 @@ test("a reschedule by prefix leaves out a waiting join that has received a signa
   await db.clock.advance(100);
   assert.equal((await db.workflows.get(flow, "j"))?.state, "completed");
 });
+
+test("a step keeps its idempotency key if its namespace is moved between attempts", async (t) => {
+  const db = await openLibrary(t);
+  const keys: string[] = [];
+  const order = defineWorkflow("order", (flow) => {
+    return flow.step("charge", ({ key }) => assert.equal(keys.push(key), 2), { backoffMs: 1000 });
+  });
+  await db.namespaces.create("acme");
+  const worker = db.namespace("acme").workflows.work(order);
+  await db.namespace("acme").workflows.start(order, "17", undefined);
+  await db.clock.advance(0);
+  await worker.close();
+  await db.namespaces.move("acme", "apex");
+  db.namespace("apex").workflows.work(order);
+  await db.clock.advance(5000);
+  assert.deepEqual(keys, ["acme:order/17/charge", "acme:order/17/charge"]);
+});
+
+test("a worker does not continue a cached execution in a namespace that takes its path", async (t) => {
+  const db = await openLibrary(t);
+  const long = defineWorkflow("long", async (flow, owner: string) => {
+    for (let n = 0; n < 20; n++) await flow.step(`${n}`, () => {});
+    await flow.waitFor("go");
+    return owner;
+  });
+  const names = ["a", "b"];
+  for (const name of names) {
+    await db.namespaces.create(name);
+    db.namespace(name).workflows.work(long);
+    await db.namespace(name).workflows.start(long, "17", name);
+  }
+  await db.clock.advance(1000);
+  await db.namespaces.move("a", "spare");
+  await db.namespaces.move("b", "a");
+  await db.namespaces.move("spare", "b");
+  for (const name of names) await db.namespace(name).workflows.signal(long, "17", "go");
+  await db.clock.advance(5000);
+  const results = names.map((name) => db.namespace(name).workflows.handle(long, "17").result());
+  assert.deepEqual(await Promise.all(results), ["b", "a"]);
+});

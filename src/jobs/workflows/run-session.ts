@@ -25,7 +25,6 @@ import type { RunHistory } from "./run-history.ts";
 import type { AnyWorkflow } from "./run-inputs.ts";
 import { fitIntoId } from "../../models/events/run-data/step-ids.ts";
 import { refOfRun, stepIdempotencyKey } from "./run-names.ts";
-import { globalNamespace } from "../../engine/common/session-namespace.ts";
 
 const NAMES_PER_REQUEST = 1000;
 
@@ -81,11 +80,10 @@ export class RunSession {
 
   /** Identifies a step among all namespaces. A run of 0.2.0 keeps the keys that it may have used. */
   idempotencyKeyOf(step: string): string {
-    const { namespace } = this.worker.store;
-    const isPlain =
-      namespace === globalNamespace.name || this.claimed.documentSignals !== undefined;
+    const { firstNamespace, documentSignals } = this.claimed;
     const key = this.keyOf(step);
-    return isPlain ? key : fitIntoId(`${encodeURIComponent(namespace)}:${key}`);
+    if (firstNamespace === undefined || documentSignals !== undefined) return key;
+    return fitIntoId(`${encodeURIComponent(firstNamespace)}:${key}`);
   }
 
   /** Identifies a step within its namespace. */

@@ -13,6 +13,7 @@ import { retryUntilAvailable } from "../until-available.ts";
 import { startWorkerWithSetup } from "../worker-with-setup.ts";
 import { importDocument } from "./documents/import-document.ts";
 import { MirroredSession } from "./documents/mirrored-session.ts";
+import { globalNamespace } from "../../engine/common/session-namespace.ts";
 import { ExecutionCache } from "./execution-cache.ts";
 import { WorkflowExecution } from "./execution.ts";
 import { executeDelivery } from "./run-delivery.ts";
@@ -131,6 +132,10 @@ async function openExecution(
   );
   if (claimed === undefined) return undefined;
   const current = cached?.history.epoch === claimed.epoch ? cached : undefined;
+  // After a move, the worker's namespace may be another one, whose run has the same id and epoch.
+  if (current !== undefined && current.firstClaim.firstNamespace !== claimed.firstNamespace) {
+    return openExecution(worker, event, undefined);
+  }
   const Session = claimed.documentSignals === undefined ? RunSession : MirroredSession;
   const session = new Session(worker, {
     event,
@@ -149,6 +154,8 @@ async function claim(
 ): Promise<ClaimedRun | undefined> {
   const { events } = store.data();
   const { topic, id, deliveryId } = event;
+  // The worker may have started while the server was still too old to name the namespace.
+  await store.home.load?.();
   const request = {
     topic,
     id,
@@ -156,9 +163,8 @@ async function claim(
     ...settingsOf(workflow),
     epoch: known?.epoch,
     after: known?.steps.size,
+    namespaceName: store.namespace === globalNamespace.name ? undefined : store.namespace,
   };
-  // The worker may have started while the server was still too old to name the namespace.
-  await store.home.load?.();
   let reply = await events.claimRun(request);
   if (reply.status === "unknown" && (await importDocument(store, event))) {
     reply = await events.claimRun({ ...request, hasNoDocument: true });

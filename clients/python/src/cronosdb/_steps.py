@@ -61,7 +61,9 @@ class StepRunner:
 
     def __init__(self, session: RunSession, namespace: str) -> None:
         self._session = session
-        self._key_prefix = "" if namespace == "global" else f"{encode_part(namespace)}:"
+        # The keys must not change if the namespace is moved between two attempts.
+        first = session.claim.get("firstNamespace", namespace)
+        self._key_prefix = "" if first == "global" else f"{encode_part(first)}:"
 
     async def run_function(self, step: FunctionStep) -> None:
         session = self._session

@@ -97,6 +97,8 @@ export interface ClaimRunRequest extends RunDelivery, RunSettings {
   readonly hasNoDocument?: boolean | undefined;
   /** The worker cannot update documents, so it leaves the runs imported from 0.2.0 to others. */
   readonly skipsImported?: boolean | undefined;
+  /** The current name of the namespace, unless it is "global". */
+  readonly namespaceName?: string | undefined;
 }
 
 /** The state that a worker needs to execute a run. */
@@ -109,6 +111,8 @@ export interface ClaimedRun {
   readonly epoch: number;
   /** The number of restarts. */
   readonly generation: number;
+  /** The name that the namespace had at the run's first claim. It begins the idempotency keys. */
+  readonly firstNamespace?: string | undefined;
   /** The version with which this history began. */
   readonly version: number;
   /** Omitted if the request's epoch is current. */

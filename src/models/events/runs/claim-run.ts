@@ -161,6 +161,7 @@ function claim({ row, tx, keys, op, id }: OpenRun, request: ClaimRunRequest): Cl
   row.state = "running";
   row.hasBegun = true;
   row.firstVersion ??= row.version;
+  row.firstNamespace ??= request.namespaceName;
   return {
     status: "claimed",
     id,
@@ -168,6 +169,7 @@ function claim({ row, tx, keys, op, id }: OpenRun, request: ClaimRunRequest): Cl
     revision: ++row.revision,
     epoch,
     generation,
+    firstNamespace: row.firstNamespace,
     version: row.firstVersion,
     input: request.epoch === epoch ? undefined : readTextRow(tx, keys.part("input")),
     isParsed,

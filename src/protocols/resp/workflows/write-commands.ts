@@ -1,6 +1,7 @@
 /** The commands that change workflow runs. docs/reference/workflow-protocol.md has their syntax. */
 import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { createMethodInvoker } from "../../../engine/operations/operation.ts";
 import type {
   ClaimRunReply,
@@ -124,8 +125,10 @@ async function runRouted(client: RespClient, command: RunCommand): Promise<RunRe
   return (await createMethodInvoker(operation)(events, [request])) as RunReply;
 }
 
-async function claim(client: RespClient, request: ClaimRunRequest): Promise<ClaimRunReply> {
-  const events = client.server.engine.eventsOf(client.session.namespace.name);
+async function claim(client: RespClient, given: ClaimRunRequest): Promise<ClaimRunReply> {
+  const { id, name } = client.session.namespace;
+  const request = { ...given, namespaceName: id === globalNamespace.id ? undefined : name };
+  const events = client.server.engine.eventsOf(name);
   const claimed = await events.claimRun(request);
   if (claimed.status !== "unknown") return claimed;
   const kind = await findDocumentKind(client, { topic: request.topic, id: must(claimed.id) });
