@@ -179,7 +179,7 @@ function writeGroup(tx: Transaction, { bodies, write }: WriteGroup): void {
       return tx.savepoint(() => throwIfNotAllStored(write.writeIn(tx, joinRequests(bodies))));
     } catch (error) {
       // The message and the counts must be those of the first call that is rejected.
-      if (!isCronosError(error) || !("dropped" in error.details)) throw error;
+      if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
     }
   }
   for (const lines of bodies) throwIfNotAllStored(write.writeIn(tx, { lines }));

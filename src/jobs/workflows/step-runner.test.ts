@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { busyFor, dayMs, openLibrary } from "../../../test/support/library-database.ts";
+import type { Engine } from "../../engine/engine.ts";
 import type { RemoteTransaction } from "../../engine/library/async-transaction-api.ts";
 import { defineWorkflow } from "./define-workflow.ts";
 import type { StepError } from "./step-error.ts";
@@ -139,4 +140,28 @@ for (const [target, cancel] of Object.entries(ownCancels)) {
       await assert.rejects(handle.result(), { state: "cancelled" });
     });
   }
+}
+
+for (const kind of ["transact", "atomic"] as const) {
+  test(`a ${kind} step waits for room under a limit on series, and uses no attempt`, async (t) => {
+    const db = await openLibrary(t);
+    // Limits are no part of the library's public type.
+    const { limits } = db as unknown as Pick<Engine, "limits">;
+    const subject = { kind: "databases", name: "usage" } as const;
+    await db.series("usage").createDatabase();
+    await db.series("usage").write("m,user=ann v=1");
+    await limits.set(subject, { series: 1 });
+    const line = "m,user=bob v=1";
+    const workflow = defineWorkflow("w", async (flow) => {
+      if (kind === "atomic") await flow.atomic("s", (tx) => [tx.series("usage").write(line)]);
+      else await flow.transact("s", (tx) => tx.series("usage").write(line), { attempts: 1 });
+    });
+    db.workflows.work(workflow);
+    await db.workflows.start(workflow, "a", undefined);
+    await db.clock.advance(5000);
+    assert.equal((await db.workflows.get(workflow, "a"))?.state, "waiting");
+    await limits.set(subject, { series: 2 });
+    await db.clock.advance(5000);
+    assert.equal((await db.workflows.get(workflow, "a"))?.state, "completed");
+  });
 }

@@ -29,6 +29,14 @@ const outages = new Set<ErrorCode>([
   "LIMIT_EXCEEDED",
 ]);
 
+/**
+ * The limit on series has the code of a rejected point, as in InfluxDB. Its details do not reach
+ * every client, so it is recognized by its message.
+ */
+function isPostponing({ code, message }: CronosError): boolean {
+  return outages.has(code) || message.includes("max-series-per-database limit exceeded");
+}
+
 export class StepRunner {
   /** The attempts whose outcomes are not in the history yet, by step. */
   readonly active = new Map<string, StepAttempt>();
@@ -205,7 +213,7 @@ export class StepRunner {
       // This throws if the transaction has committed after all, or if the run is lost.
       await session.save();
       if (session.stop !== undefined && plan.kind !== "undo") return;
-      if (isCronosError(error) && outages.has(error.code)) {
+      if (isCronosError(error) && isPostponing(error)) {
         // After retryAfterMs, a rate limit allows only one request, and the step may need more.
         const until = session.now() + Math.ceil(error.retryAfterMs ?? 0) + OUTAGE_PAUSE_MS;
         const postponed = { failure: toStepFailure(error), isPostponed: true, until };

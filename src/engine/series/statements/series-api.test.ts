@@ -183,12 +183,11 @@ test("a rejected point in a transaction reports that nothing was stored, and why
   await db.limits.set({ kind: "databases", name: "db" }, { series: 1 });
   const large = `m,t=a s="${"x".repeat(1000)}" 2\n`.repeat(150);
   const cases = [
-    ["m,t=b v=1 3", "LIMIT_EXCEEDED", "max-series-per-database limit exceeded: (1) dropped=1"],
-    ["m,t=a v=true 3", "INVALID_ARGUMENT", "field type conflict"],
-    // Waiting for room would not help this write.
-    ["m,t=b v=1 3\nbad", "INVALID_ARGUMENT", "max-series-per-database"],
+    ["m,t=b v=1 3", "max-series-per-database limit exceeded: (1) dropped=1"],
+    ["m,t=a v=true 3", "field type conflict"],
+    ["m,t=b v=1 3\nbad", "max-series-per-database"],
   ] as const;
-  for (const [bad, code, reason] of cases) {
+  for (const [bad, reason] of cases) {
     const lines = `m,t=a v=2 2\n${bad}`;
     const afterWriting = (first: string) => () =>
       db.transactAsync(async (tx) => {
@@ -199,8 +198,7 @@ test("a rejected point in a transaction reports that nothing was stored, and why
     for (const run of [sync, afterWriting("m,t=a v=4 4"), afterWriting(large)]) {
       await assert.rejects(run, (error) => {
         assert.ok(isCronosError(error));
-        assert.deepEqual([error.code, error.details["stored"]], [code, 0]);
-        assert.equal(error.details["limit"], code === "LIMIT_EXCEEDED" ? "series" : undefined);
+        assert.deepEqual([error.code, error.details["stored"]], ["INVALID_ARGUMENT", 0]);
         assert.match(error.message, /^Nothing was stored/);
         return error.message.includes(`partial write: ${reason}`);
       });

@@ -35,9 +35,6 @@ import type { SeriesWriteService, LineWriteRequest } from "../results/write-serv
 import { createRulesApi } from "../rules/rules-api.ts";
 import type { SeriesRulesApi } from "../rules/rules-api.ts";
 
-/** As with storage, only a deletion or a higher limit makes room for series. */
-const SERIES_QUOTA_RETRY_MS = 10_000;
-
 /** How points are written. */
 export interface SeriesWriteOptions {
   /** The name of the retention policy. If omitted, the default policy is used. */
@@ -166,8 +163,8 @@ export interface SeriesKeysApi {
 /** A time series database in a transaction. */
 export interface SeriesScope {
   /**
-   * Writes points. Throws NOT_FOUND for an unknown database or policy, LIMIT_EXCEEDED at a quota,
-   * and INVALID_ARGUMENT if a point cannot be stored for another reason. No point is stored then.
+   * Writes points. Throws NOT_FOUND for an unknown database or policy, and INVALID_ARGUMENT if a
+   * point cannot be stored.
    */
   write(input: SeriesInput, options?: SeriesWriteOptions): void;
 }
@@ -338,17 +335,10 @@ function throwIfPointsRejected({ message, stored, dropped, unreadable }: PointWr
  * Fails a write in a transaction, which the caller then undoes. The message ends with that of a
  * partial write, because programs match on it.
  */
-export function throwIfNotAllStored(report: WriteReport): void {
-  const { message, dropped, unreadable, exceededQuota } = report;
-  if (message === undefined) return;
-  const text = message.startsWith("partial write")
+export function throwIfNotAllStored({ message, dropped, unreadable }: PointWriteOutcome): void {
+  const text = message?.startsWith("partial write")
     ? `Nothing was stored, because a transaction allows no ${message}`
     : message;
-  const counts = { stored: 0, dropped, unreadable };
-  if (exceededQuota === undefined)
-    throw new CronosError("INVALID_ARGUMENT", text, { details: counts });
-  const limit = { kind: "databases", limit: "series", retryAfterMs: SERIES_QUOTA_RETRY_MS };
-  throw new CronosError("LIMIT_EXCEEDED", text, {
-    details: { ...counts, ...limit, ...exceededQuota },
-  });
+  if (text === undefined) return;
+  throw new CronosError("INVALID_ARGUMENT", text, { details: { stored: 0, dropped, unreadable } });
 }

@@ -116,15 +116,10 @@ export class CardinalityLimiter {
     }
   }
 
-  /**
-   * Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point.
-   * Returns the quota if it is used up.
-   */
-  reportDroppedPoint(database: SeriesDatabase): number | undefined {
+  /** Reports a dropped point to the quota. refusal() cannot, as it may run twice for one point. */
+  reportDroppedPoint(database: SeriesDatabase): void {
     const max = this.quota?.seriesMax(database) ?? Infinity;
-    if (max === Infinity || this.#seriesIn(database) < max) return undefined;
-    this.quota?.refused(database);
-    return max;
+    if (max < Infinity && this.#seriesIn(database) >= max) this.quota?.refused(database);
   }
 
   /** Must be called once the rows of the counted series have been written. */

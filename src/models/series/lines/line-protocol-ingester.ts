@@ -271,8 +271,7 @@ export class LineProtocolIngester implements SeriesKeyResolver {
     }
     const series = this.#seriesOf(slice, shape, { key: parts.key, tags });
     if (typeof series === "string") {
-      const max = this.limits.reportDroppedPoint(source.database);
-      if (max !== undefined) source.report.noteOverQuota({ name: source.database.name, max });
+      this.limits.reportDroppedPoint(source.database);
       return series;
     }
     batch.endRow({ ...time, measurementId: shape.measurement.id, seriesId: series });

@@ -19,12 +19,6 @@ export interface RefusedLine {
   readonly reason: string;
 }
 
-/** The name of a database, and its quota on the number of series. */
-export interface ExceededSeriesQuota {
-  readonly name: string;
-  readonly max: number;
-}
-
 export interface NewShardGroupTypeConflict {
   /** A message that names the field, its measurement and the conflicting types. */
   readonly detail: string;
@@ -65,8 +59,6 @@ export class WriteReport {
   #reason: string | undefined;
   #dropped = 0;
   #beyondRetention = 0;
-  #quota: ExceededSeriesQuota | undefined;
-  #overQuota = 0;
 
   /**
    * Records the position of a rejected line. The line is counted separately, by fault() or drop().
@@ -89,17 +81,6 @@ export class WriteReport {
   drop(reason: string): void {
     this.#reason ??= reason;
     this.#dropped++;
-  }
-
-  /** Records that the quota is the reason for a point's drop(). */
-  noteOverQuota(quota: ExceededSeriesQuota): void {
-    this.#quota = quota;
-    this.#overQuota++;
-  }
-
-  /** The quota, if it is the only reason for which lines were rejected. */
-  get exceededQuota(): ExceededSeriesQuota | undefined {
-    return this.#overQuota === this.dropped + this.unreadable ? this.#quota : undefined;
   }
 
   /** Records points that are older than the retention policy allows. */
