@@ -9,7 +9,12 @@
  */
 import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import { Metadata, status } from "@grpc/grpc-js";
-import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
+import type {
+  Server,
+  ServerDuplexStream,
+  ServerWritableStream,
+  ServiceDefinition,
+} from "@grpc/grpc-js";
 import type { MetaShardConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { cancelUpstream } from "./cancel-requests.ts";
@@ -69,7 +74,7 @@ export class MetaShardCallRelay {
       const peer = this.#peers.get(call.getPeer());
       if (peer === undefined) throw new Error("The client has disconnected");
       const own = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
-      const order = "request" in call && { [orderedRequestHeader]: "1" };
+      const order = hasOneRequest(call) && { [orderedRequestHeader]: "1" };
       const headers = { ...call.metadata.toHttp2Headers(), ...own, ...order, te: "trailers" };
       request = await peer.request(headers, () => !call.cancelled);
     } catch (error) {
@@ -84,10 +89,15 @@ export class MetaShardCallRelay {
       cancel();
     };
     if (isEndless) request.once("close", this.#live.add(stop));
-    return "request" in call
+    return hasOneRequest(call)
       ? void request.end(framed(call.request))
       : relayRequests(call, request);
   }
+}
+
+/** In an exchange, a call with a stream of requests has the field too, without a value. */
+function hasOneRequest(call: Call): call is ServerWritableStream<Buffer, Buffer> {
+  return "request" in call && call.request !== undefined;
 }
 
 function framed(message: Buffer): Buffer {
