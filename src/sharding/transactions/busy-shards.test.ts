@@ -81,3 +81,20 @@ test("a prepared part that has waited long is aborted when its coordinator hangs
   assert.match(String(await all.until(reply)), /^-TRYAGAIN/);
   assert.deepEqual(await all.connect(2).call(`MGET ${a} ${c}`), [undefined, undefined]);
 });
+
+test("transactions that queue for a hot key lose their locks when a later shard hangs", async (t) => {
+  const { all, release, pass } = await start(t);
+  release();
+  const [last, hot] = all.keys();
+  const held = [0, 1, 2, 3].map((at) => all.keyOn(2, "held", at));
+  const { clock } = must(all.processes[0]);
+  clock.pause();
+  const replies = held.map((key) => all.connect(2).call(`MSET ${key} 1 ${hot} 1 ${last} 1`));
+  await pass(1);
+  const write = all.connect(2).call(`SET ${held.at(-1)} 2`);
+  assert.ok(await all.isPending(write));
+  await pass(12);
+  assert.equal(await all.isPending(write), false);
+  clock.resume();
+  await all.until(Promise.all(replies));
+});

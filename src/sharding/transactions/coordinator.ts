@@ -484,7 +484,6 @@ export class CrossShardCoordinator implements TransactionControl {
     const namespace = tryOrUndefined(() => session.findNamespace(session.namespaceName));
     let hasChanged = false;
     const lockAll = async (): Promise<void> => {
-      for (const shard of shards) await this.#host.links.whenUp(shard);
       for (const shard of shards) {
         const claimsAll = shard !== META_SHARD && claimed.includes(shard);
         const waiter = this.#waiterOn(shard, options);
@@ -501,7 +500,10 @@ export class CrossShardCoordinator implements TransactionControl {
         open.used.add(shard);
       }
     };
-    await this.#orRollBack(open, () => open.keepAliveDuring(lockAll()));
+    await this.#orRollBack(open, async () => {
+      for (const shard of shards) await this.#host.links.whenUp(shard);
+      await open.keepAliveDuring(lockAll(), shards);
+    });
     return hasChanged;
   }
 

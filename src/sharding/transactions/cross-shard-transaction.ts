@@ -230,15 +230,16 @@ export class CrossShardTransaction {
    * one shard's locks or storage can exceed the time that the shards allow a silent coordinator.
    *
    * Each round of messages needs the replies to the previous one. So if this process or one of the
-   * shards hangs, the others still give up after their usual time.
+   * shards hangs, the others still give up after their usual time. That includes the shards that
+   * the transaction has `yetToLock`, because those ahead of it in a queue may be waiting for them.
    */
-  async keepAliveDuring<T>(wait: Promise<T>): Promise<T> {
+  async keepAliveDuring<T>(wait: Promise<T>, yetToLock: readonly number[] = []): Promise<T> {
     const { clock } = this.#host;
     const end = clock.monotonic() + LONG_LOCK_MS_MAX;
     let isWaiting = true;
     const round = async (): Promise<void> => {
       if (this.#isAbandoned || clock.monotonic() > end) return;
-      const areAllUp = await this.#keepAliveEverywhere();
+      const areAllUp = await this.#keepAliveEverywhere(yetToLock);
       if (areAllUp && isWaiting) timer = clock.after(WAITING_KEEP_ALIVE_MS, () => void round());
     };
     let timer = clock.after(WAITING_KEEP_ALIVE_MS, () => void round());
@@ -251,8 +252,9 @@ export class CrossShardTransaction {
   }
 
   /** Returns whether all shards have replied. */
-  async #keepAliveEverywhere(): Promise<boolean> {
-    const calls = Array.from(new Set([...this.used, ...this.links.keys()]), (shard) => {
+  async #keepAliveEverywhere(yetToLock: readonly number[]): Promise<boolean> {
+    const shards = new Set([...this.used, ...this.links.keys(), ...yetToLock]);
+    const calls = Array.from(shards, (shard) => {
       // The message would start the timeout of a lock that begin() is still waiting for.
       const client = this.used.has(shard) ? this.#client : NO_CLIENT;
       return this.#service.call(shard, "keepAlive", client, false, this.id);
