@@ -5,6 +5,7 @@
  *
  * A stalled reader gains nothing from a place, so its stream must give it up. Only a stream that is
  * being read can demand that. If places simply expired, all postponed requests would get one in turn.
+ * A stream's first credit does not count, because a server reads that much before it postpones.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -17,6 +18,7 @@ export class AheadPlaces {
   readonly #clock: Pick<Clock, "monotonic">;
   /** When each stream took its place or last got credit, oldest first. */
   readonly #movedAt = new Map<object, number>();
+  readonly #wereRead = new WeakSet<object>();
 
   constructor(clock: Pick<Clock, "monotonic">) {
     this.#clock = clock;
@@ -34,11 +36,16 @@ export class AheadPlaces {
     this.#movedAt.delete(stream);
   }
 
-  /** Renews the place of a stream that is being read, or frees that of a stalled stream for it. */
-  noteRead(stream: object): void {
+  /**
+   * Renews the place of a stream that is being read. If it has none and `hasMore` to send, frees that
+   * of a stalled stream for it.
+   */
+  noteRead(stream: object, hasMore: boolean): void {
+    const isFirst = !this.#wereRead.has(stream);
+    this.#wereRead.add(stream);
     if (this.#movedAt.delete(stream)) {
       this.take(stream);
-    } else if (this.#movedAt.size === PLACES) {
+    } else if (hasMore && !isFirst && this.#movedAt.size === PLACES) {
       const [oldest, movedAt] = must(this.#movedAt.entries().next().value);
       if (this.#clock.monotonic() - movedAt >= STALLED_MS) this.release(oldest);
     }

@@ -184,7 +184,7 @@ export class InterNodeStream extends Duplex implements ConnectionEndpoints {
         break;
       case "credit":
         this.#creditBytes += payload.readUInt32LE();
-        this.#options.places.noteRead(this);
+        this.#options.places.noteRead(this, this.#sendRest !== undefined);
         if (!this.#awaitsCredit()) this.#options.places.release(this);
         if (this.#cancelWait === undefined) this.#sendRest?.();
         break;

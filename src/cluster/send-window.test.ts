@@ -172,3 +172,22 @@ test("the window grows on a fast link with a long round trip, and shrinks again"
   await fill();
   assert.equal(await fill(), MB);
 });
+
+test("requests that are postponed after their first bytes do not take each other's places", async () => {
+  const { clock, openOne } = startLinkedNodes();
+  const chatty = await openOne();
+  const postponed = [];
+  for (let count = 0; count < 40; count++) {
+    const stream = await openOne();
+    // A server reads this much before it finds that a request is large.
+    stream.far.on("data", () => stream.receivedBytes > 256 * KB && stream.far.pause());
+    stream.near.write(Buffer.alloc(2 * MB));
+    postponed.push(stream);
+    await clock.advance(150);
+    // This stream gets credit but needs no place, so it must not free one for the next request.
+    chatty.near.write(Buffer.alloc(128 * KB));
+    await clock.advance(50);
+  }
+  const ahead = postponed.filter(({ far }) => far.readableLength > 256 * KB);
+  assert.equal(ahead.length, 16);
+});
