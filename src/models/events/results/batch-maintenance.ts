@@ -24,12 +24,7 @@ import {
   eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import type {
-  BatchAddress,
-  BatchRow,
-  BatchNumberAndChildIndex,
-  BatchChildTopicAndId,
-} from "./batch-rows.ts";
+import type { BatchAddress, BatchRow, BatchLink, BatchChildTopicAndId } from "./batch-rows.ts";
 import {
   batchRowKeys,
   storedBatchTables,
@@ -41,6 +36,7 @@ import {
 import type { BatchChildrenCheckRequest, JoinProbeReply } from "./outbox.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { areTopicsBeingPurged } from "./topic-purge.ts";
+import { locateLinkedEvent } from "./linked-event.ts";
 import { LinkRechecker } from "./link-recheck.ts";
 import type { LinkRecheckDependencies } from "./link-recheck.ts";
 
@@ -205,16 +201,18 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     for (const [index, id] of sweep.children) {
       if (sweep.cancels) this.#deps.largeBatches.backlog.publishNow(tx, topic, [id]);
       const key = batchRowKeys.link(topic?.id ?? 0, id);
-      const isLinked = readJsonRow<BatchNumberAndChildIndex>(tx, key)?.[0] === number;
+      const link = readJsonRow<BatchLink>(tx, key);
+      const isLinked = link?.[0] === number;
       // Skip a child event if the row that links it to the batch is gone although its topic was not
       // deleted. The child is not published yet, or its outcome is not recorded in the batch yet.
       if (!isLinked && topic !== undefined && topic.id <= lastTopicId) continue;
-      const state = topic && isLinked ? stateOf(tx, topic, id) : undefined;
-      if (topic === undefined || state === undefined || !isUnfinished(state)) {
+      const child = topic && isLinked ? { topic, id, identity: link[2] } : undefined;
+      const state = child && stateOf(tx, child);
+      if (child === undefined || state === undefined || !isUnfinished(state)) {
         if (isLinked) tx.delete(key);
         outbox.send(tx, { kind: "ended", ...about, index, end: { state: "cancelled" } });
       } else if (sweep.cancels) {
-        cancelled.push(...changes.locationsOf(topic, id, tx));
+        cancelled.push(...locateLinkedEvent(tx, changes, child));
       }
     }
     changes.cancel(tx, cancelled);
@@ -227,7 +225,10 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   probe(tx: Transaction, topic: Topic | undefined, join: BatchAddress & { id: string }): void {
     const { changes, stateOf, outbox } = this.#deps;
     const { namespaceId, id, number } = join;
-    const found = topic && (stateOf(tx, topic, id) ?? changes.isKnown(topic.ref, Buffer.from(id)));
+    const found =
+      topic &&
+      (stateOf(tx, { topic, id, identity: undefined }) ??
+        changes.isKnown(topic.ref, Buffer.from(id)));
     const reply = { isKnown: Boolean(found), retentionMs: topic?.settings.retentionMs };
     outbox.send(tx, { kind: "probed", namespaceId, number, ...reply });
   }

@@ -15,7 +15,7 @@
  *   3  topic id u32                    the progress of link-recheck.ts
  *   4  namespace u32                   true, while topic-purge.ts deletes its topics
  *
- * An unfinished child also has a link, [number, index], under its topic and id. The record that
+ * An unfinished child also has a link, [number, index, event], under its topic and id. The record that
  * counts the child deletes the link, so a child counts once however often it is delivered.
  */
 import { must } from "../../../base/assert.ts";
@@ -29,6 +29,7 @@ import {
   readKeyU32,
 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
+import type { EventIdentity } from "../run-data/run-types.ts";
 import {
   childBacklogRowPrefix,
   homeBatchRowPrefix,
@@ -82,7 +83,7 @@ export interface BatchRow extends BatchState, BatchAddress {
 
 export type BatchName = Pick<BatchRow, "namespaceId" | "id">;
 export type BatchChildTopicAndId = readonly [topic: string, id: string];
-export type BatchNumberAndChildIndex = readonly [number: number, index: number];
+export type BatchLink = readonly [number: number, index: number, event?: EventIdentity];
 
 export const sharedBatchTable: Key = jobBatchRowPrefix;
 

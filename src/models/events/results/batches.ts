@@ -35,7 +35,7 @@ import type {
   BatchRow,
   BatchState,
   BatchChildOutcome,
-  BatchNumberAndChildIndex,
+  BatchLink,
   BatchChildTopicAndId,
 } from "./batch-rows.ts";
 import {
@@ -52,12 +52,20 @@ import {
   readBatchesBefore,
   tableOfBatch,
 } from "./batch-rows.ts";
+import {
+  identityInLink,
+  identityOf,
+  isAt,
+  isLinkedEvent,
+  linkOfPublished,
+} from "./linked-event.ts";
+import type { EndedEvent } from "./linked-event.ts";
 import type { OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import type { ReservedChildren } from "./large-batches.ts";
 
 type NewEvent = EventFields | DelayedEventFields;
-type Link = BatchNumberAndChildIndex | StepLink;
+type Link = BatchLink | StepLink;
 
 const cancelled: BatchChildOutcome = { state: "cancelled" };
 
@@ -65,7 +73,7 @@ const cancelled: BatchChildOutcome = { state: "cancelled" };
  * A cancelled child in a draft. It is the number of the batch for which the draft has recorded its
  * end, or else the link that the draft has deleted.
  */
-export type DraftedChild = number | BatchNumberAndChildIndex;
+export type DraftedChild = number | BatchLink;
 
 export interface NewBatch {
   readonly namespaceId: number;
@@ -207,16 +215,16 @@ export class BatchCoordinator {
   addChildren(tx: Transaction, { number, events, indexes, ...how }: NewBatchChildren): void {
     for (let from = 0; from < events.length; from += BATCH_CHILDREN_PER_CHUNK) {
       const chunk = events.slice(from, from + BATCH_CHILDREN_PER_CHUNK);
-      const topics = this.#publish(tx, chunk, how);
+      const { topics, outcome } = this.#publish(tx, chunk, how);
       for (const [at, child] of chunk.entries()) {
-        const key = batchRowKeys.link(must(topics.get(child.topic)).id, child.id);
+        const topic = must(topics.get(child.topic));
+        const key = batchRowKeys.link(topic.id, child.id);
         // Reject an id that already belongs to a batch. The publish above does not catch this if
         // the topic has deduplication turned off.
         if (tx.get(key) !== undefined) throw childIdInUseError(child);
-        tx.put(
-          key,
-          encodeJsonRowValue([number, must(indexes[from + at])] satisfies BatchNumberAndChildIndex),
-        );
+        const published = { outcome, item: at, now: tx.now };
+        const link = linkOfPublished([number, must(indexes[from + at])], topic, published);
+        tx.put(key, encodeJsonRowValue(link));
       }
     }
   }
@@ -252,24 +260,40 @@ export class BatchCoordinator {
    * Reports a finished event's outcome to the batch or the workflow step that waits for it. Does
    * nothing if there is none, or if the event was already counted.
    */
-  count(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void {
-    const key = batchRowKeys.link(event.topicId, event.id);
-    const link = readJsonRow<Link>(tx, key);
+  countEvent(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): void {
+    const link = linkOfEnded(tx, event);
     if (link === undefined) return;
-    tx.delete(key);
+    // The parent needs a failed job's identity to keep that job from being redriven.
+    const hasFailed = "step" in link && end.state === "dead";
+    const sent = hasFailed ? { ...link, event: identityOf(event) } : link;
+    this.#report(tx, { topicId: event.topic.id, id: event.id, link: sent }, end);
+  }
+
+  /** Works like countEvent() for whatever is linked under the id, such as a run. */
+  count(tx: Transaction, event: { topicId: number; id: string }, end: BatchChildOutcome): void {
+    const link = readJsonRow<Link>(tx, batchRowKeys.link(event.topicId, event.id));
+    if (link !== undefined) this.#report(tx, { ...event, link }, end);
+  }
+
+  #report(
+    tx: Transaction,
+    { topicId, id, link }: { topicId: number; id: string; link: Link },
+    end: BatchChildOutcome,
+  ): void {
+    tx.delete(batchRowKeys.link(topicId, id));
     // Use the disk reserve for acknowledgements and cancellations, which free space and so must
     // succeed on a full disk.
     if (end.state !== "dead" && end.result === undefined) tx.useReserve();
     const { outbox, catalog, clock } = this.#deps;
-    const namespaceId = catalog.namespaceOf(event.topicId);
+    const namespaceId = catalog.namespaceOf(topicId);
     if (!("step" in link))
       return outbox.send(tx, { kind: "ended", namespaceId, number: link[0], index: link[1], end });
     const action = { kind: "childEnded", link, end, at: Math.min(clock.now(), tx.now) } as const;
     return outbox.send(tx, { kind: "run", namespaceId, topic: link.topic, id: link.id, action });
   }
 
-  /** Works like count(), but writes a batch's row only once for its consecutive children. */
-  countCancelled(tx: Transaction, events: readonly { topic: Topic; id: string }[]): void {
+  /** Works like countEvent(), but writes a batch's row only once for its consecutive children. */
+  countCancelled(tx: Transaction, events: readonly EndedEvent[]): void {
     const { outbox, capabilities } = this.#deps;
     const mayCombine = events.length > 1 && capabilities?.supports("largeBatches") !== false;
     let open: (BatchAddress & { readonly indexes: number[] }) | undefined;
@@ -277,16 +301,16 @@ export class BatchCoordinator {
       if (open !== undefined) outbox.send(tx, { kind: "cancelled", ...open });
       open = undefined;
     };
-    for (const { topic, id } of events) {
-      const key = batchRowKeys.link(topic.id, id);
-      const link = readJsonRow<Link>(tx, key);
+    for (const event of events) {
+      const { topic, id } = event;
+      const link = linkOfEnded(tx, event);
       if (link === undefined) continue;
       if ("step" in link || !mayCombine) {
         send();
-        this.count(tx, { topicId: topic.id, id }, cancelled);
+        this.countEvent(tx, event, cancelled);
         continue;
       }
-      tx.delete(key);
+      tx.delete(batchRowKeys.link(topic.id, id));
       tx.useReserve();
       const [number, index] = link;
       if (open?.number !== number || open.indexes.length === BATCH_CHILDREN_PER_CHUNK) send();
@@ -302,13 +326,16 @@ export class BatchCoordinator {
    */
   draftCancelled(
     draft: WriteDraft,
-    { topicId, id }: { topicId: number; id: string },
+    { topicId, id, position }: { topicId: number } & Pick<EndedEvent, "id" | "position">,
     end: BatchChildOutcome,
   ): DraftedChild | OutboxMessage | "undrafted" | undefined {
     const key = batchRowKeys.link(topicId, id);
     const stored = draft.getChecked(key);
     if (stored === undefined) return undefined;
     const link = decodeJsonRowValue<Link>(stored);
+    const identity = identityInLink(link);
+    // Only the operation can tell the linked event's copy from another event with its id.
+    if (identity !== undefined && !isAt(identity, position)) return "undrafted";
     draft.delete(key);
     const { catalog, outbox, clock } = this.#deps;
     const namespaceId = catalog.namespaceOf(topicId);
@@ -436,12 +463,12 @@ export class BatchCoordinator {
     changes.changeAt(tx, held, { kind: "reschedule", at });
   }
 
-  /** Publishes the events, and returns their topics by name. */
+  /** Publishes the events, and returns the outcome and their topics by name. */
   #publish(
     tx: Transaction,
     events: readonly NewEvent[],
     how: Publishing & { readonly isJoin?: boolean },
-  ): Map<string, Topic> {
+  ): { topics: Map<string, Topic>; outcome: PublishOutcome } {
     const { namespaceId, isDecided = false, isJoin = false } = how;
     const { catalog, publish, clock } = this.#deps;
     const list = this.#list;
@@ -460,10 +487,17 @@ export class BatchCoordinator {
     if (taken !== undefined && !isDecided) throw childIdInUseError(taken);
     if (isJoin) markListedJoin(list);
     const knownIds = isDecided ? "replace" : "refuse";
-    const { duplicates, duplicate } = publish(tx, list, { namespaceId, knownIds });
+    const outcome = publish(tx, list, { namespaceId, knownIds });
+    const { duplicates, duplicate } = outcome;
     if (duplicates > 0) throw childIdInUseError(must(events[duplicate.indexOf(1)]));
-    return topics;
+    return { topics, outcome };
   }
+}
+
+/** Returns the link under the event's id, unless it is for another event. */
+function linkOfEnded(view: ReadView, event: EndedEvent): Link | undefined {
+  const link = readJsonRow<Link>(view, batchRowKeys.link(event.topic.id, event.id));
+  return link && isLinkedEvent(view, identityInLink(link), event) ? link : undefined;
 }
 
 function storedNumber(view: ReadView): number {

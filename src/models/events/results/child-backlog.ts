@@ -17,14 +17,14 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { EventList } from "../messages/event-list.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
-import type { PublisherOptions } from "../publish/publish.ts";
+import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
 import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
 import type { Topic } from "../topics/topic.ts";
 import { batchRowKeys } from "./batch-rows.ts";
-import type { BatchNumberAndChildIndex } from "./batch-rows.ts";
+import { linkOfPublished } from "./linked-event.ts";
 import { ChildSet, listedEventId, scanChildChunk } from "../topics/child-set.ts";
 
 const WRITE_AGAIN_MS = 1000;
@@ -36,7 +36,7 @@ export interface ChildBacklogDependencies {
   readonly alarm: Alarm;
   readonly catalog: TopicCatalog;
   /** Publishes events without checking quotas. */
-  publish(tx: Transaction, list: EventList, how: PublisherOptions): unknown;
+  publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
 }
 
 export class ChildBacklog {
@@ -215,13 +215,19 @@ export class ChildBacklog {
     tx.useReserve();
     tx.delete(batchRowKeys.backlogChunk(topic.id, children.number, position));
     const list = this.#list;
-    for (const [i, index] of scanChildChunk(bytes, list).entries()) {
-      const link: BatchNumberAndChildIndex = [children.number, index];
-      tx.put(batchRowKeys.link(topic.id, listedEventId(list, i)), encodeJsonRowValue(link));
-    }
+    const indexes = scanChildChunk(bytes, list);
     this.#isPublishing = true;
     try {
-      this.#deps.publish(tx, list, { namespaceId: topic.namespaceId, knownIds: "replace" });
+      const { namespaceId } = topic;
+      const outcome = this.#deps.publish(tx, list, { namespaceId, knownIds: "replace" });
+      for (const [item, index] of indexes.entries()) {
+        const link = linkOfPublished([children.number, index], topic, {
+          outcome,
+          item,
+          now: tx.now,
+        });
+        tx.put(batchRowKeys.link(topic.id, listedEventId(list, item)), encodeJsonRowValue(link));
+      }
     } finally {
       this.#isPublishing = false;
     }

@@ -32,6 +32,8 @@ import type { Topic } from "../topics/topic.ts";
 import { BatchCoordinator } from "./batches.ts";
 import type { BatchCoordinatorDependencies } from "./batches.ts";
 import { encodeDeadLetterTopicEvent } from "./dead-letter-event.ts";
+import { describeEvent, identityOf, locateLinkedEvent } from "./linked-event.ts";
+import type { EndedEvent, LinkedEvent } from "./linked-event.ts";
 import { CrossShardOutbox } from "./outbox.ts";
 import type { OutboxMessage, OutboxDependencies } from "./outbox.ts";
 import {
@@ -67,10 +69,9 @@ export interface EventResult {
   readonly stack?: string;
 }
 
-export interface EndedEvent {
-  readonly topic: Topic;
-  readonly id: string;
-  readonly position: { readonly partition: number; readonly offset: number };
+interface LocatedResult {
+  readonly place: EventLocation;
+  readonly value: EventResult;
 }
 
 /** See WorkflowRuns. */
@@ -117,7 +118,7 @@ export class EventResultStore {
       receive: this.receive.bind(this),
     }));
     const stateOf: BatchCoordinatorDependencies["stateOf"] = (...args) =>
-      this.find(...args)?.value.state;
+      this.findLinked(...args)?.value.state;
     this.batches = new BatchCoordinator({ ...deps, outbox, stateOf });
     this.#skipped = new SkippedEventReporter({
       ...deps,
@@ -288,10 +289,10 @@ export class EventResultStore {
       group.name !== WORKER_GROUP_NAME_DEFAULT &&
       group.topic.name.startsWith(WORKFLOW_TOPIC_PREFIX);
     if (event === undefined || isRunOfOther) return;
-    const state = this.find(tx, event.topic, event.id)?.value.state;
+    const state = this.findLinked(tx, { ...event, identity: identityOf(event) })?.value.state;
     if (state !== undefined && isUnfinished(state)) return;
     if (!this.#deps.runs().eventSkipped(tx, event))
-      this.batches.count(tx, { topicId: event.topic.id, id: event.id }, { state: "cancelled" });
+      this.batches.countEvent(tx, event, { state: "cancelled" });
   }
 
   progressed(tx: Transaction, location: EventLocation, progress: string): void {
@@ -301,12 +302,14 @@ export class EventResultStore {
   }
 
   /** Returns the result of the newest unfinished event with the id, or else of the newest event. */
-  find(
-    tip: ReadView,
-    topic: Topic,
-    id: string,
-  ): { place: EventLocation; value: EventResult } | undefined {
-    const found = this.#deps.changes.locationsOf(topic, id, tip).flatMap((location) => {
+  find(tip: ReadView, topic: Topic, id: string): LocatedResult | undefined {
+    return this.findLinked(tip, { topic, id, identity: undefined });
+  }
+
+  /** Works like find(), but ignores other events with the id if the link has an identity. */
+  findLinked(tip: ReadView, event: LinkedEvent): LocatedResult | undefined {
+    const { topic } = event;
+    const found = locateLinkedEvent(tip, this.#deps.changes, event).flatMap((location) => {
       const stored = findStoredEvent(tip, location.partition, location.offset);
       return stored
         ? [{ place: location, stored, state: this.#stateAt(tip, topic, location) }]
@@ -358,9 +361,7 @@ export class EventResultStore {
   }
 
   #reportEnd(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): void {
-    const { topic, id } = event;
-    if (this.#deps.runs().eventEnded(tx, event, end)) return;
-    this.batches.count(tx, { topicId: topic.id, id }, end);
+    if (!this.#deps.runs().eventEnded(tx, event, end)) this.batches.countEvent(tx, event, end);
   }
 
   /** Identifies the event, unless no batch or run can depend on it. */
@@ -374,9 +375,7 @@ export class EventResultStore {
     const stored = blocks
       ? storedEventIn(blocks.find(view, partition, offset), offset)
       : findStoredEvent(view, partition, offset);
-    if (stored === undefined) return undefined;
-    const id = stored.bytes.toString("utf8", stored.idStart, stored.idEnd);
-    return { topic, id, position: { partition: partition.number, offset } };
+    return stored && describeEvent(topic, { partition, offset }, stored);
   }
 
   #determinesResult(group: Group): boolean {

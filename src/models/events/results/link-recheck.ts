@@ -15,10 +15,11 @@ import type { StepLink } from "../run-data/run-types.ts";
 import { decodeJsonRowValue, encodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { batchRowKeys, linkRechecksPrefix } from "./batch-rows.ts";
-import type { BatchNumberAndChildIndex } from "./batch-rows.ts";
+import type { BatchLink } from "./batch-rows.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { EventState } from "../changes/event-state.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
+import type { LinkedEvent } from "./linked-event.ts";
 import type { CrossShardOutbox } from "./outbox.ts";
 
 const LINKS_PER_OPERATION = 250;
@@ -37,7 +38,7 @@ export interface LinkRecheckDependencies {
   readonly outbox: CrossShardOutbox;
   readonly capabilities: ClusterCapabilities | undefined;
   /** Returns the event's state, or undefined if the event is unknown. */
-  stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
+  stateOf(tip: ReadView, event: LinkedEvent): EventState | undefined;
 }
 
 export class LinkRechecker {
@@ -90,13 +91,14 @@ export class LinkRechecker {
         : Number.MAX_SAFE_INTEGER - 1;
     const rows = tx.range(recheck.from, prefixUpperBound(prefix), { limit: limit + 1 });
     const links = Array.from(rows, ([key, value]) => {
-      return [key, decodeJsonRowValue<BatchNumberAndChildIndex | StepLink>(value)] as const;
+      return [key, decodeJsonRowValue<BatchLink | StepLink>(value)] as const;
     });
     const numbers = new Set<number>();
     for (const [key, link] of links.slice(0, limit)) {
       if (!("step" in link)) numbers.add(link[0]);
       if (!("step" in link) || link.topic === recheck.topic) continue;
-      const state = topic && stateOf(tx, topic, readKeyText(key, prefix.length).text);
+      const id = readKeyText(key, prefix.length).text;
+      const state = topic && stateOf(tx, { topic, id, identity: link.event });
       if ((state !== undefined && isUnfinished(state)) || tx.get(key) === undefined) continue;
       tx.delete(key);
       const at = Math.min(clock.now(), tx.now);

@@ -105,6 +105,9 @@ export interface RunStop {
   readonly isResumable?: boolean | undefined;
 }
 
+/** Tells an event from others with its id. `origin` is when it was first published, or 0. */
+export type EventIdentity = readonly [partition: number, offset: number, origin: number];
+
 /** The step that waits for a child run or a job. */
 export interface StepLink {
   readonly topic: string;
@@ -114,6 +117,8 @@ export interface StepLink {
   /** The run's `retries` when it sent the link. It shows whether a message has preceded a retry. */
   readonly retries?: number | undefined;
   readonly step: string;
+  /** The step's job, once its shard knows it. See results/linked-event.ts. */
+  readonly event?: EventIdentity | undefined;
 }
 
 /** How far a retry has got with the run's children. See runs/resume-children.ts. */

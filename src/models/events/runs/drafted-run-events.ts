@@ -72,6 +72,8 @@ export class DraftedRunEvents {
       publish: (_tx, _topic, fields) => (this.#recorded = { fields }),
       replace: (tx, _topic, fields) => (this.#recorded = this.#replace(tx, fields)),
       cancel: refuse,
+      findLinked: refuse,
+      cancelLinked: refuse,
       publishAll: refuse,
       settle: refuse,
       delivered: refuse,

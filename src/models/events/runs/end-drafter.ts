@@ -14,6 +14,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { DraftedEnd, DraftedEnds, DraftEnd, EndsToDraft } from "../changes/drafted-ends.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
+import { readOrigin } from "../messages/schedule-time.ts";
 import { eventIdOf } from "../messages/stored-event.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import type { DraftedChild } from "../results/batches.ts";
@@ -56,6 +57,7 @@ interface End {
   readonly id: string;
   readonly partition: number;
   readonly offset: number;
+  readonly origin: number | undefined;
 }
 
 /** What the change of a run does besides writing its rows. */
@@ -92,7 +94,8 @@ export class EndDrafter implements DraftedEnds {
   readonly add: DraftEnd = (event, { partition, offset }) => {
     const { draft } = this.#target;
     const id = eventIdOf(event);
-    const end = { part: draft.beginPart(), id, partition: partition.number, offset };
+    const origin = readOrigin(event, 0, event.length);
+    const end = { part: draft.beginPart(), id, partition: partition.number, offset, origin };
     if (this.#ends.has(id)) draft.drop(end.part);
     else this.#ends.set(id, end);
     return end;
@@ -146,9 +149,13 @@ export class EndDrafter implements DraftedEnds {
   *report(tx: Transaction, kept: readonly DraftedEnd[]): Steps<void> {
     const { topic, change } = this.#target;
     const meter = new StepMeter();
-    for (const { part, id, partition, offset } of kept as readonly End[]) {
+    for (const { part, id, partition, offset, origin } of kept as readonly End[]) {
       if (!part.isDropped) continue;
-      this.#deps.results.changed(tx, { topic, id, position: { partition, offset } }, change);
+      this.#deps.results.changed(
+        tx,
+        { topic, id, position: { partition, offset }, origin },
+        change,
+      );
       if (meter.add(RUN_BYTES)) yield;
     }
     const children = this.#children.filter(({ part }) => !part.isDropped).map((it) => it.child);
@@ -188,9 +195,9 @@ export class EndDrafter implements DraftedEnds {
   }
 
   /** Reports to the batch or step that waits for the run or job. */
-  #writeReport({ id, part }: End, outcome: BatchChildOutcome): void {
+  #writeReport({ id, part, partition, offset }: End, outcome: BatchChildOutcome): void {
     const { draft, topic } = this.#target;
-    const event = { topicId: topic.id, id };
+    const event = { topicId: topic.id, id, position: { partition, offset } };
     const child = this.#deps.results.batches.draftCancelled(draft, event, outcome);
     if (child === "undrafted") draft.drop(part);
     else if (typeof child === "object" && "kind" in child) this.#writeMessage(child);
@@ -261,6 +268,8 @@ function recordingEvents(onPublished: (event: EventFields) => void): RunEvents {
     delivered: unexpected,
     msSinceLost: unexpected,
     find: unexpected,
+    findLinked: unexpected,
+    cancelLinked: unexpected,
     purgeDeadLetter: unexpected,
     wakeReaders: unexpected,
   };

@@ -22,6 +22,8 @@ interface StartedChild extends RunAddress {
   readonly isNewOnly?: boolean | undefined;
 }
 
+type DeadChild = RunAddress & Pick<StepLink, "event">;
+
 interface EarlierChild {
   readonly child: RunAddress;
   readonly link: StepLink;
@@ -77,7 +79,7 @@ export function receiveChildEnd(run: OpenRun, link: StepLink, end: ChildEnd): vo
 
 function recordDeadChild(run: OpenRun, link: StepLink, child: StartedChild): void {
   const { row, keys, op } = run;
-  run.write(keys.named("deadChild", link.step), child);
+  run.write(keys.named("deadChild", link.step), { ...child, event: link.event });
   // A draft that has listed the dead children notices a new one by the run's row.
   run.write(runRowKey(op.topic.id, run.id), row);
   const stop = stopSentToChildren(row);
@@ -138,7 +140,11 @@ export function cancelChildren(run: OpenRun): void {
   const stop = stopOfChildren(must(row.stop));
   if (row.cancelChildrenAfter === undefined) {
     for (const [name, child] of deadChildrenOf(tx, keys))
-      op.send(child, { kind: "disownChild", link: linkTo(run, name), stop });
+      op.send(child, {
+        kind: "disownChild",
+        link: { ...linkTo(run, name), event: child.event },
+        stop,
+      });
   }
   const limit = CANCELS_PER_OPERATION;
   const names = Array.from(tx.range(start, prefixUpperBound(prefix), { limit }), ([key, value]) => {
@@ -151,12 +157,12 @@ export function cancelChildren(run: OpenRun): void {
 }
 
 /** Returns the children and jobs whose failure has ended a step, with the name of that step. */
-export function deadChildrenOf(view: ReadView, keys: RunDataKeys): [string, RunAddress][] {
+export function deadChildrenOf(view: ReadView, keys: RunDataKeys): [string, DeadChild][] {
   const prefix = keys.part("deadChild");
   return Array.from(rowsUnder(view, prefix), ([key, value]) => {
     const step = readKeyText(key, prefix.length).text;
     // Earlier releases stored an empty row. The step has the address of its first start only.
-    const child = value.length > 0 ? decodeJsonRowValue<RunAddress>(value) : undefined;
+    const child = value.length > 0 ? decodeJsonRowValue<DeadChild>(value) : undefined;
     return [step, child ?? must(findStep(view, keys, step)?.child)];
   });
 }

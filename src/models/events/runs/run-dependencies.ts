@@ -5,6 +5,8 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventFields } from "../messages/event-encoder.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import type { LinkedEvent } from "../results/linked-event.ts";
+import type { EventIdentity } from "../run-data/run-types.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { RunMessage } from "../results/run-message.ts";
 
@@ -19,6 +21,7 @@ export interface FoundEvent {
   readonly position: EventPosition;
   readonly end: BatchChildOutcome | undefined;
   read(): DecodedEvent;
+  identity(): EventIdentity | undefined;
 }
 
 /** Operations on events. They do not notify runs, batches or waiting steps. */
@@ -44,6 +47,9 @@ export interface RunEvents {
   /** Defined while a worker that has lost an event with this id, such as to a seek, is still busy with it. */
   msSinceLost(topic: Topic, id: string): number | undefined;
   find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined;
+  /** These work like find() and cancel(), but spare other events with the id. */
+  findLinked(view: ReadView, event: LinkedEvent): FoundEvent | undefined;
+  cancelLinked(tx: Transaction, event: LinkedEvent): void;
   purgeDeadLetter(tx: Transaction, topic: Topic, position: EventPosition): void;
   wakeReaders(tx: Transaction, topic: Topic, position: EventPosition): void;
 }

@@ -22,6 +22,8 @@ import { isWaitingJoin, markListedJoin } from "../messages/waiting-join.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import { WORKER_GROUP_NAME_DEFAULT } from "../results/event-results.ts";
 import type { EventResult, EventResultStore } from "../results/event-results.ts";
+import { describeEvent, identityOf, locateLinkedEvent } from "../results/linked-event.ts";
+import type { LinkedEvent } from "../results/linked-event.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import { deadLetterKey } from "../topics/rows.ts";
@@ -91,7 +93,12 @@ export class RunEventAdapter implements RunEvents {
   }
 
   cancel(tx: Transaction, topic: Topic, id: string): void {
-    this.#remove(tx, topic, { id, places: this.#deps.changes.locationsOf(topic, id, tx) });
+    this.cancelLinked(tx, { topic, id, identity: undefined });
+  }
+
+  cancelLinked(tx: Transaction, linked: LinkedEvent): void {
+    const places = locateLinkedEvent(tx, this.#deps.changes, linked);
+    this.#remove(tx, linked.topic, { id: linked.id, places });
   }
 
   replace(tx: Transaction, topic: Topic, event: EventFields): void {
@@ -141,7 +148,11 @@ export class RunEventAdapter implements RunEvents {
   }
 
   find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined {
-    const found = this.#deps.results.find(view, topic, id);
+    return this.findLinked(view, { topic, id, identity: undefined });
+  }
+
+  findLinked(view: ReadView, linked: LinkedEvent): FoundEvent | undefined {
+    const found = this.#deps.results.findLinked(view, linked);
     if (found === undefined) return undefined;
     const { partition, offset } = found.place;
     const position = { partition: partition.number, offset };
@@ -150,7 +161,11 @@ export class RunEventAdapter implements RunEvents {
       const event = decodeEvent({ ...position, createdAt, bytes: bytes.subarray(start, end) });
       return { ...event, at: due };
     };
-    return { position, end: outcomeOf(found.value), read };
+    const identity = () => {
+      const stored = must(findStoredEvent(view, partition, offset));
+      return identityOf(describeEvent(linked.topic, found.place, stored));
+    };
+    return { position, end: outcomeOf(found.value), read, identity };
   }
 
   purgeDeadLetter(tx: Transaction, topic: Topic, position: EventPosition): void {

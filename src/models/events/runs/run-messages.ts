@@ -166,7 +166,7 @@ function retryChildRun(op: RunOperation, id: string, { link, force }: Action<"re
 function resumeChild(op: RunOperation, id: string, { link, force }: Action<"resumeChild">): void {
   op.send(link, { kind: "childResumed", link });
   if (!isCurrentLink(op, id, link)) return;
-  putLink(op, id, link);
+  putLink(op, id, { ...link, event: linkOf(op, id)?.event });
   const run = op.find(id);
   if (run?.row.parent !== undefined) retryAfterUndo(run, force);
 }
@@ -195,10 +195,10 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
   else if (known !== undefined && (hasOwnId || isRetry)) {
     // As in jobs.add(), a known id adds nothing.
     if (known.end !== undefined) return reply(op, link, known.end);
-    return linkOf(op, id) === undefined ? putLink(op, id, link) : replyIdInUse(op, link);
+    return linkOf(op, id) === undefined ? linkJob(op, id, link) : replyIdInUse(op, link);
   } else if (known !== undefined) return startUnderOtherId(op, action);
-  putLink(op, id, link);
-  return deps.events.publish(tx, topic, eventOfRequest(request, op.now));
+  deps.events.publish(tx, topic, eventOfRequest(request, op.now));
+  return known === undefined ? putLink(op, id, link) : linkJob(op, id, link);
 }
 
 function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cancelChild">): void {
@@ -206,7 +206,7 @@ function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cance
   if (!isCurrentLink(op, id, link)) return;
   const run = op.find(id);
   if (run === undefined) {
-    deps.events.cancel(tx, topic, id);
+    deps.events.cancelLinked(tx, { topic, id, identity: linkOf(op, id)?.event });
     return op.afterwards(() =>
       deps.reportEnd(tx, { topicId: topic.id, id }, { state: "cancelled" }),
     );
@@ -221,10 +221,11 @@ function disownChild(op: RunOperation, id: string, action: Action<"disownChild">
   if (linkOf(op, id) !== undefined) return;
   const run = op.find(id);
   if (run === undefined) {
-    const job = deps.events.find(tx, topic, id);
+    const linked = { topic, id, identity: link.event, hasEnded: true };
+    const job = deps.events.findLinked(tx, linked);
     if (job?.end?.state === "dead") deps.events.purgeDeadLetter(tx, topic, job.position);
     else if (job !== undefined && job.end === undefined) {
-      deps.events.cancel(tx, topic, id);
+      deps.events.cancelLinked(tx, linked);
       if (stop.isResumable === true) op.send(link, { kind: "redriveCancelled", link });
     }
   } else if (isChildOf(run, link)) {
@@ -263,6 +264,11 @@ function isSameLink(a: Partial<StepLink> | undefined, b: StepLink): boolean {
 
 function putLink({ tx, topic }: RunOperation, id: string, link: StepLink): void {
   tx.put(batchRowKeys.link(topic.id, id), encodeJsonRowValue(link));
+}
+
+/** Links the step to the unfinished job with the id, which other events may have too. */
+function linkJob(op: RunOperation, id: string, link: StepLink): void {
+  putLink(op, id, { ...link, event: op.deps.events.find(op.tx, op.topic, id)?.identity() });
 }
 
 function reply(op: RunOperation, link: StepLink, end: BatchChildOutcome): void {

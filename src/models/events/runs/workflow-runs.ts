@@ -11,7 +11,7 @@ import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { readJsonRow } from "../results/batch-rows.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
-import type { EndedEvent } from "../results/event-results.ts";
+import type { EndedEvent } from "../results/linked-event.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import type { Topic } from "../topics/topic.ts";
 import { claimRun, eventOfRunEnded, stopOfCancelledEvent } from "./claim-run.ts";

@@ -1,0 +1,164 @@
+/** Batches and steps whose job has the id of another event, such as a dead letter of weeks ago. */
+// oxlint-disable unicorn/no-thenable -- `then` is an option of jobs.batch()
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { dayMs, ignoreFailures, openLibrary } from "../../test/support/library-database.ts";
+import { must } from "../base/assert.ts";
+import { PermanentError } from "../base/permanent-error.ts";
+import { defineJob } from "./define-job.ts";
+import { defineWorkflow } from "./workflows/define-workflow.ts";
+
+const charge = defineJob<string, string>("charge");
+const join = defineJob<null>("join");
+const order = defineWorkflow("order", (flow, text: string) =>
+  flow.job("charge", charge, text, { id: "17", in: 1000 }),
+);
+const topic = charge.topic;
+
+async function openShop(t: TestContext) {
+  const db = await openLibrary(t);
+  const declined = new Set(["old"]);
+  const charged: string[] = [];
+  const work = () =>
+    db.jobs.work(charge, ignoreFailures, (text) => {
+      if (declined.has(text)) throw new PermanentError("Declined");
+      charged.push(text);
+      return text;
+    });
+  const outcomes = async () => {
+    const { items } = await db.events.listBatchChildren({ id: "b" });
+    return items.slice(0, 1).map(({ state, result }) => result ?? state);
+  };
+  const deadLetters = async () => (await db.events.listDeadLetters({ topic })).items.length;
+  return { db, declined, charged, work, outcomes, deadLetters };
+}
+
+/** Leaves a dead letter whose id is free again, and no worker. */
+async function withOldDeadLetter(t: TestContext, id = "17") {
+  const shop = await openShop(t);
+  const worker = shop.work();
+  await shop.db.jobs.add(charge, "old", { id });
+  await shop.db.clock.advance(20 * dayMs);
+  await worker.close();
+  return shop;
+}
+
+for (const [oldEnd, others] of [
+  ["succeeds", 0],
+  ["fails", 0],
+  ["succeeds", 1000],
+] as const) {
+  test(`a batch of ${others + 1} ignores a redriven job with a child's id that ${oldEnd}`, async (t) => {
+    const { db, declined, work, outcomes } = await withOldDeadLetter(t);
+    const rest = Array.from({ length: others }, () => charge.call("other", { in: dayMs }));
+    const children = [charge.call("new", { id: "17", in: 1000 }), ...rest];
+    await db.jobs.batch("b", children, { then: join.call(null), onFailure: "cancel-rest" });
+    if (oldEnd === "succeeds") declined.clear();
+    await db.events.redriveDeadLetters({ topic });
+    work();
+    await db.clock.advance(999);
+    assert.deepEqual(await outcomes(), ["unfinished"]);
+    await db.clock.advance(1);
+    assert.deepEqual(await outcomes(), ['"new"']);
+  });
+}
+
+test("a batch follows its child when that and the redriven job are rescheduled", async (t) => {
+  const { db, declined, work, outcomes, charged } = await withOldDeadLetter(t);
+  await db.jobs.batch("b", [charge.call("new", { id: "17" })], { then: join.call(null) });
+  declined.clear();
+  await db.events.redriveDeadLetters({ topic });
+  assert.equal(await db.events.reschedule({ topic, ids: ["17"] }, db.clock.now() + 1000), 2);
+  work();
+  await db.clock.advance(1000);
+  assert.deepEqual([charged, await outcomes()], [["old", "new"], ['"new"']]);
+});
+
+for (const others of [0, 2000]) {
+  test(`cancelling ${others + 1} events ends no child that only shares an id`, async (t) => {
+    const { db, work, outcomes } = await openShop(t);
+    await db.jobs.batch("b", [charge.call("new", { id: "0" })], { then: join.call(null) });
+    const meta = { kind: "duplicate" };
+    const events = Array.from({ length: others + 1 }, (_, n) => {
+      return { topic, id: `${n}`, payload: "0", meta, in: dayMs };
+    });
+    await db.events.publishBatch(events, { allowDuplicate: true });
+    await db.transact(async (tx) => tx.events.cancel({ topic, meta }));
+    assert.deepEqual((await db.events.listPending({ topic })).items, []);
+    work();
+    await db.clock.advance(0);
+    assert.deepEqual(await outcomes(), ['"new"']);
+  });
+}
+
+test("cancel-rest spares a redriven job with a child's id", async (t) => {
+  const { db, declined, work, outcomes, charged } = await withOldDeadLetter(t);
+  const children = [charge.call("new", { id: "17" }), join.call(null)];
+  await db.jobs.batch("b", children, { then: charge.call("join"), onFailure: "cancel-rest" });
+  await db.events.redriveDeadLetters({ topic });
+  db.jobs.work(join, ignoreFailures, () => Promise.reject(new PermanentError("No")));
+  await db.clock.advance(0);
+  declined.clear();
+  work();
+  await db.clock.advance(0);
+  assert.deepEqual([charged.sort(), await outcomes()], [["join", "old"], ["cancelled"]]);
+});
+
+for (const isCancelled of [false, true]) {
+  const rule = isCancelled ? "cancels only its own job" : "gets the result of its own job";
+  test(`a step ${rule} if an older one with its id is redriven`, async (t) => {
+    const { db, declined, work, charged } = await withOldDeadLetter(t);
+    await db.jobs.add(charge, "new", { id: "17", in: 1000 });
+    db.workflows.work(order, ignoreFailures);
+    const run = await db.workflows.start(order, "run", "unused");
+    await db.clock.advance(0);
+    await db.events.redriveDeadLetters({ topic });
+    if (isCancelled) await db.workflows.cancel(order, "run");
+    declined.clear();
+    work();
+    await db.clock.advance(1000);
+    if (isCancelled) assert.deepEqual(charged, ["old"]);
+    else assert.equal(await run.result(), "new");
+  });
+}
+
+for (const isPurged of [false, true]) {
+  const own = isPurged ? "has expired" : "is a dead letter";
+  test(`a cancelled run spares a later job with the id of its job that ${own}`, async (t) => {
+    const { db, work, charged, deadLetters } = await openShop(t);
+    const patient = defineWorkflow("patient", async (flow) => {
+      await flow.job("c", charge, "old", { id: "17" }).catch(() => {});
+      await flow.waitFor("never");
+    });
+    db.workflows.work(patient, ignoreFailures);
+    work();
+    await db.workflows.start(patient, "run", undefined);
+    await db.clock.advance(0);
+    if (isPurged) await db.events.purgeDeadLetters({ topic });
+    await db.clock.advance(20 * dayMs);
+    await db.jobs.add(charge, "new", { id: "17", in: 1000 });
+    await db.workflows.cancel(patient, "run");
+    await db.clock.advance(1000);
+    assert.deepEqual([charged, await deadLetters()], [["new"], 0]);
+  });
+}
+
+test("a step follows a job that it has adopted after retention, through a reschedule", async (t) => {
+  const { db, declined, work } = await openShop(t);
+  await db.jobs.add(charge, "old", { id: "17" });
+  await db.clock.advance(1000);
+  await db.events.reschedule({ topic, ids: ["17"] }, db.clock.now());
+  const worker = work();
+  await db.clock.advance(20 * dayMs);
+  await worker.close();
+  await db.events.redriveDeadLetters({ topic });
+  db.workflows.work(order, ignoreFailures);
+  await db.workflows.start(order, "run", "unused");
+  await db.clock.advance(0);
+  await db.events.reschedule({ topic, ids: ["17"] }, db.clock.now() + 1000);
+  declined.clear();
+  work();
+  await db.clock.advance(1000);
+  assert.equal(must(await db.workflows.get(order, "run")).result, "old");
+});
