@@ -6,6 +6,7 @@ import type { TestContext } from "node:test";
 import { dayMs, ignoreFailures, openLibrary } from "../../test/support/library-database.ts";
 import { must } from "../base/assert.ts";
 import { PermanentError } from "../base/permanent-error.ts";
+import { INDEFINITE_DUE_TIME } from "../models/events/messages/schedule-time.ts";
 import { defineJob } from "./define-job.ts";
 import { defineWorkflow } from "./workflows/define-workflow.ts";
 
@@ -161,4 +162,34 @@ test("a step follows a job that it has adopted after retention, through a resche
   work();
   await db.clock.advance(1000);
   assert.equal(must(await db.workflows.get(order, "run")).result, "old");
+});
+
+for (const kind of ["job", "run", "run with a signal"]) {
+  test(`a batch does not release the ${kind} that has the id of its cancelled join`, async (t) => {
+    const { db, work } = await openShop(t);
+    let joins = 0;
+    const flow = defineWorkflow("join", (it, _input: null) => it.step("s", () => void joins++));
+    const then = (kind === "job" ? join : flow).call(null, { id: "j" });
+    db.jobs.work(join, {}, () => void joins++);
+    db.workflows.work(flow);
+    work();
+    const first = await db.jobs.batch("a", [charge.call("a", { in: 30 * dayMs })], { then });
+    await first.cancel();
+    await db.clock.advance(20 * dayMs);
+    await db.jobs.batch("b", [charge.call("b", { in: 20 * dayMs })], { then });
+    if (kind === "run with a signal") await db.workflows.signal(flow, "j", "early");
+    await db.clock.advance(20 * dayMs - 1);
+    assert.equal(joins, 0);
+    await db.clock.advance(1);
+    assert.equal(joins, 1);
+  });
+}
+
+test("a batch does not release a program's held event with the id of its cancelled join", async (t) => {
+  const { db, work } = await openShop(t);
+  await (await db.jobs.batch("b", [charge.call("b")], { then: join.call(null) })).cancel();
+  await db.jobs.add(join, null, { id: "b", at: INDEFINITE_DUE_TIME });
+  work();
+  await db.clock.advance(0);
+  assert.equal(await db.events.eventState(join.topic, "b"), "pending");
 });

@@ -23,9 +23,10 @@ import { eventErrorNumber } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import { markListedJoin } from "../messages/waiting-join.ts";
+import { isWaitingJoin, markListedJoin, readJoinBatchNumber } from "../messages/waiting-join.ts";
 import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
+import type { StoredEventBytes } from "../topics/lookup.ts";
 import { decodeJsonRowValue, encodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { BatchMaintenanceRunner } from "./batch-maintenance.ts";
@@ -60,7 +61,7 @@ import {
   linkOfPublished,
 } from "./linked-event.ts";
 import type { EndedEvent } from "./linked-event.ts";
-import type { OutboxMessage } from "./outbox.ts";
+import type { JoinRelease, OutboxMessage } from "./outbox.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import type { ReservedChildren } from "./large-batches.ts";
 
@@ -126,6 +127,12 @@ export interface NewBatchChildren extends Publishing {
   readonly indexes: readonly number[];
 }
 
+export interface NewJoin extends Publishing {
+  readonly event: NewEvent;
+  /** The number of the batch. A coordinator of an earlier release omits it. */
+  readonly number?: number | undefined;
+}
+
 export interface BatchDefinition extends Omit<BatchRow, keyof BatchState> {
   readonly children: readonly BatchChildTopicAndId[];
 }
@@ -176,7 +183,7 @@ export class BatchCoordinator {
       const events = batch.children;
       this.addChildren(tx, { namespaceId, number, events, indexes: [...events.keys()] });
     }
-    this.addJoin(tx, { namespaceId, event: join });
+    this.addJoin(tx, { namespaceId, number, event: join });
     const names = "names" in batch ? batch.names : finishSteps(encodeChildNames(batch.children));
     this.#record(tx, createBatchDefinition({ ...batch, children: [] }, number, tx.now), names);
     return true;
@@ -229,7 +236,7 @@ export class BatchCoordinator {
     }
   }
 
-  addJoin(tx: Transaction, { event, ...how }: Publishing & { readonly event: NewEvent }): void {
+  addJoin(tx: Transaction, { event, ...how }: NewJoin): void {
     const { topic, id, payload, meta = {}, priority = 0 } = event;
     const join = { topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority };
     this.#publish(tx, [join], { ...how, isJoin: true });
@@ -446,18 +453,20 @@ export class BatchCoordinator {
       this.#deps.outbox.send(tx, {
         kind: "release",
         namespaceId: batch.namespaceId,
+        number: batch.number,
         ...batch.join,
       });
     this.maintenance.planExpiry(tx, batch);
   }
 
-  #release(tx: Transaction, topic: Topic, join: { id: string; at: number }): void {
+  #release(tx: Transaction, topic: Topic, join: JoinRelease): void {
     const { changes, clock } = this.#deps;
     const locations = changes.locationsOf(topic, join.id, tx);
     // Make the batch's final (join) event due only if it still has its placeholder due time. An
     // operator may have cancelled it, or run it early.
     const held = locations.filter(({ partition, offset }) => {
-      return findStoredEvent(tx, partition, offset)?.due === INDEFINITE_DUE_TIME;
+      const stored = findStoredEvent(tx, partition, offset);
+      return stored?.due === INDEFINITE_DUE_TIME && isJoinOf(join, stored);
     });
     const at = Math.max(join.at, Math.min(clock.now(), tx.now));
     changes.changeAt(tx, held, { kind: "reschedule", at });
@@ -467,7 +476,7 @@ export class BatchCoordinator {
   #publish(
     tx: Transaction,
     events: readonly NewEvent[],
-    how: Publishing & { readonly isJoin?: boolean },
+    how: Omit<NewJoin, "event"> & { readonly isJoin?: boolean },
   ): { topics: Map<string, Topic>; outcome: PublishOutcome } {
     const { namespaceId, isDecided = false, isJoin = false } = how;
     const { catalog, publish, clock } = this.#deps;
@@ -485,13 +494,21 @@ export class BatchCoordinator {
       this.#deps.isRunStored(tx, must(topics.get(topic)), id),
     );
     if (taken !== undefined && !isDecided) throw childIdInUseError(taken);
-    if (isJoin) markListedJoin(list);
+    if (isJoin) markListedJoin(list, how.number);
     const knownIds = isDecided ? "replace" : "refuse";
     const outcome = publish(tx, list, { namespaceId, knownIds });
     const { duplicates, duplicate } = outcome;
     if (duplicates > 0) throw childIdInUseError(must(events[duplicate.indexOf(1)]));
     return { topics, outcome };
   }
+}
+
+/** Earlier releases have neither numbered nor marked their joins, and have only shared batches. */
+function isJoinOf({ number }: JoinRelease, { bytes, start, end }: StoredEventBytes): boolean {
+  if (number === undefined) return true;
+  const marked = readJoinBatchNumber(bytes, start, end);
+  if (marked !== undefined) return marked === number;
+  return isSharedBatch({ number }) || isWaitingJoin(bytes, start, end);
 }
 
 /** Returns the link under the event's id, unless it is for another event. */

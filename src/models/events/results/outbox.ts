@@ -52,6 +52,13 @@ export type BatchOutboxMessage = BatchAddress &
     | ({ readonly kind: "probed" } & JoinProbeReply)
   );
 
+export interface JoinRelease {
+  readonly id: string;
+  readonly at: number;
+  /** The number of the batch. Earlier releases omit it. */
+  readonly number?: number;
+}
+
 /** The reply to a "probe" message: whether the batch's final (join) event is still known. */
 export interface JoinProbeReply {
   readonly isKnown: boolean;
@@ -69,7 +76,7 @@ export type TopicOutboxMessage = { readonly namespaceId: number; readonly topic:
         readonly event: string;
       }
     /** Makes a batch's final (join) event due, now that all its child events have ended. */
-    | { readonly kind: "release"; readonly id: string; readonly at: number }
+    | ({ readonly kind: "release" } & JoinRelease)
     /**
      * Asks whether a batch's final (join) event is still known. If it is not, the batch is deleted.
      */

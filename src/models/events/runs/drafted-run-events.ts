@@ -22,6 +22,7 @@ import { dueSpanKey, findDueSpanStartingAt } from "../topics/due-index.ts";
 import { writeEditedBlock } from "../topics/edited-block.ts";
 import { eventsFrom, findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
+import { isWaitingJoin } from "../messages/waiting-join.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { RunDependencies, RunEvents } from "./run-dependencies.ts";
 
@@ -154,6 +155,9 @@ export class DraftedRunEvents {
     const { partition, offset } = location;
     const block = findBlock(tip, partition, offset);
     if (block?.count !== 1) return refuse();
+    // Only the operation passes a join's mark on to the next event.
+    const event = block.event(0);
+    if (isWaitingJoin(event, 0, event.length)) return refuse();
     const span = findDueSpanStartingAt(tip, partition, { due: block.due(0), offset });
     if (span?.count !== 1) return refuse();
     if (places.length > REPLACED_ENTRIES_PER_ID_MAX)

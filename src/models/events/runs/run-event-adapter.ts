@@ -18,7 +18,7 @@ import { EventList } from "../messages/event-list.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
-import { isWaitingJoin, markListedJoin } from "../messages/waiting-join.ts";
+import { isWaitingJoin, markListedJoin, readJoinBatchNumber } from "../messages/waiting-join.ts";
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import { WORKER_GROUP_NAME_DEFAULT } from "../results/event-results.ts";
 import type { EventResult, EventResultStore } from "../results/event-results.ts";
@@ -106,10 +106,10 @@ export class RunEventAdapter implements RunEvents {
     const { id } = event;
     const places = changes.locationsOf(topic, id, tx);
     const report = lastProgressAt(tx, places);
-    const staysJoin = event.at === INDEFINITE_DUE_TIME && hasWaitingJoin(tx, places);
+    const join = event.at === INDEFINITE_DUE_TIME ? findWaitingJoin(tx, places) : undefined;
     this.#remove(tx, topic, { id, places });
     this.check(event);
-    if (staysJoin) markListedJoin(this.#list);
+    if (join !== undefined) markListedJoin(this.#list, join.batchNumber);
     this.#deps.publish(tx, this.#list, { namespaceId: topic.namespaceId, isNewWork: false });
     if (report !== undefined) updateResultRow(tx, must(results.find(tx, topic, id)).place, report);
   }
@@ -189,9 +189,11 @@ function outcomeOf({ state, result, error = "" }: EventResult): BatchChildOutcom
   return result === undefined ? { state: "done" } : { state: "done", result };
 }
 
-function hasWaitingJoin(view: ReadView, places: readonly EventLocation[]): boolean {
-  return places.some(({ partition, offset }) => {
+function findWaitingJoin(view: ReadView, places: readonly EventLocation[]) {
+  for (const { partition, offset } of places) {
     const stored = findStoredEvent(view, partition, offset);
-    return stored !== undefined && isWaitingJoin(stored.bytes, stored.start, stored.end);
-  });
+    if (stored !== undefined && isWaitingJoin(stored.bytes, stored.start, stored.end))
+      return { batchNumber: readJoinBatchNumber(stored.bytes, stored.start, stored.end) };
+  }
+  return undefined;
 }

@@ -70,7 +70,7 @@ export type TopicChange = (
 export type JobBatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | ({ readonly kind: "reserved" } & CommittedChildren)
-  | { readonly kind: "join"; readonly event: AnyEventInput }
+  | { readonly kind: "join"; readonly event: AnyEventInput; readonly number?: number }
   | { readonly kind: "record"; readonly batch: BatchDefinition; readonly topics: readonly string[] }
   /** Makes the meta shard send `lastTopicId` to a batch whose transaction creates topics. */
   | { readonly kind: "newTopics"; readonly number: number }
@@ -231,7 +231,7 @@ export function changesToCreateJobBatch(
   const topics = children.flatMap((change) => topicNameOfChange(change) ?? []);
   return [
     ...children,
-    { kind: "join", namespaceId, event: given.join },
+    { kind: "join", namespaceId, number, event: given.join },
     { kind: "record", namespaceId, batch, topics },
   ];
 }
