@@ -193,3 +193,29 @@ test("a batch does not release a program's held event with the id of its cancell
   await db.clock.advance(0);
   assert.equal(await db.events.eventState(join.topic, "b"), "pending");
 });
+
+test("a batch's id is a duplicate while its join is known, and free immediately afterwards", async (t) => {
+  const { db, work, charged } = await openShop(t);
+  const total = defineJob<string, string>("total");
+  db.jobs.work(total, {}, (text) => text);
+  work();
+  const results: unknown[] = [];
+  for (const [text, days] of [
+    ["a", 6.9],
+    ["b", 0.2],
+    ["c", 1],
+    ["d", 0],
+  ] as const) {
+    const handle = await db.jobs.batch("weekly", [charge.call(text)], { then: total.call(text) });
+    await db.clock.advance(0);
+    results.push(await handle.result());
+    await db.clock.advance(days * dayMs);
+  }
+  assert.deepEqual(
+    [results, charged],
+    [
+      ["a", "a", "c", "c"],
+      ["a", "c"],
+    ],
+  );
+});

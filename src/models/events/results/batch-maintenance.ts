@@ -4,7 +4,8 @@
  *   sweep    checks the unfinished children, one chunk per operation. It cancels them after a
  *            failure with "cancel-rest", and counts children that were skipped or deleted.
  *   expiry   deletes a finished batch once its join event is no longer known. Until then, the
- *            join's handler may read the children.
+ *            join's handler may read the children. The checks are up to a day apart, so a new
+ *            batch with the same id makes one of its own.
  */
 import type { Key } from "../../../base/key.ts";
 import { readKeyU48 } from "../../../base/key.ts";
@@ -223,18 +224,49 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    * is still remembered. This runs on the shard of that event's topic.
    */
   probe(tx: Transaction, topic: Topic | undefined, join: BatchAddress & { id: string }): void {
-    const { changes, stateOf, outbox } = this.#deps;
     const { namespaceId, id, number } = join;
-    const found =
-      topic &&
-      (stateOf(tx, { topic, id, identity: undefined }) ??
-        changes.isKnown(topic.ref, Buffer.from(id)));
-    const reply = { isKnown: Boolean(found), retentionMs: topic?.settings.retentionMs };
-    outbox.send(tx, { kind: "probed", namespaceId, number, ...reply });
+    const isKnown = topic !== undefined && this.#isJoinKnown(tx, topic, id);
+    const reply = { isKnown, retentionMs: topic?.settings.retentionMs };
+    this.#deps.outbox.send(tx, { kind: "probed", namespaceId, number, ...reply });
+  }
+
+  #isJoinKnown(view: ReadView, topic: Topic, id: string): boolean {
+    const { changes, stateOf } = this.#deps;
+    if (stateOf(view, { topic, id, identity: undefined }) !== undefined) return true;
+    return changes.isKnown(topic.ref, Buffer.from(id), view);
   }
 
   probed(tx: Transaction, batch: BatchRow, join: JoinProbeReply): void {
-    if (join.isKnown) return this.planExpiry(tx, batch, join.retentionMs);
+    if (!join.isKnown) return this.expire(tx, batch);
+    if (batch.wasJoinFound !== true) {
+      const row = encodeJsonRowValue({ ...batch, wasJoinFound: true } satisfies BatchRow);
+      // On a full disk, the reply must not hold up the outbox.
+      tx.useReserve(row.length);
+      tx.put(batchRowKeys.batch(batch), row);
+    }
+    this.planExpiry(tx, batch, join.retentionMs);
+  }
+
+  /** Deletes the batch if this shard can tell that its join has expired, and returns whether it did. */
+  expireWithJoin(tx: Transaction, batch: BatchRow): boolean {
+    if (batch.wasJoinFound !== true) return false;
+    if (this.isJoinKnownHere(tx, batch) !== false) return false;
+    this.expire(tx, batch);
+    return true;
+  }
+
+  /** Returns undefined if the join's topic may be on another shard. */
+  isJoinKnownHere(
+    view: ReadView,
+    batch: Pick<BatchRow, "namespaceId" | "join">,
+  ): boolean | undefined {
+    const topic = this.#deps.catalog.find(topicRef(batch.namespaceId, batch.join.topic));
+    if (topic === undefined) return this.#deps.isMeta() ? false : undefined;
+    return topic.isWhole ? this.#isJoinKnown(view, topic, batch.join.id) : undefined;
+  }
+
+  /** Its remaining task finds no batch, and ends. */
+  expire(tx: Transaction, batch: BatchRow): void {
     const start = batchRowKeys.batch(batch);
     tx.deleteRange(start, prefixUpperBound(start));
     tx.delete(batchRowKeys.name(tableOfBatch(batch), batch));

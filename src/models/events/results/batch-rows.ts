@@ -70,6 +70,11 @@ export interface BatchRow extends BatchState, BatchAddress {
   /** Whether a purge of the namespace has ended a child, so that the join must not run. */
   readonly isPurged?: boolean;
   /**
+   * Whether a check for expiry has found the join. Only then does its absence mean that it has
+   * expired, and not that it was just cancelled or is still in a prepared transaction.
+   */
+  readonly wasJoinFound?: boolean;
+  /**
    * An upper bound of the ids of the children's topics. A topic with a higher id was created later,
    * so it has none of the batch's events even if its name matches.
    */

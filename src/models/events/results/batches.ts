@@ -173,7 +173,9 @@ export class BatchCoordinator {
    */
   start(tx: Transaction, batch: NewBatch | EncodedBatch): boolean {
     const { namespaceId, join } = batch;
-    if (isBatchStarted(batch, findBatch(tx, batch))) return false;
+    const stored = findBatch(tx, batch);
+    const hasExpired = stored !== undefined && this.maintenance.expireWithJoin(tx, stored);
+    if (!hasExpired && isBatchStarted(batch, stored)) return false;
     const isShared = this.#deps.capabilities?.supports("homeBatches") === false;
     const number = isShared ? this.newSharedNumber(tx) : this.#newNumberIn(tx, namespaceId);
     if ("reserved" in batch) {

@@ -15,16 +15,18 @@ import {
   namespaceIdOfBatchTable,
   sharedBatchTable,
 } from "../../../models/events/results/batch-rows.ts";
-import type { BatchName } from "../../../models/events/results/batch-rows.ts";
+import type { BatchName, BatchRow } from "../../../models/events/results/batch-rows.ts";
 import { prefixUpperBound } from "../../../models/events/topics/rows.ts";
+import { topicMovedError } from "../../../models/events/topics/topic.ts";
+import { sleep } from "../../../ports/sleep.ts";
 import type { LocalShardServices } from "../../links/local-shard.ts";
 import { DocumentReadWriteSet } from "../../locks/document-read-write-set.ts";
 import type { OrderedMapMover } from "../../moves/map-mover.ts";
-import { repeatCall } from "../../routing/repeat-call.ts";
+import { REPEAT_MS, repeatCall } from "../../routing/repeat-call.ts";
 import { outdatedSlotMapError } from "../../routing/routes.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import type { TopicLocationDirectory } from "../routing/topic-location-directory.ts";
-import { isUnassignedTopic, topicsByShard } from "../routing/topic-location.ts";
+import { isUnassignedTopic, shardOfPartition, topicsByShard } from "../routing/topic-location.ts";
 import type { TopicLocks } from "../routing/topic-locks.ts";
 import type { BatchSource, BatchTableRef, RoutedBatchTable } from "./batch-reader.ts";
 import { SharedBatchList } from "./shared-batch-list.ts";
@@ -41,9 +43,12 @@ interface WantedBatch extends BatchName {
   readonly join: { readonly topic: string };
 }
 
+type BatchJoin = Pick<BatchRow, "namespaceId" | "join">;
+
 interface Calls {
   number(routed: RoutedBatchTable, batch: WantedBatch): number | undefined;
   arrived(routed: RoutedBatchTable): void;
+  isJoinKnown(batch: BatchJoin): boolean;
 }
 
 export function shardOfBatchTable(map: ShardPlacement, table: Key): number {
@@ -62,6 +67,7 @@ export class BatchHomes implements BatchSource {
     this.#service = links.offer<Calls>("batch homes", {
       number: (_from, routed, batch) => this.#numberHere(routed, batch),
       arrived: (_from, routed) => this.#whenArrived(routed),
+      isJoinKnown: (_from, batch) => this.#isJoinKnownHere(batch),
     });
     model.results.outbox.linked = {
       hasBatchesOf: (namespaceId) => maps.has(namespaceId),
@@ -145,6 +151,7 @@ export class BatchHomes implements BatchSource {
     const { shard, model } = this.#deps;
     const { table, namespaceId } = routed;
     await this.#whenArrived(routed);
+    await this.#expireWithJoin(routed, batch);
     await this.#whenUnlocked(batchRowKeys.name(table, batch));
     this.#checkOwned(routed);
     if (isBatchStarted(batch, findBatch(shard.tip, batch, [table]))) {
@@ -155,6 +162,36 @@ export class BatchHomes implements BatchSource {
     const { batches } = model.results;
     if (table === sharedBatchTable) return batches.newSharedNumber(shard.tip);
     return batches.newNumber(shard.tip, namespaceId, shard.now);
+  }
+
+  /** Deletes the stored batch with this name if its join has expired since the last check. */
+  async #expireWithJoin(routed: RoutedBatchTable, name: BatchName): Promise<void> {
+    const { shard, model, links, places, clock } = this.#deps;
+    const stored = findBatch(shard.tip, name, [routed.table]);
+    if (stored?.wasJoinFound !== true || !links.supports("homeBatches")) return;
+    const { namespaceId, join } = stored;
+    const ask = async (): Promise<boolean> => {
+      const target = shardOfPartition(places.find(namespaceId, join.topic));
+      await links.whenUp(target);
+      return this.#service.call(target, "isJoinKnown", { namespaceId, join });
+    };
+    const afterMove = () => sleep(clock, REPEAT_MS).then(() => true);
+    if (await repeatCall(this.#deps, ask, { isRead: true, afterMove })) return;
+    // The calling transaction may be the one that delays all writers.
+    await shard.executeNow((tx) => {
+      this.#checkOwned(routed);
+      // Another call may have replaced the batch meanwhile, and its name with it.
+      if (tx.get(batchRowKeys.batch(stored)) !== undefined)
+        model.results.batches.maintenance.expire(tx, stored);
+    });
+  }
+
+  async #isJoinKnownHere(batch: BatchJoin): Promise<boolean> {
+    const { shard, model } = this.#deps;
+    const isKnown = model.results.batches.maintenance.isJoinKnownHere(shard.tip, batch);
+    if (isKnown === undefined) throw topicMovedError(batch.join.topic);
+    await shard.tipDurable();
+    return isKnown;
   }
 
   async #whenArrived({ namespaceId, table, version }: RoutedBatchTable): Promise<void> {
