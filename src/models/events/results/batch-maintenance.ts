@@ -262,6 +262,8 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   ): boolean | undefined {
     const topic = this.#deps.catalog.find(topicRef(batch.namespaceId, batch.join.topic));
     if (topic === undefined) return this.#deps.isMeta() ? false : undefined;
+    // A topic that has had a join cannot be divided, so this one was created after its deletion.
+    if (topic.isDivided) return false;
     return topic.isWhole ? this.#isJoinKnown(view, topic, batch.join.id) : undefined;
   }
 

@@ -79,3 +79,16 @@ test("a batch's id is free as soon as its join has expired on another shard", as
     ["ready", "pending"],
   );
 });
+
+test("a batch's id is free if its join's topic was deleted and is now divided", async (t) => {
+  const { world, start, finish, stateOf } = await startApart(t);
+  await start("b", "first");
+  await finish("child");
+  await world.pass(FIRST_CHECK_MS + 1000);
+  await world.done(world.events.deleteTopic("join"));
+  await world.divide("join", [1, 2]);
+  const children = [{ topic: "child", id: "second", payload: "x" }];
+  const join = { topic: "other", id: "j", payload: "x" };
+  await world.done(world.transact((events) => events.startBatch({ id: "b", children, join })));
+  assert.equal(await stateOf("child", "second"), "ready");
+});
