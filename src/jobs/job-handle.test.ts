@@ -110,3 +110,22 @@ test("eventState() reports a dead letter that has outlived its event", async (t)
   assert.equal(await db.events.eventState(topic, "a"), "dead");
   await assert.rejects(handle.result(), { state: "failed" });
 });
+
+for (const cause of ["its id is remembered", "a job of its block is pending"]) {
+  test(`a late result expires although ${cause}`, async (t) => {
+    const db = await openLibrary(t);
+    const isRemembered = cause === "its id is remembered";
+    const dedupTtlMs = (isRemembered ? 100 : 7) * dayMs;
+    await db.events.configureTopic(topic, { partitions: 1, dedupTtlMs });
+    await db.events.createGroup("workers", topic);
+    const events = [{ topic, id: "a", payload: "1", in: 1000 }];
+    if (!isRemembered) events.push({ topic, id: "b", payload: "1", in: 100 * dayMs });
+    await db.events.publishBatch(events);
+    await db.clock.advance(dayMs);
+    db.jobs.work(defineJob<number, string>(topic), {}, () => "paid");
+    await db.clock.advance(6.9 * dayMs);
+    assert.equal((await db.events.result(topic, "a"))?.result, '"paid"');
+    await db.clock.advance(0.2 * dayMs);
+    assert.equal(await db.events.result(topic, "a"), undefined);
+  });
+}

@@ -26,7 +26,7 @@ interface ModelEvent {
 export class GroupFixture {
   readonly store = new RowStore();
   readonly partition = new Partition(
-    { id: 1, name: "t", ref: "t", settings: { dedupTtlMs: 1 } },
+    { id: 1, name: "t", ref: "t", settings: { dedupTtlMs: 1, retentionMs: 0 } },
     0,
   );
   readonly start: { readonly offsetMin: number; readonly dueMin: number };

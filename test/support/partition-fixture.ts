@@ -25,7 +25,7 @@ import { RowStore } from "./row-store.ts";
 
 export class PartitionFixture {
   readonly store = new RowStore();
-  readonly settings = { dedupTtlMs: 1000 };
+  readonly settings = { dedupTtlMs: 1000, retentionMs: 0 };
   partition = this.#open();
   readonly #list = new EventList();
 

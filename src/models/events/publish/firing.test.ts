@@ -10,7 +10,10 @@ import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
 
 async function newFiring() {
   const { shard, clock, log } = await openTestShard();
-  const partition = new Partition({ id: 1, name: "t", ref: "t", settings: { dedupTtlMs: 1 } }, 0);
+  const partition = new Partition(
+    { id: 1, name: "t", ref: "t", settings: { dedupTtlMs: 1, retentionMs: 0 } },
+    0,
+  );
   const fired: FiredSpan[] = [];
   const firing = new DueEventScheduler({
     shard,

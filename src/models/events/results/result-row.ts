@@ -99,6 +99,15 @@ export function deleteResultRowsAt(tx: Transaction, events: readonly EventLocati
   }
 }
 
+export function offsetsWithResultRows(
+  view: ReadView,
+  { partition, block }: { readonly partition: Partition; readonly block: EventBlock },
+): number[] {
+  const start = keyAt({ partition, offset: block.firstOffset });
+  const end = keyAt({ partition, offset: block.endOffset });
+  return Array.from(view.range(start, end), ([key]) => eventOffsetFromKeySuffix(key));
+}
+
 /** Deletes the result rows of the block's events at `positions`, or of all its events. */
 export function deleteResultRows(
   tx: Transaction,

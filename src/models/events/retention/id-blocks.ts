@@ -7,13 +7,16 @@
  * that is needed longer gets a *check* row. The row's key has the time at which to examine the
  * block again. Its value is the number of events (u32, little-endian), because a cancellation may
  * split the block in the meantime.
+ *
+ * A check also deletes the expired results of removed events, because their block may stay much
+ * longer: for its ids, or for another event that is due later.
  */
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { dedupGraceMs, lastFinishTime } from "../dedup/finish-times.ts";
-import { deleteResultRows } from "../results/result-row.ts";
+import { dedupGraceMs, lastFinishTime, offsetsFinishedAfter } from "../dedup/finish-times.ts";
+import { deleteResultRows, offsetsWithResultRows } from "../results/result-row.ts";
 import { EventBlock } from "../topics/block.ts";
 import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -88,7 +91,49 @@ export function scheduleIdOnlyBlockExpiry(
   { partition, block, now }: IdOnlyBlock,
   at: number,
 ): void {
-  if (firstScanAt(partition, block) > now) return;
+  if (firstScanAt(partition, block) <= now) putCheck(tx, { partition, block }, at);
+}
+
+/** Schedules the deletion of the results that the block's removed events at `offsets` have left. */
+export function scheduleResultExpiry(
+  tx: Transaction,
+  { partition, block }: Omit<IdOnlyBlock, "now">,
+  offsets: readonly number[],
+): void {
+  const { retentionMs } = partition.topic.settings;
+  const [offset, last] = [offsets[0], offsets.at(-1)];
+  if (offset === undefined || last === undefined || retentionMs === 0) return;
+  const finishedAt = lastFinishTime(tx, partition, { offset, end: last + 1 });
+  putCheck(tx, { partition, block }, finishedAt + retentionMs);
+}
+
+/** Deletes the results of removed events, unless they were finished recently or may run again. */
+function removeExpiredResults(tx: Transaction, { partition, block, now }: IdOnlyBlock): void {
+  const { retentionMs } = partition.topic.settings;
+  if (retentionMs === 0) return;
+  const offsets = offsetsWithResultRows(tx, { partition, block }).filter((offset) =>
+    block.isRemoved(offset - block.firstOffset),
+  );
+  if (offsets.length === 0) return;
+  const range = { offset: block.firstOffset, end: block.endOffset };
+  const recent = new Set(
+    offsetsFinishedAfter(tx, partition, { ...range, time: now - retentionMs }),
+  );
+  const groups = [...partition.positions].filter((it) => !it.ephemeral && it.hasRowsIn(tx, range));
+  const mayRun = (offset: number): boolean =>
+    groups.some((group) => group.hasRowsIn(tx, { offset, end: offset + 1 }));
+  const expired = offsets.filter((offset) => !recent.has(offset) && !mayRun(offset));
+  const positions = new Set(expired.map((offset) => offset - block.firstOffset));
+  deleteResultRows(tx, { partition, block }, positions);
+  const kept = offsets.filter((offset) => recent.has(offset));
+  scheduleResultExpiry(tx, { partition, block }, kept);
+}
+
+function putCheck(
+  tx: Transaction,
+  { partition, block }: Omit<IdOnlyBlock, "now">,
+  at: number,
+): void {
   // Schedule no check if a very long `dedupTtlMs` makes the time too large for the row key. Such a
   // block is rechecked after each restart.
   if (at >= 2 ** 48) return;
@@ -107,7 +152,7 @@ export function removeExpiredIdOnlyBlocks(
   partition: Partition,
   { from, now }: { readonly from: number; readonly now: number },
 ): IdOnlyBlockRemovalResult {
-  const { checks, blocks, ...progress } = blocksToExamine(tx, partition, { from, now });
+  const { checks, checked, blocks, ...progress } = blocksToExamine(tx, partition, { from, now });
   // Use the disk reserve, so that on a full disk the small rows that schedule later checks do not
   // prevent the removal of other blocks.
   tx.useReserve();
@@ -125,6 +170,7 @@ export function removeExpiredIdOnlyBlocks(
     deleteResultRows(tx, { partition, block });
     bytes += block.bytes.length;
   }
+  for (const block of checked.values()) removeExpiredResults(tx, { partition, block, now });
   if (bytes > 0) {
     partition.bytes -= bytes;
     tx.onUndone(() => (partition.bytes += bytes));
@@ -135,14 +181,19 @@ export function removeExpiredIdOnlyBlocks(
 
 /**
  * Returns the candidates for deletion (blocks that contain only ids, keyed by first offset), the
- * row keys of the scheduled rechecks that were due, and where and when to continue.
+ * row keys and all blocks of the scheduled rechecks that were due, and where and when to continue.
  */
 function blocksToExamine(
   view: ReadView,
   partition: Partition,
   { from, now }: { readonly from: number; readonly now: number },
 ) {
-  const found = { checks: [] as Key[], blocks: new Map<number, EventBlock>(), next: from };
+  const found = {
+    checks: [] as Key[],
+    checked: new Map<number, EventBlock>(),
+    blocks: new Map<number, EventBlock>(),
+    next: from,
+  };
   const seen = { events: 0, bytes: 0 };
   const isFull = (): boolean => seen.events >= OPERATION_EVENTS || seen.bytes >= OPERATION_BYTES;
   const add = (block: EventBlock): void => {
@@ -164,7 +215,11 @@ function blocksToExamine(
     const offset = eventOffsetFromKeySuffix(key);
     seen.events++;
     const end = keyOf(offset + Buffer.from(count).readUInt32LE());
-    for (const row of view.range(keyOf(offset), end)) add(blockOf(row));
+    for (const row of view.range(keyOf(offset), end)) {
+      const block = blockOf(row);
+      found.checked.set(block.firstOffset, block);
+      add(block);
+    }
   }
   for (const row of view.range(keyOf(from), partition.blocksEnd)) {
     const block = blockOf(row);

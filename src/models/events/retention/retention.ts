@@ -9,7 +9,7 @@
  * needed.
  *
  * An event's age counts from its firing, but that of its result from its end. So an event that was
- * finished late leaves its result row, which is deleted with the block.
+ * finished late leaves its result row, which is deleted by a later check, or with the block.
  *
  * One operation removes a bounded number of events; callers repeat it until it removes nothing.
  */
@@ -33,7 +33,11 @@ import {
   putPartitionCheckpoint,
 } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { scheduleIdOnlyBlockExpiry, idOnlyBlockExpiryTime } from "./id-blocks.ts";
+import {
+  scheduleIdOnlyBlockExpiry,
+  idOnlyBlockExpiryTime,
+  scheduleResultExpiry,
+} from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -288,14 +292,17 @@ class BlockRemoval {
   #removeResults(tx: Transaction, { partition, endedBefore }: BlockRemovalContext): void {
     const block = this.#block;
     const expired = new Set(this.#positions);
+    const kept: number[] = [];
     const range = { offset: block.firstOffset, end: block.endOffset, time: endedBefore };
     for (const offset of this.hasOldEvents ? offsetsFinishedAfter(tx, partition, range) : []) {
       if (!expired.delete(offset - block.firstOffset)) continue;
+      kept.push(offset);
       // Only a row distinguishes a success without a result from a result that has expired.
       const location = { partition, offset };
       if (readResultRow(tx, location) === undefined) putResultRow(tx, location, {});
     }
     deleteResultRows(tx, { partition, block }, expired);
+    scheduleResultExpiry(tx, { partition, block }, kept);
   }
 
   store(tx: Transaction, context: BlockRemovalContext): void {

@@ -19,7 +19,7 @@ export interface TopicInfoForPartition {
   readonly id: number;
   readonly name: string;
   readonly ref: TopicRef;
-  readonly settings: { readonly dedupTtlMs: number };
+  readonly settings: { readonly dedupTtlMs: number; readonly retentionMs: number };
   readonly isHeld?: boolean;
   readonly delayedChanges?: DelayedChanges | undefined;
 }
