@@ -105,7 +105,7 @@ export interface RunStop {
   readonly isResumable?: boolean | undefined;
 }
 
-/** Tells an event from others with its id. `origin` is when it was first published, or 0. */
+/** Distinguishes an event from others with its id. `origin` is when it was first published, or 0. */
 export type EventIdentity = readonly [partition: number, offset: number, origin: number];
 
 /** The step that waits for a child run or a job. */
