@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
 import { Queue } from "bullmq";
 import { startRedisServer } from "../../../test/support/redis-server.ts";
 import { runAndSummarize } from "../../../test/support/transfer-runs.ts";
 import { startInProcessServer } from "../../../test/support/in-process-server.ts";
+import { connect } from "../../client/connect.ts";
+import { defineJob } from "../../jobs/define-job.ts";
+import { defineWorkflow } from "../../jobs/workflows/define-workflow.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
 import { TransferHttpClient } from "./transfer-http-client.ts";
@@ -79,4 +83,37 @@ test("exportBullmq() creates jobs and schedulers that can be imported again", as
   const back = await target.schedules();
   assert.match(back, /"cron":"0 3 \* \* \*","timeZone":"Europe\/Berlin".*?"priority":-2/);
   assert.match(back, new RegExp(`"cron":"@every 5400s".*"nextAt":${at + 5}`));
+});
+
+test("exportBullmq() refuses runs, and events that wait for other events", async (t) => {
+  const port = await startRedisServer(t);
+  if (port === undefined) return;
+  const { http: server, grpc } = await startInProcessServer(t);
+  const db = await connect(grpc);
+  t.after(() => db.close());
+  const [child, join] = [defineJob<number>("child"), defineJob<null>("join")];
+  // oxlint-disable-next-line unicorn/no-thenable -- it is an option of jobs.batch()
+  await db.jobs.batch("b", [child.call(1)], { then: join.call(null) });
+  const order = defineWorkflow("order", async (_flow, input: number) => input);
+  await db.workflows.start(order, "r", 42);
+  await db.events.publish({ topic: "held", id: "h", payload: "1", at: Date.UTC(9999, 11, 31) });
+  const sync = defineJob<number>("sync");
+  const steps = new EventEmitter();
+  const [started, exported] = [once(steps, "started"), once(steps, "exported")];
+  db.jobs.work(sync, {}, async () => {
+    steps.emit("started");
+    await exported;
+  });
+  await db.jobs.add(sync, 1, { id: "s" });
+  await started;
+  await db.jobs.add(sync, 2, { id: "s", replace: "unless-running" });
+  const summary = await runAndSummarize((tally) =>
+    exportBullmq(`redis://127.0.0.1:${port}`, { server }, tally),
+  );
+  steps.emit("exported");
+  assert.match(summary, /Jobs of held that are due in 9999 wait until you promote them/);
+  assert.match(summary, /\n2 items written, 4 refused/);
+  assert.match(summary, /Event b of join: it is a join that waits/);
+  assert.match(summary, /Event r of workflow.order: it is a workflow run/);
+  assert.match(summary, /Event s of sync: it waits for the job that it replaces/);
 });

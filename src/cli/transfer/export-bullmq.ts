@@ -4,6 +4,13 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
+import {
+  RUN_EVENT_TAG,
+  WORKFLOW_TOPIC_PREFIX,
+} from "../../models/events/messages/run-event-tag.ts";
+import { INDEFINITE_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../../models/events/messages/waiting-join.ts";
+import { WAITING_REPLACEMENT_DUE_TIME } from "../../models/events/topics/successors.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
 import type { AddJobResult, BullJob, RepeatOptions } from "./bullmq-queue.ts";
 import { RedisClusterRouter } from "./redis-cluster-router.ts";
@@ -143,10 +150,15 @@ async function copyEvents(
         tally.skipped++;
         return [];
       }
-      if (event.state === "running") {
-        tally.refuse(`Event ${event.id} of ${topic}`, "a worker is processing it");
+      const obstacle = obstacleOf(event);
+      if (obstacle !== undefined) {
+        tally.refuse(`Event ${event.id} of ${topic}`, obstacle);
+        return [];
       }
-      const job = event.state === "running" ? undefined : jobOf(event, event.id, tally);
+      // A join from events.startBatch() looks like an event that its program releases itself.
+      if (event.at === INDEFINITE_DUE_TIME)
+        tally.note(`Jobs of ${topic} that are due in 9999 wait until you promote them`);
+      const job = jobOf(event, event.id, tally);
       return job === undefined ? [] : [{ ...job, id: jobId(event.id), at: event.at }];
     });
     const results = await to.addJobs(jobs);
@@ -157,6 +169,16 @@ async function copyEvents(
     }
     after = next;
   } while (after !== undefined);
+}
+
+/** Returns why a job cannot take the event's place, if it depends on state that is not copied. */
+function obstacleOf({ topic, state, meta, at }: FoundEvent): string | undefined {
+  if (state === "running") return "a worker is processing it";
+  if (topic.startsWith(WORKFLOW_TOPIC_PREFIX) && RUN_EVENT_TAG in meta)
+    return "it is a workflow run, whose input and steps a job cannot have";
+  if (at === INDEFINITE_DUE_TIME && JOIN_JOB_BATCH_ID_TAG in meta)
+    return "it is a join that waits for the children of its batch";
+  return at === WAITING_REPLACEMENT_DUE_TIME ? "it waits for the job that it replaces" : undefined;
 }
 
 function count(added: AddJobResult, itemLabel: string, tally: TransferProgressTracker): void {
