@@ -27,6 +27,7 @@ import {
 import type { Topic } from "../topics/topic.ts";
 import type { BatchAddress, BatchRow, BatchLink, BatchChildTopicAndId } from "./batch-rows.ts";
 import {
+  batchIdInUseError,
   batchRowKeys,
   storedBatchTables,
   tableOfBatch,
@@ -62,6 +63,8 @@ export interface BatchMaintenanceDependencies extends LinkRecheckDependencies {
   readonly changes: CancelRescheduleService;
   readonly largeBatches: LargeBatches;
   readonly isMeta: () => boolean;
+  /** Unlike the state `dead` of a result, this is false after a purge. */
+  isDeadLetter(view: ReadView, topic: Topic, id: string): boolean;
 }
 
 export class BatchMaintenanceRunner implements AlarmTarget {
@@ -238,33 +241,40 @@ export class BatchMaintenanceRunner implements AlarmTarget {
 
   probed(tx: Transaction, batch: BatchRow, join: JoinProbeReply): void {
     if (!join.isKnown) return this.expire(tx, batch);
-    if (batch.wasJoinFound !== true) {
-      const row = encodeJsonRowValue({ ...batch, wasJoinFound: true } satisfies BatchRow);
-      // On a full disk, the reply must not hold up the outbox.
-      tx.useReserve(row.length);
-      tx.put(batchRowKeys.batch(batch), row);
-    }
     this.planExpiry(tx, batch, join.retentionMs);
   }
 
-  /** Deletes the batch if this shard can tell that its join has expired, and returns whether it did. */
+  /**
+   * Deletes the batch if this shard can tell that its join has expired or was cancelled, and returns
+   * whether it did. Unfinished children still run, and report to nobody.
+   */
   expireWithJoin(tx: Transaction, batch: BatchRow): boolean {
-    if (batch.wasJoinFound !== true) return false;
     if (this.isJoinKnownHere(tx, batch) !== false) return false;
     this.expire(tx, batch);
     return true;
   }
 
-  /** Returns undefined if the join's topic may be on another shard. */
+  /**
+   * Returns whether a new batch with this one's id is a duplicate, or undefined if the join's topic
+   * may be on another shard. Throws ALREADY_EXISTS if only a dead letter is left of the join: its id
+   * has expired, but a redrive would read the children of the batch with this id.
+   */
   isJoinKnownHere(
     view: ReadView,
-    batch: Pick<BatchRow, "namespaceId" | "join">,
+    { namespaceId, id, join }: Pick<BatchRow, "namespaceId" | "id" | "join">,
   ): boolean | undefined {
-    const topic = this.#deps.catalog.find(topicRef(batch.namespaceId, batch.join.topic));
-    if (topic === undefined) return this.#deps.isMeta() ? false : undefined;
+    const { catalog, changes, stateOf, isDeadLetter, isMeta } = this.#deps;
+    const topic = catalog.find(topicRef(namespaceId, join.topic));
+    if (topic === undefined) return isMeta() ? false : undefined;
     // A topic that has had a join cannot be divided, so this one was created after its deletion.
     if (topic.isDivided) return false;
-    return topic.isWhole ? this.#isJoinKnown(view, topic, batch.join.id) : undefined;
+    if (!topic.isWhole) return undefined;
+    if (changes.isKnown(topic.ref, Buffer.from(join.id), view)) return true;
+    const state = stateOf(view, { topic, id: join.id, identity: undefined });
+    if (state !== "dead") return state !== undefined;
+    if (!isDeadLetter(view, topic, join.id)) return false;
+    const reason = `its join ${join.topic}/${join.id} is a dead letter. Purge that, or use a new id`;
+    throw batchIdInUseError(id, reason);
   }
 
   /** Its remaining task finds no batch, and ends. */

@@ -70,11 +70,6 @@ export interface BatchRow extends BatchState, BatchAddress {
   /** Whether a purge of the namespace has ended a child, so that the join must not run. */
   readonly isPurged?: boolean;
   /**
-   * Whether a check for expiry has found the join. Only then does its absence mean that it has
-   * expired, and not that it was just cancelled or is still in a prepared transaction.
-   */
-  readonly wasJoinFound?: boolean;
-  /**
    * An upper bound of the ids of the children's topics. A topic with a higher id was created later,
    * so it has none of the batch's events even if its name matches.
    */
@@ -207,8 +202,11 @@ export function isBatchStarted(
 ): boolean {
   if (stored === undefined) return false;
   if (stored.join.topic === join.topic) return true;
-  const state = `it belongs to a batch whose join is not in topic ${join.topic}`;
-  throw new CronosError("ALREADY_EXISTS", `Batch id ${id} is in use: ${state}`);
+  throw batchIdInUseError(id, `it belongs to a batch whose join is not in topic ${join.topic}`);
+}
+
+export function batchIdInUseError(id: string, reason: string): CronosError {
+  return new CronosError("ALREADY_EXISTS", `Batch id ${id} is in use: ${reason}`);
 }
 
 /** Yields the batches of a table whose numbers are below `before`, newest first. */

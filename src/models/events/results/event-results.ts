@@ -85,7 +85,7 @@ interface RunHooks {
 
 export interface EventResultStoreDependencies extends Omit<
   BatchCoordinatorDependencies,
-  "stateOf" | "outbox"
+  "stateOf" | "isDeadLetter" | "outbox"
 > {
   readonly isMeta: OutboxDependencies["isMeta"];
   readonly isOnlyShard: OutboxDependencies["isOnlyShard"];
@@ -119,7 +119,11 @@ export class EventResultStore {
     }));
     const stateOf: BatchCoordinatorDependencies["stateOf"] = (...args) =>
       this.findLinked(...args)?.value.state;
-    this.batches = new BatchCoordinator({ ...deps, outbox, stateOf });
+    const isDeadLetter: BatchCoordinatorDependencies["isDeadLetter"] = (tip, topic, id) => {
+      const found = this.find(tip, topic, id);
+      return found !== undefined && this.#stateAt(tip, topic, found.place) === "dead";
+    };
+    this.batches = new BatchCoordinator({ ...deps, outbox, stateOf, isDeadLetter });
     this.#skipped = new SkippedEventReporter({
       ...deps,
       reportEvent: (tx, group, event) => this.#reportSkipped(tx, group, event),

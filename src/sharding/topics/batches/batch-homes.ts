@@ -6,6 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ShardPlacement } from "../../../engine/layout/placement.ts";
+import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import {
   batchRowKeys,
   batchTablesOf,
@@ -43,7 +44,7 @@ interface WantedBatch extends BatchName {
   readonly join: { readonly topic: string };
 }
 
-type BatchJoin = Pick<BatchRow, "namespaceId" | "join">;
+type BatchJoin = Pick<BatchRow, "namespaceId" | "id" | "join">;
 
 interface Calls {
   number(routed: RoutedBatchTable, batch: WantedBatch): number | undefined;
@@ -164,16 +165,16 @@ export class BatchHomes implements BatchSource {
     return batches.newNumber(shard.tip, namespaceId, shard.now);
   }
 
-  /** Deletes the stored batch with this name if its join has expired since the last check. */
+  /** Deletes the stored batch with this name if its join has expired or was cancelled. */
   async #expireWithJoin(routed: RoutedBatchTable, name: BatchName): Promise<void> {
     const { shard, model, links, places, clock } = this.#deps;
     const stored = findBatch(shard.tip, name, [routed.table]);
-    if (stored?.wasJoinFound !== true || !links.supports("homeBatches")) return;
-    const { namespaceId, join } = stored;
+    if (stored === undefined || !links.supports("homeBatches")) return;
+    const { namespaceId, id, join } = stored;
     const ask = async (): Promise<boolean> => {
       const target = shardOfPartition(places.find(namespaceId, join.topic));
       await links.whenUp(target);
-      return this.#service.call(target, "isJoinKnown", { namespaceId, join });
+      return this.#service.call(target, "isJoinKnown", { namespaceId, id, join });
     };
     const afterMove = () => sleep(clock, REPEAT_MS).then(() => true);
     if (await repeatCall(this.#deps, ask, { isRead: true, afterMove })) return;
@@ -187,7 +188,10 @@ export class BatchHomes implements BatchSource {
   }
 
   async #isJoinKnownHere(batch: BatchJoin): Promise<boolean> {
-    const { shard, model } = this.#deps;
+    const { shard, model, heldTopics } = this.#deps;
+    const topic = model.catalog.find(topicRef(batch.namespaceId, batch.join.topic));
+    // The batch's transaction may have finished on its home, and still be prepared here.
+    if (topic !== undefined && heldTopics.isEventLocked(topic.id, batch.join.id)) return true;
     const isKnown = model.results.batches.maintenance.isJoinKnownHere(shard.tip, batch);
     if (isKnown === undefined) throw topicMovedError(batch.join.topic);
     await shard.tipDurable();

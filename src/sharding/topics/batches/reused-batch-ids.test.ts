@@ -4,12 +4,13 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { must } from "../../../base/assert.ts";
+import { findBatch } from "../../../models/events/results/batch-rows.ts";
 
 /** The first check for expiry comes after a minute, and the next after the retention time. */
 const FIRST_CHECK_MS = 60_000;
 
-async function startApart(t: TestContext) {
-  const world = await TopicShards.start(t, { balancer: "new", scattersGlobal: false });
+async function startApart(t: TestContext, delayMsMax = 0) {
+  const world = await TopicShards.start(t, { balancer: "new", scattersGlobal: false, delayMsMax });
   const { balancer } = world.all.shards(0);
   const settings = { partitions: 1, retentionMs: 3_600_000, dedupTtlMs: 1000 };
   for (const topic of ["child", "join"]) {
@@ -91,4 +92,70 @@ test("a batch's id is free if its join's topic was deleted and is now divided", 
   const join = { topic: "other", id: "j", payload: "x" };
   await world.done(world.transact((events) => events.startBatch({ id: "b", children, join })));
   assert.equal(await stateOf("child", "second"), "ready");
+});
+
+test("a batch's id is free as soon as its join is cancelled on another shard", async (t) => {
+  const { world, start, finish, stateOf } = await startApart(t);
+  await start("b", "first");
+  await world.done(world.events.cancel({ topic: "join", ids: ["j"] }));
+  await start("b", "second");
+  await finish("child");
+  assert.equal(await stateOf("join", "j"), "pending");
+  await finish("child");
+  assert.equal(await stateOf("join", "j"), "ready");
+  const { items } = await world.done(world.events.listBatchChildren({ id: "b" }));
+  assert.deepEqual(
+    items.map(({ id, state }) => [id, state]),
+    [["second", "done"]],
+  );
+});
+
+test("a transaction that cancels a join and starts its batch again changes nothing", async (t) => {
+  const { world, start, stateOf } = await startApart(t);
+  await start("b", "first");
+  const children = [{ topic: "child", id: "second", payload: "x" }];
+  const join = { topic: "join", id: "j", payload: "x" };
+  const restart = world.transact(async (events) => {
+    await events.cancel({ topic: "join", ids: ["j"] });
+    await events.startBatch({ id: "b", children, join });
+  });
+  await assert.rejects(world.done(restart), /Batch id b is in use: .* commit the cancel/);
+  assert.equal(await stateOf("join", "j"), "pending");
+});
+
+test("a batch is refused if its id has expired and its join is a dead letter on another shard", async (t) => {
+  const { world, start, finish } = await startApart(t);
+  await start("b", "first");
+  await finish("child");
+  await finish("join", false);
+  await world.pass(FIRST_CHECK_MS + 1000);
+  await assert.rejects(start("b", "second"), { code: "ALREADY_EXISTS", message: /dead letter/ });
+});
+
+test("a batch is a duplicate while its join is only prepared on another shard", async (t) => {
+  const { world, stateOf } = await startApart(t, 10);
+  for (let round = 0; round < 10; round++) {
+    const id = `b${round}`;
+    const starts: Promise<void>[] = [];
+    const begin = (at: number) => {
+      const children = [{ topic: "child", id, payload: "x" }];
+      const join = { topic: "join", id, payload: "x" };
+      starts.push(world.transact((events) => events.startBatch({ id, children, join }), at));
+    };
+    begin(0);
+    // The next start comes in the moment in which the home has finished its part.
+    const name = { namespaceId: 0, id };
+    for (
+      let ms = 0;
+      findBatch(world.all.engine(1).shardParts.shard.tip, name) === undefined;
+      ms++
+    ) {
+      assert.ok(ms < 5000, "The first start has not finished");
+      await world.pass(1);
+    }
+    begin(1);
+    await world.done(Promise.all(starts));
+    assert.equal((await world.done(world.events.getBatch(id)))?.total, 1);
+    assert.equal(await stateOf("join", id), "pending");
+  }
 });

@@ -5,7 +5,11 @@
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { checkIdFormat } from "../../../engine/events/batch-queries.ts";
 import type { BatchInput } from "../../../engine/events/results-api.ts";
-import { isBatchStarted, tableOfBatch } from "../../../models/events/results/batch-rows.ts";
+import {
+  batchIdInUseError,
+  isBatchStarted,
+  tableOfBatch,
+} from "../../../models/events/results/batch-rows.ts";
 import type { ReservedBatch } from "../../../models/events/results/batches.ts";
 import { convertUnknownOutcomeToAbort } from "../../links/local-shard.ts";
 import type { BatchHomes } from "../batches/batch-homes.ts";
@@ -59,7 +63,10 @@ export class TransactionBatches {
       if (isBatchStarted(batch, byName.get(name))) continue;
       byName.set(name, batch);
       const number = await this.#newNumber(started);
-      if (number === undefined) continue;
+      if (number === undefined) {
+        checkJoinNotCancelled(started, others);
+        continue;
+      }
       started.isNew = true;
       const changes = changesToCreateJobBatch(batch, {
         namespaceId,
@@ -114,5 +121,22 @@ export class TransactionBatches {
     return this.#deps.batchHomes
       .newNumber({ namespaceId, id, join: { topic: join.topic } })
       .catch((error: unknown) => Promise.reject(convertUnknownOutcomeToAbort(error)));
+  }
+}
+
+/**
+ * The home is asked before the commit, so it does not see that the transaction itself cancels the
+ * join. Without this check, the cancel would commit and the new batch would be dropped.
+ */
+function checkJoinNotCancelled(
+  { namespaceId, batch, position }: StartedBatch,
+  others: readonly PendingTopicChange[],
+): void {
+  const { topic, id } = batch.join;
+  for (const { change } of others.slice(0, position)) {
+    if (change.kind !== "cancel" || change.namespaceId !== namespaceId) continue;
+    const { selector } = change;
+    if (selector.topic === topic && selector.ids?.includes(id) === true)
+      throw batchIdInUseError(batch.id, "with several shards, commit the cancel of its join first");
   }
 }

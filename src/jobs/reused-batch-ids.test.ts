@@ -1,0 +1,69 @@
+/** Starting a batch with the id of one whose join will not run. */
+// oxlint-disable unicorn/no-thenable -- `then` is an option of jobs.batch()
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { dayMs, ignoreFailures, openLibrary } from "../../test/support/library-database.ts";
+import { PermanentError } from "../base/permanent-error.ts";
+import { defineJob } from "./define-job.ts";
+
+const part = defineJob<string, string>("part");
+const join = defineJob<string, string[]>("join");
+
+async function openWithWorkers(t: TestContext) {
+  const db = await openLibrary(t);
+  const parts: string[] = [];
+  db.jobs.work(part, {}, (text) => {
+    parts.push(text);
+    return text;
+  });
+  db.jobs.work(join, ignoreFailures, async (text, run) => {
+    if (text === "bad") throw new PermanentError("Bad");
+    const results = [text];
+    for await (const { result } of run.children()) results.push(String(result));
+    return results;
+  });
+  const start = (text: string, delayMs: number) =>
+    db.jobs.batch("b", [part.call(text, { in: delayMs })], { then: join.call(text) });
+  return { db, parts, start };
+}
+
+test("a batch whose join was cancelled is replaced, and its children do not count", async (t) => {
+  const { db, parts, start } = await openWithWorkers(t);
+  await (await start("old", 1000)).cancel();
+  const handle = await start("new", 2000);
+  await db.clock.advance(1999);
+  assert.deepEqual([parts, await db.events.eventState("join", "b")], [["old"], "pending"]);
+  await db.clock.advance(1);
+  assert.deepEqual(await handle.result(), ["new", "new"]);
+});
+
+for (const isRolledBack of [false, true]) {
+  test(`a transaction replaces a batch, or rolls back (${isRolledBack})`, async (t) => {
+    const { db, start } = await openWithWorkers(t);
+    await start("old", 1000);
+    const replacing = db.transact((tx) => {
+      tx.events.cancel({ topic: "join", ids: ["b"] });
+      tx.jobs.batch("b", [part.call("new")], { then: join.call("new") });
+      if (isRolledBack) throw new Error("Stop");
+    });
+    await (isRolledBack ? assert.rejects(replacing, /Stop/) : replacing);
+    await db.clock.advance(1000);
+    const text = isRolledBack ? "old" : "new";
+    assert.deepEqual(await db.jobs.handle(join, "b").result(), [text, text]);
+  });
+}
+
+test("a join that is a dead letter keeps its batch, which is an error once its id has expired", async (t) => {
+  const { db, parts, start } = await openWithWorkers(t);
+  await start("bad", 0);
+  await db.clock.advance(dayMs);
+  await start("duplicate", 0);
+  await db.clock.advance(30 * dayMs);
+  const refusal = { code: "ALREADY_EXISTS", message: /its join join\/b is a dead letter/ };
+  await assert.rejects(start("refused", 0), refusal);
+  await db.events.purgeDeadLetters({ topic: "join" });
+  const handle = await start("new", 0);
+  await db.clock.advance(0);
+  assert.deepEqual([await handle.result(), ...parts], [["new", "new"], "bad", "new"]);
+});
