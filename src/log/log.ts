@@ -39,6 +39,8 @@ export interface LogRecordToAppend {
   readonly time: number;
   readonly epoch: Epoch;
   readonly chunks: readonly Uint8Array[];
+  /** The CRC-32 of each chunk for which it is already known. */
+  readonly checksums?: readonly (number | undefined)[] | undefined;
 }
 
 export interface LogStats {

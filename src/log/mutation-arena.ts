@@ -9,9 +9,11 @@
  * A mutation never spans chunks. Chunks are never reused or moved, so a view stays valid forever
  * unless rewind() undoes its mutation. After next(), only the new arena may be written to.
  */
+import { crc32 } from "node:zlib";
 import { assert } from "../base/assert.ts";
 import { bufferView } from "../base/buffer-view.ts";
 import type { Key } from "../base/key.ts";
+import type { Steps } from "../base/steps.ts";
 import { mutationOpcodes } from "./mutation-codec.ts";
 
 /** A saved position in the arena, for rewind(). */
@@ -43,6 +45,8 @@ interface FullChunk {
   readonly buffer: Buffer;
   readonly start: number;
   readonly end: number;
+  /** The CRC-32 of these bytes, after computeChecksums(). */
+  crc?: number;
 }
 
 export class MutationArena {
@@ -151,6 +155,24 @@ export class MutationArena {
     }
     if (this.#at > this.#start) chunks.push(this.#current.subarray(this.#start, this.#at));
     return chunks;
+  }
+
+  /**
+   * Computes the checksums of the full chunks, so that appending a large record need not read them in
+   * one step. All reserved values must have been filled.
+   */
+  *computeChecksums(): Steps<void> {
+    for (const chunk of this.#full) {
+      if (chunk.end === chunk.start) continue;
+      chunk.crc = crc32(chunk.buffer.subarray(chunk.start, chunk.end));
+      yield;
+    }
+  }
+
+  /** Returns the known checksums of chunks(), in the same order. */
+  checksums(): (number | undefined)[] | undefined {
+    if (this.#full.length === 0) return undefined;
+    return this.#full.filter(({ start, end }) => end > start).map(({ crc }) => crc);
   }
 
   /** Seals this batch and returns the arena of the next one, which uses the rest of the chunk. */

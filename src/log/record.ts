@@ -18,6 +18,7 @@
 import { crc32 } from "node:zlib";
 import { assert } from "../base/assert.ts";
 import { epoch, logIndex } from "../base/ids.ts";
+import { combineChecksums } from "./combine-checksums.ts";
 import type { LogRecordToAppend, LogRecord } from "./log.ts";
 
 export const recordHeaderBytes = 32;
@@ -65,9 +66,12 @@ export function encodeRecordHeader(record: LogRecordToAppend, chain: number): En
   bytes.writeUInt32LE(record.epoch, 24);
   bytes.writeUInt32LE(chain, 28);
   let crc = crc32(bytes.subarray(4));
+  let at = 0;
   for (const chunk of record.chunks) {
+    const known = record.checksums?.[at++];
+    if (known !== undefined) crc = combineChecksums(crc, { crc: known, byteLength: chunk.length });
     // Skip empty chunks: if one has a null data pointer, zlib returns 0 instead of `crc`.
-    if (chunk.length > 0) crc = crc32(chunk, crc);
+    else if (chunk.length > 0) crc = crc32(chunk, crc);
   }
   bytes.writeUInt32LE(crc, 0);
   return { bytes, crc };

@@ -248,7 +248,9 @@ export class GroupCommit {
     const { clock, epoch, onCommit } = this.#options;
     const { index, time } = sealOf(batch);
     const start = clock.monotonic();
-    const appended = this.#log.append({ index, time, epoch, chunks: batch.arena.chunks() });
+    const { arena } = batch;
+    const record = { index, time, epoch, chunks: arena.chunks(), checksums: arena.checksums() };
+    const appended = this.#log.append(record);
     clock.write(appended);
     const { copies } = batch;
     const copied = copies && appended.then(() => Promise.all(Array.from(copies, (copy) => copy())));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, hasCode, nextTick, openTestShard, text } from "../../test/support/test-shard.ts";
+import { chunksByteLength, encodeRecordHeader } from "../log/record.ts";
 import { OrderedTree } from "../store/ordered-tree.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
 import type { Shard } from "./shard.ts";
@@ -123,5 +124,27 @@ test("a large commit finds a conflict with any of its scattered reads", async ()
     shard.run((other) => other.put(written, bytes("1")));
     await assert.rejects(committed, hasCode("CONFLICT"), written);
     await shard.execute((other) => other.delete(written));
+  }
+});
+
+test("the checksum of a large commit is computed in advance, also if it runs again", async (t) => {
+  const { shard, log } = await openTestShard();
+  const appends = t.mock.method(log, "append").mock;
+  const tx = shard.begin();
+  for (const key of keys) tx.put(key, Buffer.alloc(500, key));
+  tx.atCommit((own) => own.put("later", Buffer.alloc(100_000, "later")));
+  await tx.commit(async (operation) => {
+    assert.throws(() => shard.run((own) => (operation(own), assert.fail("undone"))));
+    shard.run((other) => other.put("between", Buffer.alloc(200_000, "between")));
+    return shard.run((own) => (own.put("earlier", bytes("1")), operation(own)));
+  });
+  await shard.tipDurable();
+  assert.equal(appends.callCount(), 2);
+  for (const { arguments: args } of appends.calls) {
+    const [record] = args;
+    const withoutKnown = { ...record, checksums: undefined };
+    assert.deepEqual(encodeRecordHeader(record, 7), encodeRecordHeader(withoutKnown, 7));
+    const unknown = record.chunks.filter((_, at) => record.checksums?.[at] === undefined);
+    assert.ok(chunksByteLength(unknown) < 1_500_000);
   }
 });

@@ -16,6 +16,7 @@ import type { WriteObserver, WriteOverlay } from "./write-overlay.ts";
 
 /** Looking up a row in the index takes about as long as replaying this many writes. */
 const WRITES_PER_SEEK = 8;
+const RESERVED_ROWS_FACTOR = 1.25;
 
 export interface StagedWrites {
   /** The writes in their order. They must not change any more. */
@@ -30,8 +31,12 @@ export interface StagedWrites {
 
 /** The keys must have passed checkRowKey(). */
 export function* stageWrites(list: WriteOverlay): Steps<StagedWrites> {
+  const index = yield* list.indexInSteps();
   const arena = new MutationArena();
   const memtable = new Memtable();
+  // Growing would copy all keys in one step. The operation and later writes add further rows.
+  const rows = Math.ceil(index.entryCount * RESERVED_ROWS_FACTOR);
+  memtable.rows.reserve({ rows, keyBytes: yield* list.meanKeyBytes() });
   const deletedRanges: RowKeyRange[] = [];
   yield* list.replayInSteps({
     put: (key, value) => memtable.set(key, arena.put(key, value)),
@@ -45,7 +50,8 @@ export function* stageWrites(list: WriteOverlay): Steps<StagedWrites> {
       deletedRanges.push({ start, end });
     },
   });
-  return { list, index: yield* list.indexInSteps(), deletedRanges, arena, memtable };
+  yield* arena.computeChecksums();
+  return { list, index, deletedRanges, arena, memtable };
 }
 
 /** Sends the writes that an observer wants, in a time that does not grow with the other writes. */

@@ -34,6 +34,7 @@ const longScansMax = 8;
 const keptWritesMax = 1024;
 
 const INDEX_STEP_WRITES = 256;
+const MEASURED_STEP_KEYS = 16_384;
 
 const noLayers: readonly MemtableLayer[] = [];
 
@@ -158,6 +159,15 @@ export class WriteOverlay {
       this.#replay(at, sink);
       if (meter.add(this.#values[at]?.length ?? 0)) yield;
     }
+  }
+
+  *meanKeyBytes(): Steps<number> {
+    let bytes = 0;
+    for (let at = 0; at < this.#keys.length; at++) {
+      bytes += (this.#keys[at] as Key).length;
+      if ((at + 1) % MEASURED_STEP_KEYS === 0) yield;
+    }
+    return Math.ceil(bytes / Math.max(1, this.size));
   }
 
   /** Returns an ordered snapshot of all writes. */

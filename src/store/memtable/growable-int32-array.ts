@@ -21,11 +21,18 @@ export class GrowableInt32Array {
   append(count: number): number {
     const at = this.length;
     this.length += count;
-    if (this.length > this.words.length) {
-      const grown = new Int32Array(2 * this.length);
-      grown.set(this.words);
-      this.words = grown;
-    }
+    if (this.length > this.words.length) this.#resize(2 * this.length);
     return at;
+  }
+
+  /** Makes room for `count` more words, so that appending them copies nothing. */
+  reserve(count: number): void {
+    if (this.length + count > this.words.length) this.#resize(this.length + count);
+  }
+
+  #resize(capacity: number): void {
+    const grown = new Int32Array(capacity);
+    grown.set(this.words);
+    this.words = grown;
   }
 }

@@ -52,9 +52,16 @@ export class KeyHashTable {
   add(key: PackedKey, ownWords: number): number {
     const id = this.list.append(ownWords + key.wordCount) + ownWords;
     key.copyTo(this.list.words, id);
-    if (2 * SLOT_WORDS * ++this.count > this.#slots.length) this.#grow();
+    if (2 * SLOT_WORDS * ++this.count > this.#slots.length) this.#grow(2 * this.#slots.length);
     this.#place(key.hash, id);
     return id;
+  }
+
+  /** Makes room for `count` more keys that take `wordsEach` in the list. */
+  reserve(count: number, wordsEach: number): void {
+    this.list.reserve(count * wordsEach);
+    const words = 2 ** Math.ceil(Math.log2(2 * SLOT_WORDS * (this.count + count)));
+    if (words > this.#slots.length) this.#grow(words);
   }
 
   keyOf(id: number): Key {
@@ -75,9 +82,9 @@ export class KeyHashTable {
     this.#overflow.set(this.keyOf(id), id);
   }
 
-  #grow(): void {
+  #grow(words: number): void {
     const old = this.#slots;
-    this.#slots = new Int32Array(2 * old.length);
+    this.#slots = new Int32Array(words);
     for (let at = 0; at < old.length; at += SLOT_WORDS) {
       if (old[at + 1] !== 0) this.#place(old[at] as number, old[at + 1] as number);
     }

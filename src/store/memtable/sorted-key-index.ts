@@ -55,6 +55,11 @@ export class SortedKeyIndex {
     this.#height = original === undefined ? 0 : original.#height;
   }
 
+  /** Makes room for about `count` more keys, in nodes that are half full. */
+  reserve(count: number): void {
+    this.nodes.reserve(Math.ceil(count / (SLOTS_MAX / 2)) * (SLOTS + SLOTS_MAX * LEAF_SLOT));
+  }
+
   /** Adds a key that is not in the tree yet. */
   add(key: PackedKey, id: number): void {
     const last = this.#lastLeaf;

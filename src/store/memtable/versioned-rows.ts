@@ -9,6 +9,7 @@
  * number, and a reader follows a key's versions back until it finds one that is old enough.
  * A large range deletion has one history entry, with the id 0, and marks its keys (sweep-marks.ts).
  */
+import { packedWordCount } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
 import { prefetchSink } from "../prefetch.ts";
 import type { ValueSearch } from "../value-search.ts";
@@ -96,6 +97,13 @@ export class VersionedRows {
   /** Returns the current version and keeps it readable from now on. */
   pin(): number {
     return (this.#pinned = this.version);
+  }
+
+  /** Allocates memory for more rows, whose keys have `keyBytes` on average. */
+  reserve({ rows, keyBytes }: { readonly rows: number; readonly keyBytes: number }): void {
+    this.keys.reserve(rows, STATE_WORDS + packedWordCount(keyBytes));
+    this.order.reserve(rows);
+    this.#history.reserve(rows * (STATE_WORDS + 1));
   }
 
   /** Returns the key's id, and adds the key first if it is new. */
