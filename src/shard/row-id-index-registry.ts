@@ -41,7 +41,8 @@ export class RowIdIndexRegistry {
   /** Lets the indexes answer lookups without a scan after the staged writes are applied. */
   *readStaged(staged: StagedWrites): Steps<void> {
     for (const index of this.#indexes.values())
-      if (stagedKeysOf(index, staged) === undefined) yield* index.readStaged(staged);
+      if (stagedKeysOf(index, staged, index.stagedRowsMax) === undefined)
+        yield* index.readStaged(staged);
   }
 
   /** Returns the function to call after the operation is applied, if it writes indexed rows. */
@@ -55,7 +56,9 @@ export class RowIdIndexRegistry {
     const updates = Array.from(this.#indexes.values(), (index) => {
       const keys = written?.get(index) ?? [];
       if (staged === undefined) return index.prepareUpdate(keys);
-      const stagedKeys = stagedKeysOf(index, staged);
+      const stagedKeys = index.hasRead(staged)
+        ? undefined
+        : stagedKeysOf(index, staged, UPDATED_ROWS_MAX);
       if (stagedKeys === undefined) return index.prepareLargeUpdate(staged, keys);
       return index.prepareUpdate([...keys, ...stagedKeys]);
     });
@@ -76,13 +79,12 @@ export class RowIdIndexRegistry {
   }
 }
 
-/** Returns the staged keys of the index's table, or undefined if there are over UPDATED_ROWS_MAX. */
-function stagedKeysOf(index: RowIdIndex, staged: StagedWrites): Key[] | undefined {
+/** Returns the staged keys of the index's table, or undefined if there are over `max`. */
+function stagedKeysOf(index: RowIdIndex, staged: StagedWrites, max: number): Key[] | undefined {
   const keys: Key[] = [];
   const cursor = staged.index.openCursor(false);
   cursor.seek({ start: index.rowPrefix, end: index.rowsEnd });
-  for (; cursor.key !== undefined; cursor.advance())
-    if (keys.push(cursor.key) > UPDATED_ROWS_MAX) break;
+  for (; cursor.key !== undefined; cursor.advance()) if (keys.push(cursor.key) > max) break;
   cursor.close();
-  return keys.length > UPDATED_ROWS_MAX ? undefined : keys;
+  return keys.length > max ? undefined : keys;
 }

@@ -6,7 +6,7 @@ import { logIndex } from "../base/ids.ts";
 import { finishSteps } from "../base/steps.ts";
 import { SCAN_TOMBSTONES_MAX } from "../store/tombstone-limited-scan.ts";
 import { FollowerShard } from "./follower-shard.ts";
-import { UPDATED_ROWS_MAX } from "./row-id-index.ts";
+import { RELOADING_ROWS_MIN, UPDATED_ROWS_MAX } from "./row-id-index.ts";
 import type { IdTable } from "./row-id-index.ts";
 import type { WriteListener } from "./shard-options.ts";
 import { stageWrites } from "./staged-writes.ts";
@@ -127,6 +127,68 @@ test("RowIdIndex needs no scan for a new, moved or unknown id after a large comm
   assert.equal(scans.callCount(), 0);
   await shard.close();
 });
+
+for (const kind of ["staged", "not staged"]) {
+  test(`RowIdIndex needs no scan after several large writes that are ${kind}`, async (t) => {
+    const { shard } = await openWithThree();
+    const index = shard.idIndexes.of(table);
+    await index.load();
+    t.mock.method(index, "load", async () => {});
+    const write = async (also: (tx: Transaction) => void): Promise<unknown> => {
+      if (kind === "not staged") return shard.execute((tx) => (putMany(tx), also(tx)));
+      const transaction = shard.begin();
+      putMany(transaction);
+      also(transaction);
+      return transaction.commit();
+    };
+    await write(swap);
+    await shard.execute((tx) => tx.put("t:y", bytes("4")));
+    await write((tx) => (tx.delete("t:a"), tx.put("t:z", bytes("2"))));
+    const scans = t.mock.method(shard.tip, "range").mock;
+    const keys = [1, 2, 3, 4, 5, 10].map((id) => index.keyOf(id));
+    assert.deepEqual(keys, ["t:b", "t:z", undefined, "t:y", undefined, "t:n99989"]);
+    assert.equal(scans.callCount(), 0);
+    await shard.close();
+  });
+}
+
+test("RowIdIndex finds an id that a large write without staging gives to two rows", async (t) => {
+  const { shard } = await openWithThree();
+  const index = shard.idIndexes.of(table);
+  await index.load();
+  t.mock.method(index, "load", async () => {});
+  await shard.execute((tx) => {
+    putMany(tx);
+    for (const key of ["t:y", "t:z"]) tx.put(key, bytes("4"));
+  });
+  await shard.execute((tx) => tx.delete("t:z"));
+  assert.equal(index.keyOf(4), "t:y");
+  await shard.close();
+});
+
+for (const isLost of [false, true]) {
+  test(`a staged commit of much of the table does not read its rows, lost: ${isLost}`, async (t) => {
+    const { shard, log } = await openWithThree();
+    const index = shard.idIndexes.of(table);
+    await index.load();
+    const transaction = shard.begin({ stagedWritesMin: 1 });
+    for (let id = 10; id < 10 + RELOADING_ROWS_MIN; id++)
+      transaction.put(`t:n${id}`, bytes(`${id}`));
+    swap(transaction);
+    const reads = t.mock.method(shard.tip, "get").mock;
+    transaction.onApplied(() => reads.restore());
+    if (isLost) log.failNext(new CronosError("IO", "Disk broke"));
+    await (isLost ? assert.rejects(transaction.commit()) : transaction.commit());
+    assert.ok(reads.callCount() < 10, `${reads.callCount()} rows were read`);
+    const expected = isLost ? ["t:a", "t:b", "t:c"] : ["t:b", "t:a", undefined];
+    const keys = () => [1, 2, 3].map((id) => index.keyOf(id));
+    assert.deepEqual(keys(), expected);
+    await index.load();
+    assert.deepEqual(keys(), expected);
+    if (!isLost) assert.equal(index.keyOf(10), "t:n10");
+    await shard.close();
+  });
+}
 
 for (const event of ["is lost", "has an id twice", "is followed by another"]) {
   test(`RowIdIndex finds all ids if a large commit ${event}`, async (t) => {

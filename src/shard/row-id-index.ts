@@ -2,7 +2,8 @@
  * Finds the row that defines an id, for rows whose key is a name, such as namespaces and buckets.
  * The index is only in memory, and is loaded in steps. A lookup that misses before the last step
  * continues the loading at once, unless the id is still in the row that had it before a reload. After
- * a staged commit no lookup does that, because the commit has read its ids in steps beforehand.
+ * a large write no lookup does that, because the ids of its rows are known. A staged commit reads
+ * them in steps beforehand.
  *
  * Invariant: each id that a row at the tip defines leads to that row. After lost writes, an id that
  * no row defines may still lead to the key of its lost row.
@@ -23,6 +24,12 @@ import type { StagedWrites } from "./staged-writes.ts";
 const LOADED_ROWS_PER_STEP = 128;
 /** If more rows change at once, the index is loaded again in steps. */
 export const UPDATED_ROWS_MAX = 10_000;
+/** A staged commit causes a reload from this size on, if it changes RELOADED_SHARE of the index. */
+export const RELOADING_ROWS_MIN = 1_000;
+/** Updating the index for this share of its rows takes about as long as loading all of them. */
+const RELOADED_SHARE = 1 / 8;
+/** Limits the memory if large writes keep interrupting the reload. Each adds two maps. */
+const FORMER_MAPS_MAX = 16;
 
 /**
  * Describes a table whose rows define ids. Two rows may define the same id only for a while, as in a
@@ -49,7 +56,7 @@ export class RowIdIndex implements DerivedState {
   readonly #clock: Clock;
   #keys = new Map<number, Key>();
   /**
-   * Until a reload is complete, the previous index and the ids of the staged writes that have caused
+   * Until a reload is complete, the previous indexes and the ids of the large writes that have caused
    * the reload. Each entry must be checked.
    */
   #former: readonly KeysById[] = [];
@@ -76,6 +83,16 @@ export class RowIdIndex implements DerivedState {
 
   get isLoaded(): boolean {
     return this.#loadFrom === undefined;
+  }
+
+  /** If more staged rows change, they are passed to readStaged() and prepareLargeUpdate(). */
+  get stagedRowsMax(): number {
+    const rows = Math.max(RELOADING_ROWS_MIN, this.#keys.size * RELOADED_SHARE);
+    return this.isLoaded ? Math.min(UPDATED_ROWS_MAX, rows) : UPDATED_ROWS_MAX;
+  }
+
+  hasRead(staged: StagedWrites): boolean {
+    return this.#stagedIds.has(staged);
   }
 
   keyOf(id: number): Key | undefined {
@@ -108,7 +125,7 @@ export class RowIdIndex implements DerivedState {
    * changes. Neither throws, because the writes can no longer be undone.
    */
   prepareUpdate(keys: readonly Key[]): () => void {
-    if (keys.length > UPDATED_ROWS_MAX) return () => this.reload();
+    if (keys.length > UPDATED_ROWS_MAX) return () => this.#reloadAfterWriteOf(keys);
     const before = keys.map((key) => tryOrUndefined(() => this.#idsAt(key)) ?? []);
     return () => {
       try {
@@ -129,25 +146,19 @@ export class RowIdIndex implements DerivedState {
       const { key, value } = cursor;
       const ids = value ? tryOrUndefined(() => this.#table.idsOf(value)) : [];
       // Only a scan handles a damaged row, or an id of several rows.
-      if (ids === undefined || ids.some((id) => keys.has(id))) return cursor.close();
-      for (const id of ids) keys.set(id, key);
+      if (ids === undefined || !addIds(keys, key, ids)) return cursor.close();
       if (meter.add(value?.length ?? 0)) yield;
     }
     cursor.close();
     this.#stagedIds.set(staged, keys);
   }
 
-  /** Works like prepareUpdate() for over UPDATED_ROWS_MAX staged writes, and the other `keys`. */
+  /** Works like prepareUpdate() for many staged writes, and the other `keys`. */
   prepareLargeUpdate(staged: StagedWrites, keys: readonly Key[]): () => void {
     const added = this.#stagedIds.get(staged);
     const update = this.prepareUpdate(keys);
     return () => {
-      const wasExact = this.#loadFrom === undefined && this.#ambiguous.size === 0;
-      this.#startAgain();
-      if (wasExact && added !== undefined) {
-        this.#former = [...this.#former, added];
-        this.#isFormerComplete = true;
-      }
+      this.#startAgain(added);
       update();
       void this.load();
     };
@@ -158,9 +169,23 @@ export class RowIdIndex implements DerivedState {
     void this.load();
   }
 
-  #startAgain(): void {
-    if (this.#former.length === 0) this.#former = [this.#keys];
-    this.#isFormerComplete = false;
+  /** The rows have just been written, so reading them is much cheaper than a scan of the table. */
+  #reloadAfterWriteOf(keys: readonly Key[]): void {
+    const added = new Map<number, Key>();
+    const isUnambiguous = tryOrUndefined(() =>
+      keys.every((key) => addIds(added, key, this.#idsAt(key))),
+    );
+    this.#startAgain(isUnambiguous === true ? added : undefined);
+    void this.load();
+  }
+
+  /** `added` has the ids of all rows that have changed, if they are known. */
+  #startAgain(added?: KeysById): void {
+    const hadAllIds = (this.isLoaded || this.#isFormerComplete) && this.#ambiguous.size === 0;
+    const keepsAllIds = added !== undefined && hadAllIds && this.#former.length < FORMER_MAPS_MAX;
+    if (keepsAllIds) this.#former = [...this.#former, this.#keys, added];
+    else if (this.#former.length === 0) this.#former = [this.#keys];
+    this.#isFormerComplete = keepsAllIds;
     this.#keys = new Map();
     this.#ambiguous.clear();
     this.#loadFrom = this.rowPrefix;
@@ -233,4 +258,11 @@ export class RowIdIndex implements DerivedState {
     if (count < limit) this.#loadFrom = scan.next;
     if (this.#loadFrom === undefined) this.#former = [];
   }
+}
+
+/** Returns false if another row has one of the ids. */
+function addIds(keys: Map<number, Key>, key: Key, ids: readonly number[]): boolean {
+  if (ids.some((id) => (keys.get(id) ?? key) !== key)) return false;
+  for (const id of ids) keys.set(id, key);
+  return true;
 }
