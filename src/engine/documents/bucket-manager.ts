@@ -20,6 +20,7 @@ import { mqlError } from "../../mql/mql-error.ts";
 import { BucketCatalog, newUuid } from "../../models/documents/catalog.ts";
 import type { DefinitionListener } from "../../models/documents/catalog.ts";
 import type { Bucket, Index } from "../../models/documents/bucket.ts";
+import { readBucketTotals } from "../../models/documents/bucket-totals.ts";
 import { BucketWriter, idFieldName } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { ChangeLog } from "../../models/documents/change-log.ts";
@@ -85,6 +86,8 @@ export class BucketManager {
   readonly uncommitted = new UncommittedChangeTracker();
   readonly #deps: BucketManagerDependencies;
   readonly #ids: ObjectIdGenerator;
+  /** The buckets that create() has returned to an interactive transaction, until their first write. */
+  readonly #unwritten = new WeakMap<Bucket, Transaction>();
 
   constructor(deps: BucketManagerDependencies) {
     this.#deps = deps;
@@ -192,6 +195,7 @@ export class BucketManager {
     const bucket = this.catalog.create(tx, { namespaceId: namespace.id, name, uuid }, settings);
     this.recordDefinitionChange(tx, { namespace, bucket }, { kind: "create", is: {} });
     tx.onApplied(() => this.router?.created(bucket));
+    if (tx.forQuery !== undefined) this.#unwritten.set(bucket, tx);
     return bucket;
   }
 
@@ -305,6 +309,10 @@ export class BucketManager {
     if (tx.forQuery !== undefined) this.catalog.find(tx, bucket.namespaceId, bucket.name);
     const result = work(writer);
     writer.finish();
+    // Nobody else can write a new bucket, so this read cannot conflict. It turns the deferred
+    // increment into an ordinary write, which a large commit prepares in slices.
+    if (this.#unwritten.get(bucket) === tx) readBucketTotals(tx, bucket.id);
+    this.#unwritten.delete(bucket);
     if (deleted.length > 0) tx.onApplied(() => this.router?.noteDeleted(deleted));
     if (isScattered && tx.forQuery !== undefined && unwatched.fits) {
       this.#addUncommitted(tx, { namespace, bucket }, isKept ? kept : unwatched.written);

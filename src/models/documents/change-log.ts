@@ -395,14 +395,17 @@ export class ChangeLog {
     }, 0);
   }
 
-  /** Records a change without documents, such as a drop, whether or not its scope is watched. */
-  note(tx: Transaction, change: StoredChange): void {
+  /**
+   * Records a change without documents, such as a drop, whether or not its scope is watched. Its size
+   * is computed before the commit, because that encodes the bucket's definition.
+   */
+  note(tx: Transaction, change: StoredChange, bytes = estimateChangeBytes(change)): void {
     const isKept = bucketsOfChange(change).some((changedBucket) =>
       this.storesChangesOf(tx, changedBucket),
     );
     if (isKept) this.add(tx, [change]);
-    else if (tx.assume !== undefined) return tx.atCommit((own) => this.note(own, change), 0);
-    if (!isKept || !affectsOneBucket(change)) this.#recordUnwatched(tx, change);
+    else if (tx.assume !== undefined) return tx.atCommit((own) => this.note(own, change, bytes), 0);
+    if (!isKept || !affectsOneBucket(change)) this.#recordUnwatched(tx, change, bytes);
   }
 
   /**
@@ -472,7 +475,11 @@ export class ChangeLog {
     },
   };
 
-  #recordUnwatched(tx: Transaction, change: StoredChange): void {
+  #recordUnwatched(
+    tx: Transaction,
+    change: StoredChange,
+    bytes = estimateChangeBytes(change),
+  ): void {
     tx.atCommit((own) => {
       if (own.atFinish !== undefined)
         return postpone(own, "unwatched change", [prepareChange(change)]);
@@ -482,8 +489,7 @@ export class ChangeLog {
         const changed = encodeWatchedScope(namespace, bucket);
         this.#timesIn(own).note(own, changed);
         own.onApplied(() => {
-          if (affectsOneBucket(change))
-            this.#recent.addOther(change, now, estimateChangeBytes(change));
+          if (affectsOneBucket(change)) this.#recent.addOther(change, now, bytes);
           // Mark a change that affects several buckets as lost. If it were later stored for one of
           // them, it would precede the recent changes of the others.
           else this.#recent.markLost(changed, now);
