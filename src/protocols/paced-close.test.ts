@@ -10,6 +10,7 @@ import { FakeEvents } from "../../test/support/fake-events.ts";
 import { memoryEngine } from "../../test/support/memory-engine.ts";
 import { serveResp } from "../../test/support/resp-database.ts";
 import { until } from "../../test/support/until.ts";
+import { ConnectionLimitSlot } from "../engine/limits/connection-limit-slot.ts";
 import { GroupMember } from "../models/events/groups/group.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
@@ -134,3 +135,34 @@ for (const [kind, end] of Object.entries(endings)) {
     await served.close();
   });
 }
+
+test("RESP subscribers that leave together are removed in slices, and transactions at once", async (t) => {
+  const clock = new SimulatedClock();
+  const { engine } = await memoryEngine(clock);
+  const served = await serveResp(engine, clock);
+  const { port, server } = served;
+  const subscribers = await openClients(port, "SUBSCRIBE news\r\n");
+  const inTransactions = await openClients(port, "BEGIN\r\n");
+  const left = t.mock.method(ConnectionLimitSlot.prototype, "leave").mock;
+  const removed = t.mock.method(server.clients, "remove").mock;
+  // No slice begins, so only the work of the first turn is done.
+  const resumes: (() => void)[] = [];
+  const slices = t.mock.method(schedulerOf(clock), "nextUpkeepSlice", () => {
+    return new Promise<void>((resolve) => resumes.push(resolve));
+  });
+
+  const release = holdTurn(t, clock);
+  subscribers.forEach(endings.close);
+  await until(() => new Set(left.calls.map((call) => call.this)).size === COUNT);
+  const early = removed.callCount();
+  assert.ok(early <= CLOSES_PER_SLICE, `${early} were removed`);
+  inTransactions.forEach(endings.close);
+  await until(() => removed.callCount() === early + COUNT);
+  release();
+  slices.mock.restore();
+  for (const resume of resumes) resume();
+
+  await until(() => server.clients.size === 0);
+  await served.close();
+  assert.equal(removed.callCount(), 2 * COUNT);
+});

@@ -48,6 +48,12 @@ export function paceClose(socket: EventEmitter, clock: SchedulerClock): void {
   };
 }
 
+/** Runs cleanup that can wait for a socket whose peer has left: at once, or later in a burst. */
+export function paceCleanup(socket: EventEmitter, clock: SchedulerClock, run: () => void): void {
+  if (paced.has(socket)) queueOf(clock).add(run);
+  else run();
+}
+
 /** Returns whether the socket has emitted PEER_GONE. */
 export function isPeerGone(socket: EventEmitter): boolean {
   return delayed.has(socket);

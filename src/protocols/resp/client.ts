@@ -243,6 +243,12 @@ export class ConnectedClient implements RespClient {
     this.#resetHooks.push(run);
   }
 
+  /** Whether others may be waiting for reset(), because it ends a transaction, a consumer or a feed. */
+  get isResetUrgent(): boolean {
+    const hasTransaction = this.session.transaction !== undefined;
+    return hasTransaction || this.consumes.size > 0 || this.#resetHooks.length > 0;
+  }
+
   reset(): void {
     this.cancelWait?.("gone");
     this.slot.leave();

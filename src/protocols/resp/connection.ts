@@ -22,6 +22,7 @@ import { ConnectionAllowance, INPUT_WAITING_BYTES } from "../connection-allowanc
 import { SMALL_MESSAGE_BYTES } from "../message-allowance.ts";
 import type { SuspendedConnectionStore, ClientSocket } from "../open-port.ts";
 import { sentBytesOf } from "../sent-bytes.ts";
+import { paceCleanup } from "../paced-close.ts";
 import { SuspendableSocket } from "../suspendable-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
 import { checkManyKeysInSlices } from "./access.ts";
@@ -110,6 +111,8 @@ export class RespServerConnection implements ClientConnection {
   #closing = false;
   /** Whether the client has been unregistered, after which it receives no more pushes. */
   #isUnregistered = false;
+  /** Whether the server has removed the client, which may follow `#isUnregistered` in a later turn. */
+  #isRemoved = false;
   #isClosed = false;
   /** The offset of the first reply that depends on an in-flight write, or -1 if there is none. */
   #dependentFrom = -1;
@@ -567,7 +570,8 @@ export class RespServerConnection implements ClientConnection {
     if (!this.#isUnregistered) {
       this.#isUnregistered = true;
       if (this.#served.isHandingOver) this.#handoverState = saveClientState(this.client);
-      this.#server.remove(this.client);
+      if (this.#inputEnded && !this.client.isResetUrgent) return this.#endInTurn();
+      this.#remove();
     }
     if (!this.#output.empty || this.#linger.hasStarted) return;
     this.#linger.startDeadline();
@@ -578,6 +582,22 @@ export class RespServerConnection implements ClientConnection {
     this.#linger.endOutput();
   }
 
+  /** Thousands of clients may leave together. Only what could delay other clients ends at once. */
+  #endInTurn(): void {
+    this.client.slot.leave();
+    this.client.router?.reset?.();
+    paceCleanup(this.#socket, this.#server.clock, () => {
+      this.#remove();
+      if (!this.#isClosed) this.#endIfDone();
+    });
+  }
+
+  #remove(): void {
+    if (this.#isRemoved) return;
+    this.#isRemoved = true;
+    this.#server.remove(this.client);
+  }
+
   #onClose(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -585,7 +605,7 @@ export class RespServerConnection implements ClientConnection {
     this.#linger.cancel();
     this.#allowance.close();
     this.#output.ended();
-    if (!this.#isUnregistered) this.#server.remove(this.client);
+    this.#remove();
     this.#resolveClosed();
   }
 }
