@@ -199,8 +199,8 @@ test("a rejected point in a transaction reports that nothing was stored, and why
       await assert.rejects(run, (error) => {
         assert.ok(isCronosError(error));
         assert.deepEqual([error.code, error.details["stored"]], ["INVALID_ARGUMENT", 0]);
-        assert.match(error.message, /^Nothing was stored/);
-        return error.message.includes(`partial write: ${reason}`);
+        assert.match(error.message, / dropped=\d+; nothing was stored, because/);
+        return error.message.startsWith(`partial write: ${reason}`);
       });
     }
   }

@@ -332,12 +332,12 @@ function throwIfPointsRejected({ message, stored, dropped, unreadable }: PointWr
 }
 
 /**
- * Fails a write in a transaction, which the caller then undoes. The message ends with that of a
- * partial write, because programs match on it.
+ * Fails a write in a transaction, which the caller then undoes. The message begins with that of a
+ * partial write, because programs written for release 0.2.0 match on it.
  */
 export function throwIfNotAllStored({ message, dropped, unreadable }: PointWriteOutcome): void {
   const text = message?.startsWith("partial write")
-    ? `Nothing was stored, because a transaction allows no ${message}`
+    ? `${message}; nothing was stored, because a transaction applies all of its points or none`
     : message;
   if (text === undefined) return;
   throw new CronosError("INVALID_ARGUMENT", text, { details: { stored: 0, dropped, unreadable } });
