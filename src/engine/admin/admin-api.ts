@@ -39,7 +39,8 @@ export interface AdminApi {
   segmentCount?(): Promise<number>;
   /**
    * Flushes the memtable to the base tree, so that every log segment except the last can be
-   * deleted. This also happens automatically once enough data has accumulated.
+   * deleted. This also happens automatically once enough data has accumulated. Rejects if the log
+   * could not be trimmed.
    */
   compact(): Promise<CompactResult>;
   /** Starts or reports the rewriting of the store's files without their free space. */

@@ -43,6 +43,26 @@ test("AdminService.compact leaves no records for recovery to replay", async () =
   await database.close();
 });
 
+test("AdminService.compact fails while the log cannot be trimmed, and can be repeated", async (t) => {
+  const database = await open(":memory:", { warn: () => {} });
+  t.after(() => database.close());
+  const { admin, keys } = database;
+  const trim = t.mock.method(MemoryLog.prototype, "trim", async () => {
+    throw new CronosError("UNAVAILABLE", "No response");
+  });
+  await keys.set("k", "1");
+  const id = admin.databaseId?.();
+  // The second call has no new rows to flush.
+  for (let call = 0; call < 2; call++)
+    await assert.rejects(admin.compact(), { code: "UNAVAILABLE", message: /No response/ });
+  await keys.set("k", "2");
+  await database.shardParts.shard.flush();
+  trim.mock.restore();
+  await admin.compact();
+  assert.equal((await admin.logStatus()).firstIndex, 0);
+  assert.equal(admin.databaseId?.(), id);
+});
+
 test("AdminService.flushForBackup keeps the log until the next flush, and never fails", async (t) => {
   const database = await open(":memory:");
   t.after(() => database.close());

@@ -33,7 +33,7 @@ export interface AdminDependencies {
   /** Calls flushOwnForBackup() on the other shards, if there are any. */
   readonly flushOthers: () => Promise<unknown> | undefined;
   readonly settings: Pick<EngineSettings, "nodeId" | "tickMs" | "wheelSize">;
-  /** Flushes the memtable to the base tree, then trims the log. */
+  /** Flushes the memtable to the base tree, then trims the log. Rejects if either fails. */
   flush(): Promise<void>;
   /** Returns the free space on the database's file system. */
   freeBytes(): Promise<number>;
