@@ -7,7 +7,11 @@ import {
   ignoreFailures,
   openLibrary,
 } from "../../test/support/library-database.ts";
+import { open } from "../engine/open/open.ts";
+import type { MemoryDatabase } from "../engine/library/database-api.ts";
+import { eventResultKey } from "../models/events/topics/rows.ts";
 import { defineJob } from "./define-job.ts";
+import { createLibraryDatabase } from "./with-jobs.ts";
 
 const topic = "t";
 const job = defineJob<string, string>(topic, { retry: { attempts: 1 } });
@@ -129,3 +133,49 @@ for (const cause of ["its id is remembered", "a job of its block is pending"]) {
     assert.equal(await db.events.result(topic, "a"), undefined);
   });
 }
+
+/** Finishes events a day after they were due. Only "paid" has a result, and "bad" fails. */
+async function withLateJobs(t: TestContext, ids: readonly string[]) {
+  const engine = await open(":memory:");
+  const db = createLibraryDatabase(engine) as MemoryDatabase;
+  t.after(() => db.close({ timeoutMs: 0 }));
+  await db.events.configureTopic(topic, { partitions: 1, dedupTtlMs: 100 * dayMs });
+  await db.events.createGroup("workers", topic);
+  await db.events.publishBatch(ids.map((id) => ({ topic, id, payload: JSON.stringify(id) })));
+  await db.clock.advance(dayMs);
+  const late = defineJob<string, string | undefined>(topic, { retry: { attempts: 1 } });
+  db.jobs.work(late, ignoreFailures, (id) => {
+    if (id === "bad") throw new Error("Declined");
+    return id === "paid" ? id : undefined;
+  });
+  await db.clock.advance(1000);
+  const outcomeOf = async (id: string) => {
+    const { state, result } = (await db.events.result(topic, id)) ?? {};
+    return [await db.events.eventState(topic, id), state, result];
+  };
+  return { db, shard: engine.shardParts.shard, outcomeOf };
+}
+
+const unknownOutcome = [undefined, undefined, undefined];
+
+test("retention writes no row for a late job without a result", async (t) => {
+  const { db, shard, outcomeOf } = await withLateJobs(t, ["a", "paid", "b"]);
+  await db.clock.advance(6.5 * dayMs);
+  const rows = shard.tip.range(eventResultKey(0, 0, 0), eventResultKey(1000, 0, 0));
+  assert.equal([...rows].length, 1);
+  for (const id of ["a", "b"])
+    assert.deepEqual(await outcomeOf(id), ["acknowledged", "acknowledged", undefined]);
+  assert.deepEqual(await outcomeOf("paid"), ["acknowledged", "acknowledged", '"paid"']);
+  await db.clock.advance(dayMs);
+  for (const id of ["a", "paid"]) assert.deepEqual(await outcomeOf(id), unknownOutcome);
+});
+
+test("a longer retention does not turn an expired late outcome into a success", async (t) => {
+  const { db, outcomeOf } = await withLateJobs(t, ["paid", "bad"]);
+  await db.clock.advance(6.5 * dayMs);
+  await db.events.purgeDeadLetters({ topic, group: "workers" });
+  assert.equal((await db.events.result(topic, "bad"))?.state, "dead");
+  await db.clock.advance(dayMs);
+  await db.events.configureTopic(topic, { retentionMs: 50 * dayMs });
+  for (const id of ["paid", "bad"]) assert.deepEqual(await outcomeOf(id), unknownOutcome);
+});

@@ -62,6 +62,7 @@ import { TrackedChange } from "./tracked-change.ts";
 import { findEventIdByteRange } from "../messages/stored-event.ts";
 import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "../topics/partition.ts";
+import { hasValidSuccessMark } from "../dedup/success-mark.ts";
 import { eventResultKey } from "../topics/rows.ts";
 import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -505,13 +506,19 @@ export class CancelRescheduleService {
     });
   }
 
-  /** Finds the newest of these removed events that has left a dead letter or a result. */
+  /** Finds the newest of these removed events that has left a dead letter, a result or a mark. */
   #newestWithOutcome(places: readonly EventLocation[]): EventLocation | undefined {
     const { tip } = this.#shard;
     const createdAt = ({ partition, offset }: EventLocation): number =>
       findStoredEvent(tip, partition, offset)?.createdAt ?? 0;
+    const isMarked = ({ partition, offset }: EventLocation): boolean => {
+      const stored = findStoredEvent(tip, partition, offset);
+      const now = this.#hooks.wallNow();
+      return stored !== undefined && hasValidSuccessMark(tip, { partition, offset, stored }, now);
+    };
     const hasOutcome = ({ partition, offset }: EventLocation): boolean =>
       tip.get(eventResultKey(partition.topic.id, partition.number, offset)) !== undefined ||
+      isMarked({ partition, offset }) ||
       eventStateAt(tip, this.#hooks.open, { partition, offset }) === "dead";
     return places.toSorted((a, b) => createdAt(b) - createdAt(a)).find(hasOutcome);
   }

@@ -44,6 +44,7 @@ import {
 } from "./result-row.ts";
 import { ResultWaiterRegistry } from "./result-waiters.ts";
 import { SkippedEventReporter } from "./skipped-event-reporter.ts";
+import { hasValidSuccessMark } from "../dedup/success-mark.ts";
 import type { BatchChildOutcome } from "./batch-rows.ts";
 import type { RunMessage } from "./run-message.ts";
 import { eventErrorNumber } from "../messages/event-error.ts";
@@ -326,7 +327,9 @@ export class EventResultStore {
     if (newest === undefined) return undefined;
     const { place, state, stored } = newest;
     const row = readResultRow(tip, place);
-    if (state === "acknowledged" && stored.isRemoved && row === undefined) return undefined;
+    const mayHaveExpired = state === "acknowledged" && stored.isRemoved && row === undefined;
+    if (mayHaveExpired && !hasValidSuccessMark(tip, { ...place, stored }, this.#deps.clock.now()))
+      return undefined;
     const { result, purged, ...progress } = row ?? {};
     const value = { state, updates: 0, ...progress };
     if (isUnfinished(state)) return { place, value };

@@ -119,14 +119,24 @@ function removeExpiredResults(tx: Transaction, { partition, block, now }: IdOnly
   const recent = new Set(
     offsetsFinishedAfter(tx, partition, { ...range, time: now - retentionMs }),
   );
-  const groups = [...partition.positions].filter((it) => !it.ephemeral && it.hasRowsIn(tx, range));
-  const mayRun = (offset: number): boolean =>
-    groups.some((group) => group.hasRowsIn(tx, { offset, end: offset + 1 }));
+  const mayRun = createMayRunAgainCheck(tx, { partition, block });
   const expired = offsets.filter((offset) => !recent.has(offset) && !mayRun(offset));
   const positions = new Set(expired.map((offset) => offset - block.firstOffset));
   deleteResultRows(tx, { partition, block }, positions);
   const kept = offsets.filter((offset) => recent.has(offset));
   scheduleResultExpiry(tx, { partition, block }, kept);
+}
+
+/** Returns a test for whether a group has an event of the block as a retry, parked or dead. */
+export function createMayRunAgainCheck(
+  view: ReadView,
+  { partition, block }: Omit<IdOnlyBlock, "now">,
+): (offset: number) => boolean {
+  const range = { offset: block.firstOffset, end: block.endOffset };
+  const groups = [...partition.positions].filter(
+    (it) => !it.ephemeral && it.hasRowsIn(view, range),
+  );
+  return (offset) => groups.some((group) => group.hasRowsIn(view, { offset, end: offset + 1 }));
 }
 
 function putCheck(

@@ -9,15 +9,17 @@
  * needed.
  *
  * An event's age counts from its firing, but that of its result from its end. So an event that was
- * finished late leaves its result row, which is deleted by a later check, or with the block.
+ * finished late leaves its result row, which is deleted by a later check, or with the block. If it
+ * has no such row, it leaves a mark beside its id (success-mark.ts).
  *
  * One operation removes a bounded number of events; callers repeat it until it removes nothing.
  */
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { offsetsFinishedAfter } from "../dedup/finish-times.ts";
-import { deleteResultRows, putResultRow, readResultRow } from "../results/result-row.ts";
-import type { EventBlock } from "../topics/block.ts";
+import { deleteResultRows, offsetsWithResultRows, putResultRow } from "../results/result-row.ts";
+import { SUCCESS_MARK } from "../dedup/success-mark.ts";
+import type { EventBlock, EventBlockInput } from "../topics/block.ts";
 import { encodedBlockBytes, writeBlock } from "../topics/block.ts";
 import { ProtobufFieldReader } from "../messages/field-reader.ts";
 import type { FiredRowTrimOptions } from "../topics/fired-log.ts";
@@ -34,6 +36,7 @@ import {
 } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import {
+  createMayRunAgainCheck,
   scheduleIdOnlyBlockExpiry,
   idOnlyBlockExpiryTime,
   scheduleResultExpiry,
@@ -288,21 +291,36 @@ class BlockRemoval {
     return this.#keepIdsUntil <= now;
   }
 
-  /** Deletes the results of the removed events, except those that are too recent. */
-  #removeResults(tx: Transaction, { partition, endedBefore }: BlockRemovalContext): void {
+  /**
+   * Deletes the results of the removed events, except those that are too recent. Returns the
+   * positions of the recent events that need a success mark.
+   */
+  #removeResults(tx: Transaction, { partition, endedBefore }: BlockRemovalContext): Set<number> {
     const block = this.#block;
+    const range = { offset: block.firstOffset, end: block.endOffset, time: endedBefore };
+    const recent = this.hasOldEvents ? offsetsFinishedAfter(tx, partition, range) : [];
+    const marked = new Set<number>();
+    if (recent.length === 0) {
+      deleteResultRows(tx, { partition, block }, this.#positions);
+      return marked;
+    }
+    const withRow = new Set(offsetsWithResultRows(tx, { partition, block }));
+    const mayRunAgain = createMayRunAgainCheck(tx, { partition, block });
     const expired = new Set(this.#positions);
     const kept: number[] = [];
-    const range = { offset: block.firstOffset, end: block.endOffset, time: endedBefore };
-    for (const offset of this.hasOldEvents ? offsetsFinishedAfter(tx, partition, range) : []) {
-      if (!expired.delete(offset - block.firstOffset)) continue;
-      kept.push(offset);
-      // Only a row distinguishes a success without a result from a result that has expired.
-      const location = { partition, offset };
-      if (readResultRow(tx, location) === undefined) putResultRow(tx, location, {});
+    for (const offset of recent) {
+      const position = offset - block.firstOffset;
+      if (!expired.delete(position)) continue;
+      if (withRow.has(offset)) kept.push(offset);
+      else if (mayRunAgain(offset)) {
+        // Its outcome can still change, and a mark could outlast the row that records that.
+        putResultRow(tx, { partition, offset }, {});
+        kept.push(offset);
+      } else marked.add(position);
     }
-    deleteResultRows(tx, { partition, block }, expired);
+    if (withRow.size > 0) deleteResultRows(tx, { partition, block }, expired);
     scheduleResultExpiry(tx, { partition, block }, kept);
+    return marked;
   }
 
   store(tx: Transaction, context: BlockRemovalContext): void {
@@ -316,12 +334,12 @@ class BlockRemoval {
       tx.delete(key);
       return;
     }
-    this.#removeResults(tx, context);
+    const marked = this.#removeResults(tx, context);
     const until = this.#keepIdsUntil;
     if (until !== undefined) scheduleIdOnlyBlockExpiry(tx, { partition, block, now }, until);
     const starts: number[] = [];
     const ends: number[] = [];
-    let size = 0;
+    let size = marked.size * SUCCESS_MARK.length;
     for (let k = 0; k < block.count; k++) {
       const start = block.start(k);
       const end = start + block.length(k);
@@ -342,9 +360,30 @@ class BlockRemoval {
       removed: (k: number) => (this.#positions.has(k) || block.isRemoved(k)) && block.length(k) > 0,
     };
     const total = encodedBlockBytes(block.count, block.sameDue, size);
-    writeBlock(tx.reserve(key, total), source, block.sameDue);
+    const events = marked.size === 0 ? source : withSuccessMarks(source, { marked, size });
+    writeBlock(tx.reserve(key, total), events, block.sameDue);
     partition.bytes += total;
   }
+}
+
+/** Copies the events, which take `size` bytes with the marks at the positions in `marked`. */
+function withSuccessMarks(
+  source: EventBlockInput,
+  { marked, size }: { readonly marked: ReadonlySet<number>; readonly size: number },
+): EventBlockInput {
+  const bytes = Buffer.allocUnsafe(size);
+  const starts = [0];
+  for (let k = 0, at = 0; k < source.count; k++) {
+    at += source.bytes.copy(bytes, at, source.start(k), source.end(k));
+    if (marked.has(k)) for (const byte of SUCCESS_MARK) bytes[at++] = byte;
+    starts.push(at);
+  }
+  return {
+    ...source,
+    bytes,
+    start: (k) => starts[k] as number,
+    end: (k) => starts[k + 1] as number,
+  };
 }
 
 /** Returns the byte range of an event's message_id field, including its tag and length. */

@@ -8,7 +8,8 @@
  *   5   6      creation time: shard time of the publish, Unix ms
  *   11  6 × d  due times, d = 1 (flag set) or n
  *   …   4 × n  lengths of the events; 0 = cancelled (its offset is not reused); bit 31 = removed by
- *              retention: only the message_id field is kept, for deduplication
+ *              retention: only the message_id field is kept, for deduplication, and possibly a
+ *              mark (dedup/success-mark.ts)
  *   …          the events, concatenated: Event messages as they were published
  *
  * All numbers are little-endian. The due index lists a block's pending events as the spans that
