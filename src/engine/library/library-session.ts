@@ -29,6 +29,7 @@ import type { KeyCallRunner } from "./key-call-runner.ts";
 import { LocalEventChanges } from "./local-event-changes.ts";
 import { createNamespaceKeysApi } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
+import { NamespacePins } from "./namespace-pins.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
@@ -92,6 +93,7 @@ export class LibrarySession {
   readonly #deps: LibrarySessionDependencies;
   readonly #transactions: TransactionControl;
   readonly #reservers: BatchReserver[] = [];
+  readonly #pins = new NamespacePins();
   readonly #eventChanges = new WeakMap<InteractiveTransaction, LocalEventChanges>();
   /** The transactions for which markCommit() was called. */
   readonly #marked = new WeakSet<InteractiveTransaction>();
@@ -195,6 +197,7 @@ export class LibrarySession {
       void this.#releaseBatches();
       throw error;
     }
+    this.#pins.clear();
     if (this.#reservers.length > 0) await this.#releaseBatches();
     if (hasPoints) await this.#deps.series.catchUp();
   }
@@ -205,7 +208,10 @@ export class LibrarySession {
    */
   async outcomeOf(token: Key): Promise<Uint8Array | undefined> {
     const { stamp, receipt } = await this.#transactions.outcomeOf(token);
-    if (stamp !== undefined) return receipt;
+    if (stamp !== undefined) {
+      this.#pins.clear();
+      return receipt;
+    }
     const state = "was not applied, and never will be";
     throw new CronosError("CONFLICT", `Transaction with this token ${state}`);
   }
@@ -213,6 +219,7 @@ export class LibrarySession {
   async rollback(): Promise<void> {
     const { session } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
+    this.#pins.rolledBack();
     void this.#releaseBatches();
     await session.settled();
   }
@@ -238,9 +245,10 @@ export class LibrarySession {
   }
 
   namespace(name: string): { readonly keys: KeysApi; readonly zmap: ZMapApi } {
-    const { keys, zmap, spread } = this.#deps;
+    const { keys, zmap, session, spread } = this.#deps;
     if (spread !== undefined) {
       this.#checkBegun();
+      this.#pins.check(session.namespaces, name);
       return { keys: spread.keysOf(name), zmap: spread.zmapOf(name) };
     }
     const runner: KeyCallRunner = {
@@ -374,6 +382,7 @@ export class LibrarySession {
   #sessionIn(namespace: string): Session {
     const { session, spread } = this.#deps;
     this.#checkBegun();
+    this.#pins.check(session.namespaces, namespace);
     spread?.useOwn();
     // Selecting the namespace makes the session recheck it at commit and name it in conflicts.
     if (session.namespaceName !== namespace) session.useNamespace(namespace);

@@ -1,0 +1,39 @@
+/**
+ * Binds the names that a transaction uses to their namespaces, over all of its attempts. Otherwise a
+ * retry could commit into another namespace that has taken the name since the previous attempt.
+ *
+ * A session serves the attempts of one transaction until a commit succeeds: clients discard it after
+ * any other outcome.
+ */
+import { namespaceReplacedError } from "../../models/namespaces/namespace-error.ts";
+import { globalNamespace } from "../common/session-namespace.ts";
+import type { NamespacesService } from "../keys/namespaces-service.ts";
+
+export class NamespacePins {
+  #ids: Map<string, number> | undefined;
+  #hasRefused = false;
+
+  /** Throws NOT_FOUND if the name referred to another namespace when it was first used. */
+  check(namespaces: Pick<NamespacesService, "findNewest">, name: string): void {
+    if (name === globalNamespace.name) return;
+    const id = namespaces.findNewest(name)?.id;
+    // The call itself reports a missing namespace.
+    if (id === undefined) return;
+    const pinned = this.#ids?.get(name);
+    if (pinned === undefined) (this.#ids ??= new Map()).set(name, id);
+    else if (pinned !== id) {
+      this.#hasRefused = true;
+      throw namespaceReplacedError(name);
+    }
+  }
+
+  /** A refusal is not retried, so the session is free for another transaction after its rollback. */
+  rolledBack(): void {
+    if (this.#hasRefused) this.clear();
+  }
+
+  clear(): void {
+    this.#ids = undefined;
+    this.#hasRefused = false;
+  }
+}
