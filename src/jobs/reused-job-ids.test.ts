@@ -145,6 +145,62 @@ for (const isPurged of [false, true]) {
   });
 }
 
+test("a step adds its job beside a dead letter whose id has expired", async (t) => {
+  const { db, work, deadLetters } = await withOldDeadLetter(t);
+  db.workflows.work(order, ignoreFailures);
+  work();
+  const run = await db.workflows.start(order, "run", "new");
+  await db.clock.advance(1000);
+  assert.deepEqual([await run.result(), await deadLetters()], ["new", 1]);
+});
+
+for (const [days, result] of [
+  [0.5, "first"],
+  [2, "new"],
+] as const) {
+  test(`a step gets the ${result} result ${days} days after a job whose id is known for one`, async (t) => {
+    const { db, work } = await openShop(t);
+    await db.events.configureTopic(topic, { dedupTtlMs: dayMs });
+    db.workflows.work(order, ignoreFailures);
+    work();
+    await db.jobs.add(charge, "first", { id: "17" });
+    await db.clock.advance(days * dayMs);
+    const run = await db.workflows.start(order, "run", "new");
+    await db.clock.advance(1000);
+    assert.equal(await run.result(), result);
+  });
+}
+
+for (const end of ["was cancelled", "is a dead letter", "was redriven and has expired"]) {
+  test(`a late retry spares an older dead letter if the step's job ${end}`, async (t) => {
+    const { db, declined, work, charged, deadLetters } = await withOldDeadLetter(t);
+    const patient = defineWorkflow(
+      "patient",
+      (flow) => flow.job("c", charge, "new", { id: "17" }),
+      {
+        retentionMs: 100 * dayMs,
+      },
+    );
+    declined.add("new");
+    db.workflows.work(patient, ignoreFailures);
+    await db.workflows.start(patient, "run", undefined);
+    await db.clock.advance(0);
+    if (end === "was cancelled") await db.events.cancel({ topic, ids: ["17"] });
+    work();
+    await db.clock.advance(1000);
+    declined.delete("new");
+    const isRedriven = end.startsWith("was redriven");
+    if (isRedriven) await db.events.redriveDeadLetters({ topic });
+    await db.clock.advance(20 * dayMs);
+    await db.workflows.retry(patient, "run");
+    await db.clock.advance(1000);
+    // A job that may have succeeded runs again only with force.
+    const { state } = must(await db.workflows.get(patient, "run"));
+    const expected = [isRedriven ? "failed" : "completed", ["new"], 1];
+    assert.deepEqual([state, charged, await deadLetters()], expected);
+  });
+}
+
 test("a step follows a job that it has adopted after retention, through a reschedule", async (t) => {
   const { db, declined, work } = await openShop(t);
   await db.jobs.add(charge, "old", { id: "17" });

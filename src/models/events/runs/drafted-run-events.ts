@@ -73,6 +73,7 @@ export class DraftedRunEvents {
       publish: (_tx, _topic, fields) => (this.#recorded = { fields }),
       replace: (tx, _topic, fields) => (this.#recorded = this.#replace(tx, fields)),
       cancel: refuse,
+      isIdKnown: refuse,
       findLinked: refuse,
       cancelLinked: refuse,
       publishAll: refuse,

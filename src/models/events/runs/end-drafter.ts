@@ -267,6 +267,7 @@ function recordingEvents(onPublished: (event: EventFields) => void): RunEvents {
     settle: unexpected,
     delivered: unexpected,
     msSinceLost: unexpected,
+    isIdKnown: unexpected,
     find: unexpected,
     findLinked: unexpected,
     cancelLinked: unexpected,

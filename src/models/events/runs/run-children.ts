@@ -55,14 +55,24 @@ export function startChild(run: ParentRun, change: StepChange, before: StepRow |
   // The receiver of a message cannot refuse it.
   op.deps.events.check(eventOfRequest(request, op.now));
   run.row.hasChildren = true;
-  if (isRetry) run.tx.delete(keys.named("deadChild", change.name));
+  const failed = isRetry ? takeDeadChild(run, change.name) : undefined;
   run.write(keys.named("openChild", change.name), { topic, id, isNewOnly } satisfies StartedChild);
   const force = before?.isForced === true;
   const hasDied = before?.hasChildDied === true && !force;
   if (change.kind === "job")
-    op.send(request, { kind: "startJob", link, request, isRetry, hasDied });
+    op.send(request, { kind: "startJob", link, request, isRetry, hasDied, failed });
   else if (isRetry) op.send(request, { kind: "retryChild", link, force });
   else op.send(request, { kind: "startChild", link, request, retentionMs: run.retentionMs });
+}
+
+function takeDeadChild({ tx, keys }: ParentRun, step: string): Pick<StepLink, "event"> | undefined {
+  const key = keys.named("deadChild", step);
+  const value = tx.get(key);
+  if (value === undefined) return undefined;
+  // Earlier releases stored an empty row.
+  const event = value.length > 0 ? decodeJsonRowValue<DeadChild>(value).event : undefined;
+  tx.delete(key);
+  return { event };
 }
 
 export function receiveChildEnd(run: OpenRun, link: StepLink, end: ChildEnd): void {

@@ -46,6 +46,8 @@ export interface RunEvents {
   delivered(topic: Topic, deliveryId: string): DecodedEvent | undefined;
   /** Defined while a worker that has lost an event with this id, such as to a seek, is still busy with it. */
   msSinceLost(topic: Topic, id: string): number | undefined;
+  /** Whether publishing an event with this id would be a duplicate. */
+  isIdKnown(view: ReadView, topic: Topic, id: string): boolean;
   find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined;
   /** These work like find() and cancel(), but spare other events with the id. */
   findLinked(view: ReadView, event: LinkedEvent): FoundEvent | undefined;

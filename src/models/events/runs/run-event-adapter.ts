@@ -147,6 +147,10 @@ export class RunEventAdapter implements RunEvents {
     return group && this.#deps.responses.msSinceLost(group, id);
   }
 
+  isIdKnown(view: ReadView, topic: Topic, id: string): boolean {
+    return this.#deps.changes.isKnown(topic.ref, Buffer.from(id), view);
+  }
+
   find(view: ReadView, topic: Topic, id: string): FoundEvent | undefined {
     return this.findLinked(view, { topic, id, identity: undefined });
   }

@@ -28,6 +28,7 @@ import {
   repeatChildCancellation,
 } from "./run-children.ts";
 import type { RunAction, RunMessage } from "../results/run-message.ts";
+import type { FoundEvent } from "./run-dependencies.ts";
 import { needsForceError } from "./run-errors.ts";
 import { nextEventOfRun, scheduleRun } from "./run-scheduling.ts";
 import { acceptsCancel, isRunUnfinished } from "../run-data/run-types.ts";
@@ -179,7 +180,8 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
   const { link, request, isRetry, hasDied } = action;
   const { tx, topic, deps } = op;
   const { id, hasOwnId = false } = request;
-  const known = deps.events.find(tx, topic, id);
+  const newest = deps.events.find(tx, topic, id);
+  const known = hasOwnId ? unlessIdExpired(op, action, newest) : newest;
   if (request.isNewOnly === true && (known ?? op.find(id)) !== undefined) {
     const fact = `Its id is already in use in ${topic.name}`;
     const error = `${fact}, and the worker's user may not read and cancel the jobs of that topic`;
@@ -198,7 +200,20 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
     return linkOf(op, id) === undefined ? linkJob(op, id, link) : replyIdInUse(op, link);
   } else if (known !== undefined) return startUnderOtherId(op, action);
   deps.events.publish(tx, topic, eventOfRequest(request, op.now));
-  return known === undefined ? putLink(op, id, link) : linkJob(op, id, link);
+  return newest === undefined ? putLink(op, id, link) : linkJob(op, id, link);
+}
+
+/**
+ * A dead letter or a result can outlive its id. Such a job does not prevent a new one, as in
+ * jobs.add(), unless it is the step's own from before a retry.
+ */
+function unlessIdExpired(
+  { tx, topic, deps: { events } }: RunOperation,
+  { request: { id }, failed }: Action<"startJob">,
+  newest: FoundEvent | undefined,
+): FoundEvent | undefined {
+  if (newest?.end === undefined || events.isIdKnown(tx, topic, id)) return newest;
+  return failed && events.findLinked(tx, { topic, id, identity: failed.event, hasEnded: true });
 }
 
 function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cancelChild">): void {
