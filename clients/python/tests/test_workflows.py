@@ -161,7 +161,8 @@ class WorkflowTest(ServerTest):
         run.cancel()
         self.start_worker()
         self.assertRaisesRegex(JobError, "was cancelled", run.get, PATIENCE)
-        key = f"{self.namespace}:order/17/charge"
+        key = keys[0]
+        self.assertRegex(key, rf"^{self.namespace}~\d+:order/17/charge$")
         self.assertEqual((keys, refunds), ([key, key], [key]))
 
     def test_an_undo_is_retried_and_its_failure_does_not_stop_the_others(self) -> None:

@@ -280,7 +280,22 @@ test("runs with one id in different namespaces have different idempotency keys",
     workflows.work(order);
     return (await workflows.start(order, "17", undefined)).result();
   });
-  assert.deepEqual(await Promise.all(keys), ["order/17/charge", "acme:order/17/charge"]);
+  assert.deepEqual(await Promise.all(keys), ["order/17/charge", "acme~1:order/17/charge"]);
+});
+
+test("a tenant with a former tenant's name has other idempotency keys", async (t) => {
+  const db = await openLibrary(t);
+  const order = defineWorkflow("order", (flow) => flow.step("charge", ({ key }) => key));
+  const keys = new Set<string>();
+  for (const former of ["first", "second"]) {
+    await db.namespaces.create("acme");
+    const { workflows } = db.namespace("acme");
+    const worker = workflows.work(order);
+    keys.add(await (await workflows.start(order, "17", undefined)).result());
+    await worker.close();
+    await db.namespaces.move("acme", former);
+  }
+  assert.equal(keys.size, 2);
 });
 
 test("the timeout of a batch's run that is moved to a past time counts from the move", async (t) => {
@@ -338,7 +353,7 @@ test("a step keeps its idempotency key if its namespace is moved between attempt
   await db.namespaces.move("acme", "apex");
   db.namespace("apex").workflows.work(order);
   await db.clock.advance(5000);
-  assert.deepEqual(keys, ["acme:order/17/charge", "acme:order/17/charge"]);
+  assert.deepEqual(keys, ["acme~1:order/17/charge", "acme~1:order/17/charge"]);
 });
 
 test("a worker does not continue a cached execution in a namespace that takes its path", async (t) => {

@@ -111,7 +111,7 @@ export interface ClaimedRun {
   readonly epoch: number;
   /** The number of restarts. */
   readonly generation: number;
-  /** The name that the namespace had at the run's first claim. It begins the idempotency keys. */
+  /** The namespace's name at the run's first claim, "~" and its id. It begins the idempotency keys. */
   readonly firstNamespace?: string | undefined;
   /** The version with which this history began. */
   readonly version: number;

@@ -149,7 +149,7 @@ export interface RunRow {
   generation: number;
   /** The version of the first worker of this history. It is unset until then. */
   firstVersion?: number | undefined;
-  /** The name of the namespace at the first claim. It is unset in "global". */
+  /** The namespace's name at the first claim, "~" and its id. It is unset in "global". */
   firstNamespace?: string | undefined;
   /** The highest version that has started or executed the run. */
   version: number;

@@ -161,7 +161,9 @@ function claim({ row, tx, keys, op, id }: OpenRun, request: ClaimRunRequest): Cl
   row.state = "running";
   row.hasBegun = true;
   row.firstVersion ??= row.version;
-  row.firstNamespace ??= request.namespaceName;
+  // Ids are never reused, so a later namespace with this name gets other idempotency keys.
+  if (request.namespaceName !== undefined)
+    row.firstNamespace ??= `${request.namespaceName}~${op.topic.namespaceId}`;
   return {
     status: "claimed",
     id,

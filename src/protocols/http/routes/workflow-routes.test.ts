@@ -86,6 +86,24 @@ test("runs belong to their namespace", async (t) => {
   assert.deepEqual(await ask("GET workflows"), [200, { workflows: [] }]);
 });
 
+test("a claim identifies the run's namespace for idempotency keys", async (t) => {
+  const { ask, db } = await serveHttpJobs(t);
+  await db.namespaces.create("team");
+  const topic = "workflow.trial";
+  for (const [namespace, expected] of [
+    ["team", "team~1"],
+    ["global", undefined],
+  ] as const) {
+    const { events } = db.namespace(namespace);
+    await events.startRun({ topic, id: "a", input: "1" });
+    for await (const { deliveryId } of events.subscribe({ topic, group: "workers" })) {
+      const [, reply] = await ask(`POST ${runs}/a/claim?namespace=${namespace}`, { deliveryId });
+      assert.deepEqual([reply["status"], reply["firstNamespace"]], ["claimed", expected]);
+      break;
+    }
+  }
+});
+
 test("a start is a document only while the workflow may have no current worker", async (t) => {
   const { ask, db } = await serveHttpJobs(t);
   const documents = db.bucket("workflow.trial");

@@ -1,10 +1,11 @@
 /** The routes with which a subscriber of a workflow's topic executes its runs. */
 import { resolvePageLimit } from "../../../engine/common/page.ts";
+import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { findDocument } from "../../../jobs/workflows/documents/run-document.ts";
 import { runAddress } from "../../../jobs/workflows/run-names.ts";
 import { defineRoute, defineRouteGroup, jsonResponseSpec, okResponse } from "../route.ts";
 import { arraySchema, objectSchema } from "../schema.ts";
-import { authorizeWorkflow, uncheckedStore } from "../workflows/authorize-workflow.ts";
+import { authorizeWorkflow, callerOf, uncheckedStore } from "../workflows/authorize-workflow.ts";
 import { runParams, runPath, stepPageQuery } from "../workflows/run-schemas.ts";
 import {
   ClaimBodySchema,
@@ -24,7 +25,9 @@ const claimWorkflowRun = defineRoute({
   isUnlimited: true,
   responses: { 200: jsonResponseSpec("The run, if the worker is to execute it", ClaimReplySchema) },
   async handle({ params: { workflow, id }, body }, backend) {
-    const request = { ...body, ...runAddress(workflow, id), skipsImported: true };
+    const { namespace } = callerOf(backend);
+    const namespaceName = namespace === globalNamespace.name ? undefined : namespace;
+    const request = { ...body, ...runAddress(workflow, id), skipsImported: true, namespaceName };
     authorizeWorkflow(backend, "claim", request.topic);
     const reply = await backend.events.claimRun(request);
     if (reply.status !== "unknown") return okResponse(reply);

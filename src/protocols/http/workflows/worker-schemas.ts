@@ -97,6 +97,7 @@ export const ClaimReplySchema = objectSchema({
   revision: count("The revision for the first save"),
   epoch: count("Changes whenever finished steps are removed or reopened"),
   generation: count("The number of restarts"),
+  firstNamespace: text("Identifies the namespace in idempotency keys; absent in global"),
   version: count("The version with which this history began"),
   ...input,
   input: text("JSON text; absent if the request's epoch is current"),
