@@ -171,6 +171,24 @@ for (const [days, result] of [
   });
 }
 
+test("a step repeats a job whose id is known and whose result has expired only with force", async (t) => {
+  const { db, work, charged } = await openShop(t);
+  await db.events.configureTopic(topic, { retentionMs: 3_600_000 });
+  db.workflows.work(order, ignoreFailures);
+  work();
+  await db.jobs.add(charge, "first", { id: "17" });
+  await db.clock.advance(2 * dayMs);
+  const run = await db.workflows.start(order, "run", "new");
+  await db.clock.advance(1000);
+  await assert.rejects(run.result(), /that job has no stored result: retry with force/);
+  await db.workflows.retry(order, "run");
+  await db.clock.advance(1000);
+  assert.deepEqual(charged, ["first"]);
+  await db.workflows.retry(order, "run", { force: true });
+  await db.clock.advance(1000);
+  assert.deepEqual([await run.result(), charged], ["new", ["first", "new"]]);
+});
+
 for (const end of ["was cancelled", "is a dead letter", "was redriven and has expired"]) {
   test(`a late retry spares an older dead letter if the step's job ${end}`, async (t) => {
     const { db, declined, work, charged, deadLetters } = await withOldDeadLetter(t);

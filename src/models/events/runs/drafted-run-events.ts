@@ -73,7 +73,8 @@ export class DraftedRunEvents {
       publish: (_tx, _topic, fields) => (this.#recorded = { fields }),
       replace: (tx, _topic, fields) => (this.#recorded = this.#replace(tx, fields)),
       cancel: refuse,
-      isIdKnown: refuse,
+      isIdKnown: (_view, _topic, id) =>
+        deps.changes.isKnown(topic.ref, Buffer.from(id)) && refuse(),
       findLinked: refuse,
       cancelLinked: refuse,
       publishAll: refuse,

@@ -192,6 +192,11 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
       "The job is no longer a dead letter, and was cancelled or has expired since, so it may have succeeded";
     return reply(op, link, { state: "dead", error: `${fact}: retry with force to run it again` });
   }
+  // An id can also outlive its job's result.
+  if (newest === undefined && hasOwnId && !isRetry && deps.events.isIdKnown(tx, topic, id)) {
+    const fact = `Its id is already in use in ${topic.name}, and that job has no stored result`;
+    return reply(op, link, { state: "dead", error: `${fact}: retry with force to run it again` });
+  }
   if (known?.end?.state === "dead" && isRetry)
     deps.events.purgeDeadLetter(tx, topic, known.position);
   else if (known !== undefined && (hasOwnId || isRetry)) {
