@@ -67,6 +67,7 @@ export class MemtableFlusher {
   /** The time of the first failure since the last successful flush. */
   #failingSince: number | undefined;
   #cause: CronosError | undefined;
+  #trimFailure: CronosError | undefined;
 
   constructor(options: MemtableFlusherOptions) {
     this.#options = options;
@@ -75,6 +76,11 @@ export class MemtableFlusher {
   /** The latest flush error, once flushes have kept failing for FAILING_MS_MAX. */
   get cause(): CronosError | undefined {
     return this.#cause;
+  }
+
+  /** The error of the latest trim, if it has failed. */
+  get trimFailure(): CronosError | undefined {
+    return this.#trimFailure;
   }
 
   /**
@@ -140,6 +146,9 @@ export class MemtableFlusher {
   async #flushAll(): Promise<CronosError | undefined> {
     const { store, onFlushError, clock } = this.#options;
     try {
+      // A full log may refuse all writes, and then there are no new rows whose flush would trim it.
+      if (store.frozenCount === 0 && this.#trimFailure !== undefined && !this.#closed)
+        await this.#trim(store.appliedIndex);
       while (store.frozenCount > 0 && !this.#closed) {
         this.#flushingLayer = this.#flushOldest();
         if (!(await this.#flushingLayer)) break;
@@ -198,8 +207,10 @@ export class MemtableFlusher {
     const { log, onTrimError } = this.#options;
     try {
       await log.trim(await this.#firstNeeded(applied));
+      this.#trimFailure = undefined;
     } catch (error) {
-      onTrimError?.(toCronosError(error));
+      this.#trimFailure = toCronosError(error);
+      onTrimError?.(this.#trimFailure);
     }
   }
 

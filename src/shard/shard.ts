@@ -708,8 +708,8 @@ export class Shard {
   }
 
   /**
-   * Writes all memtables to the base tree and trims the log. Errors of the base tree or the log are
-   * rethrown, and no data is lost.
+   * Writes all memtables to the base tree and trims the log. Errors are rethrown, except those of
+   * the trim, and no data is lost.
    */
   async flush(): Promise<void> {
     assert(!this.#operation.running, "A shard must not be flushed inside an operation");
@@ -723,6 +723,13 @@ export class Shard {
     else newest.seal = { ...newest.seal, mark };
     await this.tipDurable();
     await this.#storage.flusher.flush();
+  }
+
+  /** Works like flush(), but also fails if the log could not be trimmed. */
+  async compactLog(): Promise<void> {
+    await this.flush();
+    const { trimFailure } = this.#storage.flusher;
+    if (trimFailure !== undefined) throw trimFailure;
   }
 
   /**

@@ -58,7 +58,9 @@ test("AdminService.compact fails while the log cannot be trimmed, and can be rep
   await keys.set("k", "2");
   await database.shardParts.shard.flush();
   trim.mock.restore();
+  const append = t.mock.method(MemoryLog.prototype, "append");
   await admin.compact();
+  assert.equal(append.mock.callCount(), 0, "A full log would refuse a record");
   assert.equal((await admin.logStatus()).firstIndex, 0);
   assert.equal(admin.databaseId?.(), id);
 });

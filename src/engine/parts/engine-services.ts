@@ -220,7 +220,7 @@ export class EngineServices {
     this.admin = new AdminService({
       ...deps,
       shard: this.keysShard,
-      flush: () => running.logCompactor.compact(shard),
+      flush: () => shard.compactLog(),
       otherCompactions: (request) => host.shards?.otherCompactions?.(request),
       flushOthers: () => host.shards?.flushOthersForBackup?.(),
     });

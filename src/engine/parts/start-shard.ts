@@ -13,7 +13,6 @@ import { emptyView } from "../../store/base-tree.ts";
 import type { EngineDependencies, FollowerEngineDependencies } from "./engine-dependencies.ts";
 import { DeliveryLagStats } from "../events/delivery-lag-stats.ts";
 import { warnIfClockBehind } from "./warn-if-clock-behind.ts";
-import { LogCompactor } from "./log-compactor.ts";
 import { closeEngineDependencies, createEventsModel, buildShardOptions } from "./open-parts.ts";
 import { PreloadedState } from "./preloaded-state.ts";
 import { StartupLeaseOverride } from "./startup-lease-override.ts";
@@ -23,7 +22,6 @@ export interface StartedShard {
   readonly model: EventsModel;
   readonly fireLag: DeliveryLagStats;
   readonly preloaded: PreloadedState;
-  readonly logCompactor: LogCompactor;
   /** A follower's separate view of the shard for keys, ordered maps, namespaces and users. */
   readonly keysShard?: Shard;
 }
@@ -52,8 +50,7 @@ async function recoverAndBuild<T>(
   warnIfClockBehind(deps);
   const started = clock.monotonic();
   const leadership = leading && new StartupLeaseOverride(leading.leadership);
-  const logCompactor = new LogCompactor();
-  const shard = await Shard.open(logCompactor.observe({ ...buildShardOptions(deps), leadership }));
+  const shard = await Shard.open({ ...buildShardOptions(deps), leadership });
   metrics.observe("recovery", clock.monotonic() - started);
   try {
     deps.log.onSync((durationMs) => metrics.observe("logSync", durationMs));
@@ -66,7 +63,7 @@ async function recoverAndBuild<T>(
       startModel();
       // After a takeover, jobs are waiting, so the children are published in slices as usual.
       if (leading === undefined) model.largeBatches.backlog.finishAtStart();
-      return build({ shard, model, fireLag, preloaded, logCompactor });
+      return build({ shard, model, fireLag, preloaded });
     };
     return leadership === undefined ? start() : leadership.during(start);
   } catch (error) {
@@ -107,8 +104,7 @@ export function followShard<T>(
   const keysShard = FollowerShard.follow(rows, clock);
   void keysShard.idIndexes.of(namespaceIdTable).load();
   const preloaded = finishSteps(PreloadedState.read(emptyView));
-  const logCompactor = new LogCompactor();
-  const built = build(parts, { shard, model, fireLag, keysShard, preloaded, logCompactor });
+  const built = build(parts, { shard, model, fireLag, keysShard, preloaded });
   shard.loadModels((error) => {
     given.warn(
       `Events and time series could not be loaded for stale reads: ${toCronosError(error).message}`,
