@@ -33,7 +33,7 @@ export function callMetadata(metadata: Metadata, lane = laneOfCaller()): Metadat
   return isInReservingTransaction() ? withHeader(own, priorityLaneHeader, "1") : own;
 }
 
-function withHeader(metadata: Metadata, name: string, value: string): Metadata {
+export function withHeader(metadata: Metadata, name: string, value: string): Metadata {
   const marked = metadata.clone();
   marked.set(name, value);
   return marked;

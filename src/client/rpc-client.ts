@@ -24,7 +24,7 @@ import {
 import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
 import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { RpcMethod, ServiceName } from "../protocols/grpc/messages/proto-file.ts";
-import { callMetadata, laneOfCaller, withLane } from "./call-metadata.ts";
+import { callMetadata, laneOfCaller, withHeader, withLane } from "./call-metadata.ts";
 import { routingKeyOfCall } from "./call-routing-key.ts";
 import type { CallRoutingKey } from "./call-routing-key.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
@@ -63,6 +63,8 @@ export interface CallOptions {
 }
 
 export interface StreamOptions extends Pick<CallOptions, "lane"> {
+  /** The name of a header to send with the value 1. */
+  readonly flag?: string;
   readonly target?: CallRoutingKey | undefined;
 }
 
@@ -345,8 +347,9 @@ export class RpcClient {
   bidiStream(
     service: ServiceName,
     name: string,
-    { target, lane = laneOfCaller() }: StreamOptions = {},
+    { target, lane = laneOfCaller(), flag }: StreamOptions = {},
   ): ClientDuplexStream<object, object> {
+    const metadata = flag === undefined ? this.#metadata : withHeader(this.#metadata, flag, "1");
     const owner = target === undefined ? undefined : this.#routes?.clientFor(target, name);
     const method = methodOf({ service, name }, owner);
     return this.#openStream((client) => {
@@ -355,7 +358,7 @@ export class RpcClient {
         (request: object) =>
           Buffer.isBuffer(request) ? request : method.requestSerialize(request),
         method.responseDeserialize,
-        withLane(withTraceContext(this.#metadata), lane),
+        withLane(withTraceContext(metadata), lane),
       );
     }, owner);
   }

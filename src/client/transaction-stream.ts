@@ -11,6 +11,7 @@ import { needsOtherFormError } from "../engine/library/run-transaction.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
 import { messageCodecByName } from "../protocols/grpc/messages/proto-file.ts";
+import { onlyRetriesHeader } from "../protocols/grpc/messages/transact-headers.ts";
 import { oversizedRequestMessage } from "./multiplexed-call.ts";
 import { isNotLeaderError } from "./retries.ts";
 import type { RpcClient, StreamOptions } from "./rpc-client.ts";
@@ -44,7 +45,10 @@ export class TransactionStream {
   constructor(calls: RpcClient, options: StreamOptions = {}) {
     this.isDirect = options.target !== undefined;
     this.#calls = calls;
-    this.#stream = calls.bidiStream("DataService", "Transact", options);
+    this.#stream = calls.bidiStream("DataService", "Transact", {
+      ...options,
+      flag: onlyRetriesHeader,
+    });
     this.#stream.on("data", (response: DataValueMessage) => {
       this.#hasResponded = true;
       this.#waiting.shift()?.resolve(response.fields?.values ?? {});

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { RemoteTransaction } from "../../src/engine/library/async-transaction-api.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
+import { GrpcCaller, nextStreamMessage } from "../support/grpc-caller.ts";
 import { serveDatabase } from "../support/grpc-database.ts";
 import { openLibrary } from "../support/library-database.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
@@ -76,4 +77,24 @@ test("several shards: a retry writes nothing into the new namespace", async (t) 
   });
   await assert.rejects(all.until(done), { code: "NOT_FOUND" });
   assert.equal(await all.until(engine.namespace("a").keys.get(key)), undefined);
+});
+
+test("another gRPC client can use the new namespace on a stream after a rollback", async (t) => {
+  const { remote, address } = await serveDatabase(t);
+  await remote.namespaces.create("a");
+  const caller = new GrpcCaller(address);
+  t.after(() => caller.close());
+  const stream = caller.stream("DataService", "Transact");
+  const answers: unknown[] = [];
+  for (const isReplaced of [false, true]) {
+    if (isReplaced) await replace(remote);
+    const read = { operation: "keys.get", namespace: "a", arguments: [{ text: "k" }] };
+    for (const request of [{ operation: "begin" }, read, { operation: "rollback" }]) {
+      stream.write(request);
+      answers.push(await nextStreamMessage(stream));
+    }
+  }
+  stream.end();
+  assert.deepEqual(answers.slice(3), answers.slice(0, 3));
+  assert.doesNotMatch(JSON.stringify(answers), /"code"/);
 });

@@ -224,6 +224,11 @@ export class LibrarySession {
     await session.settled();
   }
 
+  /** Declares that the next transaction is not a retry, and so may use names in their new meaning. */
+  forgetNamespaces(): void {
+    this.#pins.clear();
+  }
+
   /** Closes the session and rolls back any open transaction. */
   close(): void {
     this.#deps.spread?.close();

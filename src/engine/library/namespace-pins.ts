@@ -2,8 +2,9 @@
  * Binds the names that a transaction uses to their namespaces, over all of its attempts. Otherwise a
  * retry could commit into another namespace that has taken the name since the previous attempt.
  *
- * A session serves the attempts of one transaction until a commit succeeds: clients discard it after
- * any other outcome.
+ * The library and connect() use a session for the attempts of one transaction until a commit succeeds,
+ * and discard it after any other outcome. Other gRPC clients do not promise that, so the server clears
+ * their pins at each begin.
  */
 import { namespaceReplacedError } from "../../models/namespaces/namespace-error.ts";
 import { globalNamespace } from "../common/session-namespace.ts";

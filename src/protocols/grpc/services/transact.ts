@@ -29,6 +29,7 @@ import type { DataReply } from "../messages/data-replies.ts";
 import { decodeDataValue, encodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
+import { onlyRetriesHeader } from "../messages/transact-headers.ts";
 import { linkCallToSession, turnOfCall } from "./call-tracking.ts";
 import { namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -131,6 +132,9 @@ async function respondTo(stream: TransactStream, request: DataRequest): Promise<
   const needsTurn = !unlimitedOperations.has(operation) && operation !== "atomic";
   const turn = needsTurn ? turnOfCall(call.metadata) : undefined;
   if (turn !== undefined) await turn;
+  const isStart = operation === "begin" || operation === "atomic";
+  if (isStart && call.metadata.get(onlyRetriesHeader).length === 0)
+    stream.conversation.forgetNamespaces();
   try {
     if (operation === "atomic") return await runAtomicRequest(stream, request);
     const account = authenticateCaller(engine, call);
