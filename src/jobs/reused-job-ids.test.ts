@@ -216,6 +216,12 @@ for (const end of ["was cancelled", "is a dead letter", "was redriven and has ex
     const { state } = must(await db.workflows.get(patient, "run"));
     const expected = [isRedriven ? "failed" : "completed", ["new"], 1];
     assert.deepEqual([state, charged, await deadLetters()], expected);
+    if (!isRedriven) return;
+    await db.workflows.retry(patient, "run");
+    await db.clock.advance(1000);
+    await db.workflows.cancel(patient, "run");
+    await db.clock.advance(1000);
+    assert.deepEqual([charged, await deadLetters()], [["new"], 1]);
   });
 }
 

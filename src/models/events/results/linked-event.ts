@@ -24,6 +24,9 @@ import type { BatchLink } from "./batch-rows.ts";
 /** Retention removes the origin together with the payload. */
 const UNKNOWN_ORIGIN = 0;
 
+/** An identity that no event has, for a step whose job was never added. */
+export const NO_EVENT: EventIdentity = [-1, 0, UNKNOWN_ORIGIN];
+
 export interface LinkedEvent {
   readonly topic: Topic;
   readonly id: string;

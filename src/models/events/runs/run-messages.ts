@@ -28,6 +28,7 @@ import {
   repeatChildCancellation,
 } from "./run-children.ts";
 import type { RunAction, RunMessage } from "../results/run-message.ts";
+import { NO_EVENT } from "../results/linked-event.ts";
 import type { FoundEvent } from "./run-dependencies.ts";
 import { needsForceError } from "./run-errors.ts";
 import { nextEventOfRun, scheduleRun } from "./run-scheduling.ts";
@@ -177,32 +178,40 @@ function retryAfterUndo({ row }: OpenRun, force: boolean): void {
 }
 
 function startJob(op: RunOperation, action: Action<"startJob">): void {
-  const { link, request, isRetry, hasDied } = action;
+  const { link, request, isRetry, hasDied, failed } = action;
   const { tx, topic, deps } = op;
   const { id, hasOwnId = false } = request;
+  // The run remembers a failed step's job, and a link without an event stands for all with the id.
+  const refused = { ...link, event: failed === undefined ? NO_EVENT : failed.event };
   const newest = deps.events.find(tx, topic, id);
   const known = hasOwnId ? unlessIdExpired(op, action, newest) : newest;
   if (request.isNewOnly === true && (known ?? op.find(id)) !== undefined) {
     const fact = `Its id is already in use in ${topic.name}`;
     const error = `${fact}, and the worker's user may not read and cancel the jobs of that topic`;
-    return reply(op, link, { state: "dead", error });
+    return reply(op, refused, { state: "dead", error });
   }
   if (known === undefined && hasDied) {
     const fact =
       "The job is no longer a dead letter, and was cancelled or has expired since, so it may have succeeded";
-    return reply(op, link, { state: "dead", error: `${fact}: retry with force to run it again` });
+    return reply(op, refused, {
+      state: "dead",
+      error: `${fact}: retry with force to run it again`,
+    });
   }
   // An id can also outlive its job's result.
   if (newest === undefined && hasOwnId && !isRetry && deps.events.isIdKnown(tx, topic, id)) {
     const fact = `Its id is already in use in ${topic.name}, and that job has no stored result`;
-    return reply(op, link, { state: "dead", error: `${fact}: retry with force to run it again` });
+    return reply(op, refused, {
+      state: "dead",
+      error: `${fact}: retry with force to run it again`,
+    });
   }
   if (known?.end?.state === "dead" && isRetry)
     deps.events.purgeDeadLetter(tx, topic, known.position);
   else if (known !== undefined && (hasOwnId || isRetry)) {
     // As in jobs.add(), a known id adds nothing.
-    if (known.end !== undefined) return reply(op, link, known.end);
-    return linkOf(op, id) === undefined ? linkJob(op, id, link) : replyIdInUse(op, link);
+    if (known.end !== undefined) return reply(op, { ...link, event: known.identity() }, known.end);
+    return linkOf(op, id) === undefined ? linkJob(op, id, link) : replyIdInUse(op, refused);
   } else if (known !== undefined) return startUnderOtherId(op, action);
   deps.events.publish(tx, topic, eventOfRequest(request, op.now));
   return newest === undefined ? putLink(op, id, link) : linkJob(op, id, link);
