@@ -1,5 +1,6 @@
 /** A transaction stays in its namespace, even if another one takes the name between two attempts. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { RemoteTransaction } from "../../src/engine/library/async-transaction-api.ts";
@@ -94,7 +95,7 @@ test("another gRPC client can use the new namespace on a stream after a rollback
       answers.push(await nextStreamMessage(stream));
     }
   }
-  stream.end();
+  await once(stream.end().resume(), "end");
   assert.deepEqual(answers.slice(3), answers.slice(0, 3));
   assert.doesNotMatch(JSON.stringify(answers), /"code"/);
 });
