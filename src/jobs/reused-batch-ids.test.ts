@@ -4,7 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { dayMs, ignoreFailures, openLibrary } from "../../test/support/library-database.ts";
+import { KEY_U48_MAX } from "../base/key.ts";
 import { PermanentError } from "../base/permanent-error.ts";
+import type { Engine } from "../engine/engine.ts";
+import { homeBatchTable, readBatchesBefore } from "../models/events/results/batch-rows.ts";
 import { defineJob } from "./define-job.ts";
 
 const part = defineJob<string, string>("part");
@@ -66,4 +69,26 @@ test("a join that is a dead letter keeps its batch, which is an error once its i
   const handle = await start("new", 0);
   await db.clock.advance(0);
   assert.deepEqual([await handle.result(), ...parts], [["new", "new"], "bad", "new"]);
+});
+
+test("a replaced batch is not listed, frees its skipped children's ids, and expires alone", async (t) => {
+  const db = await openLibrary(t);
+  await db.events.createGroup("workers", "part");
+  const start = (id: string, child: string) =>
+    db.jobs.batch(id, [part.call(child, { id: child })], { then: join.call(child) });
+  await (await start("b", "old")).cancel();
+  await start("b", "new");
+  assert.equal((await db.events.listBatches({})).items.length, 1);
+  await db.events.seekGroup("workers", "part", { position: "latest" });
+  await db.clock.advance(30 * dayMs);
+  const { items } = await db.events.listBatchChildren({ id: "b" });
+  assert.deepEqual(
+    items.map(({ id }) => id),
+    ["new"],
+  );
+  const { tip } = (db as unknown as Engine).shardParts.shard;
+  const stored = readBatchesBefore(tip, homeBatchTable(0), KEY_U48_MAX);
+  assert.equal([...stored].length, 1);
+  await start("other", "old");
+  assert.equal(await db.events.eventState("part", "old"), "ready");
 });

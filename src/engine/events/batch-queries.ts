@@ -50,6 +50,8 @@ export function readBatchesPage(view: BatchReadContext, query: BatchQuery): Page
     if (items.length === limit || ++scanned > SCANNED_BATCHES_MAX)
       return { items, next: String(batch.number + 1) };
     if (batch.namespaceId !== view.namespaceId) continue;
+    const current = batch.isJoinGone === true ? findBatch(view.rows, batch, view.tables) : batch;
+    if (current?.number !== batch.number) continue;
     if (view.isVisible?.(batch.join.topic) !== false)
       items.push({ id: batch.id, ...infoOf(batch) });
   }

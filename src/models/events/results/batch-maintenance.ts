@@ -145,7 +145,10 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     tx.delete(task.key);
     const batch = readJsonRow<BatchRow>(tx, task.batchKey);
     if (batch === undefined) return true;
-    if (task.at !== SWEEP_AT) {
+    if (task.at !== SWEEP_AT && batch.isJoinGone === true) {
+      // A probe would find the join of the batch that has its id now.
+      this.#expire(tx, batch);
+    } else if (task.at !== SWEEP_AT) {
       const {
         namespaceId,
         number,
@@ -240,17 +243,18 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 
   probed(tx: Transaction, batch: BatchRow, join: JoinProbeReply): void {
-    if (!join.isKnown) return this.expire(tx, batch);
+    if (!join.isKnown) return this.#expire(tx, batch);
     this.planExpiry(tx, batch, join.retentionMs);
   }
 
   /**
-   * Deletes the batch if this shard can tell that its join has expired or was cancelled, and returns
-   * whether it did. Unfinished children still run, and report to nobody.
+   * Lets a new batch take the id of one whose join has expired or was cancelled. Returns whether it
+   * may: a leader of an earlier release would delete the new batch's name with an unfinished old one.
    */
-  expireWithJoin(tx: Transaction, batch: BatchRow): boolean {
-    if (this.isJoinKnownHere(tx, batch) !== false) return false;
-    this.expire(tx, batch);
+  freeId(tx: Transaction, batch: BatchRow): boolean {
+    if (allChildrenEnded(batch)) this.#expire(tx, batch);
+    else if (this.#deps.capabilities?.supports("homeBatches") === false) return false;
+    else tx.put(batchRowKeys.batch(batch), encodeJsonRowValue({ ...batch, isJoinGone: true }));
     return true;
   }
 
@@ -278,10 +282,11 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   }
 
   /** Its remaining task finds no batch, and ends. */
-  expire(tx: Transaction, batch: BatchRow): void {
+  #expire(tx: Transaction, batch: BatchRow): void {
     const start = batchRowKeys.batch(batch);
     tx.deleteRange(start, prefixUpperBound(start));
-    tx.delete(batchRowKeys.name(tableOfBatch(batch), batch));
+    const name = batchRowKeys.name(tableOfBatch(batch), batch);
+    if (readJsonRow<number>(tx, name) === batch.number) tx.delete(name);
   }
 
   #plan(tx: Transaction, at: number, batch: BatchAddress): void {

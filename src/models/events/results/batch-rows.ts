@@ -70,6 +70,11 @@ export interface BatchRow extends BatchState, BatchAddress {
   /** Whether a purge of the namespace has ended a child, so that the join must not run. */
   readonly isPurged?: boolean;
   /**
+   * Whether a later start has found the join cancelled, and so may take this batch's id. The batch
+   * still follows its children, and is deleted after the last.
+   */
+  readonly isJoinGone?: boolean;
+  /**
    * An upper bound of the ids of the children's topics. A topic with a higher id was created later,
    * so it has none of the batch's events even if its name matches.
    */
@@ -198,9 +203,9 @@ export function findBatch(
  */
 export function isBatchStarted(
   { id, join }: { readonly id: string; readonly join: { readonly topic: string } },
-  stored: { readonly join: { readonly topic: string } } | undefined,
+  stored: { readonly join: { readonly topic: string }; readonly isJoinGone?: boolean } | undefined,
 ): boolean {
-  if (stored === undefined) return false;
+  if (stored === undefined || stored.isJoinGone === true) return false;
   if (stored.join.topic === join.topic) return true;
   throw batchIdInUseError(id, `it belongs to a batch whose join is not in topic ${join.topic}`);
 }

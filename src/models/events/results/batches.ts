@@ -174,8 +174,13 @@ export class BatchCoordinator {
   start(tx: Transaction, batch: NewBatch | EncodedBatch): boolean {
     const { namespaceId, join } = batch;
     const stored = findBatch(tx, batch);
-    const hasExpired = stored !== undefined && this.maintenance.expireWithJoin(tx, stored);
-    if (!hasExpired && isBatchStarted(batch, stored)) return false;
+    const { maintenance } = this;
+    const isInUse = stored !== undefined && stored.isJoinGone !== true;
+    const isFreed =
+      isInUse &&
+      maintenance.isJoinKnownHere(tx, stored) === false &&
+      maintenance.freeId(tx, stored);
+    if (!isFreed && isBatchStarted(batch, stored)) return false;
     const isShared = this.#deps.capabilities?.supports("homeBatches") === false;
     const number = isShared ? this.newSharedNumber(tx) : this.#newNumberIn(tx, namespaceId);
     if ("reserved" in batch) {
@@ -255,11 +260,13 @@ export class BatchCoordinator {
     names: EncodedChildNames,
   ): void {
     const { id, number, lastTopicId = this.#deps.catalog.lastTopicId(tx) } = batch;
-    const name = batchRowKeys.name(tableOfBatch(batch), batch);
-    if (tx.get(name) !== undefined) throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
+    const table = tableOfBatch(batch);
+    const stored = findBatch(tx, batch, [table]);
+    if (stored !== undefined && stored.isJoinGone !== true)
+      throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
     if (isSharedBatch(batch))
       tx.put(batchRowKeys.counter, encodeJsonRowValue(Math.max(number, storedNumber(tx))));
-    tx.put(name, encodeJsonRowValue(number));
+    tx.put(batchRowKeys.name(table, batch), encodeJsonRowValue(number));
     for (const [chunk, row] of names.rows.entries()) tx.put(batchRowKeys.chunk(batch, chunk), row);
     const counts = { total: names.total, done: 0, dead: 0, cancelled: 0 };
     this.#store(tx, { ...batch, ...counts, lastTopicId });
@@ -451,7 +458,7 @@ export class BatchCoordinator {
   #store(tx: Transaction, batch: BatchRow): void {
     tx.put(batchRowKeys.batch(batch), encodeJsonRowValue(batch));
     if (!allChildrenEnded(batch)) return;
-    if (batch.isPurged !== true)
+    if (batch.isPurged !== true && batch.isJoinGone !== true)
       this.#deps.outbox.send(tx, {
         kind: "release",
         namespaceId: batch.namespaceId,

@@ -6,6 +6,9 @@ import type { Key } from "../../../base/key.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ShardPlacement } from "../../../engine/layout/placement.ts";
+import type { Timer } from "../../../ports/clock.ts";
+import { transactionAbortedError } from "../../links/local-shard.ts";
+import { eventLockName } from "../routing/topic-locks.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import {
   batchRowKeys,
@@ -13,6 +16,7 @@ import {
   findBatch,
   homeBatchTable,
   isBatchStarted,
+  readJsonRow,
   namespaceIdOfBatchTable,
   sharedBatchTable,
 } from "../../../models/events/results/batch-rows.ts";
@@ -39,6 +43,8 @@ export interface BatchHomesDependencies extends TopicRoutingDependencies {
   readonly places: TopicLocationDirectory;
   readonly outboxes: { catchUp(senders: readonly number[], last: number): Promise<void> };
 }
+
+const JOIN_LOCK_WAIT_MS = 1000;
 
 interface WantedBatch extends BatchName {
   readonly join: { readonly topic: string };
@@ -152,7 +158,7 @@ export class BatchHomes implements BatchSource {
     const { shard, model } = this.#deps;
     const { table, namespaceId } = routed;
     await this.#whenArrived(routed);
-    await this.#expireWithJoin(routed, batch);
+    await this.#freeIdIfJoinIsGone(routed, batch);
     await this.#whenUnlocked(batchRowKeys.name(table, batch));
     this.#checkOwned(routed);
     if (isBatchStarted(batch, findBatch(shard.tip, batch, [table]))) {
@@ -165,11 +171,11 @@ export class BatchHomes implements BatchSource {
     return batches.newNumber(shard.tip, namespaceId, shard.now);
   }
 
-  /** Deletes the stored batch with this name if its join has expired or was cancelled. */
-  async #expireWithJoin(routed: RoutedBatchTable, name: BatchName): Promise<void> {
+  async #freeIdIfJoinIsGone(routed: RoutedBatchTable, name: BatchName): Promise<void> {
     const { shard, model, links, places, clock } = this.#deps;
     const stored = findBatch(shard.tip, name, [routed.table]);
-    if (stored === undefined || !links.supports("homeBatches")) return;
+    if (stored === undefined || stored.isJoinGone === true || !links.supports("homeBatches"))
+      return;
     const { namespaceId, id, join } = stored;
     const ask = async (): Promise<boolean> => {
       const target = shardOfPartition(places.find(namespaceId, join.topic));
@@ -181,21 +187,39 @@ export class BatchHomes implements BatchSource {
     // The calling transaction may be the one that delays all writers.
     await shard.executeNow((tx) => {
       this.#checkOwned(routed);
-      // Another call may have replaced the batch meanwhile, and its name with it.
-      if (tx.get(batchRowKeys.batch(stored)) !== undefined)
-        model.results.batches.maintenance.expire(tx, stored);
+      // Children may have ended meanwhile, or another call may have deleted the batch.
+      const current = readJsonRow<BatchRow>(tx, batchRowKeys.batch(stored));
+      if (current !== undefined) model.results.batches.maintenance.freeId(tx, current);
     });
   }
 
   async #isJoinKnownHere(batch: BatchJoin): Promise<boolean> {
-    const { shard, model, heldTopics } = this.#deps;
-    const topic = model.catalog.find(topicRef(batch.namespaceId, batch.join.topic));
+    const { shard, model } = this.#deps;
+    const read = () => model.results.batches.maintenance.isJoinKnownHere(shard.tip, batch);
+    let isKnown = read();
     // The batch's transaction may have finished on its home, and still be prepared here.
-    if (topic !== undefined && heldTopics.isEventLocked(topic.id, batch.join.id)) return true;
-    const isKnown = model.results.batches.maintenance.isJoinKnownHere(shard.tip, batch);
+    if (isKnown === false) isKnown = await this.#whenJoinIsUnlocked(batch, read);
     if (isKnown === undefined) throw topicMovedError(batch.join.topic);
     await shard.tipDurable();
     return isKnown;
+  }
+
+  /** The wait is limited, because the asking transaction may hold locks that the other one needs. */
+  async #whenJoinIsUnlocked<T>({ namespaceId, join }: BatchJoin, read: () => T): Promise<T> {
+    const { model, host, clock } = this.#deps;
+    const topic = model.catalog.find(topicRef(namespaceId, join.topic));
+    const event = new DocumentReadWriteSet();
+    if (topic !== undefined) event.reads.put(eventLockName(topic.id, join.id));
+    let timer: Timer | undefined;
+    const timeout = new Promise<never>((_resolve, reject) => {
+      const abort = () => reject(transactionAbortedError("the join of its batch is locked"));
+      timer = clock.after(JOIN_LOCK_WAIT_MS, abort);
+    });
+    try {
+      return await Promise.race([host.held.whenFree(event, read), timeout]);
+    } finally {
+      timer?.cancel();
+    }
   }
 
   async #whenArrived({ namespaceId, table, version }: RoutedBatchTable): Promise<void> {

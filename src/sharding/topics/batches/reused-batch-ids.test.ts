@@ -159,3 +159,28 @@ test("a batch is a duplicate while its join is only prepared on another shard", 
     assert.equal(await stateOf("join", id), "pending");
   }
 });
+
+test("a start that fails keeps the batch whose join was cancelled", async (t) => {
+  const { world, start, finish } = await startApart(t);
+  await start("b", "first");
+  await world.done(world.events.cancel({ topic: "join", ids: ["j"] }));
+  await assert.rejects(start("b", "first"), { code: "ALREADY_EXISTS" });
+  await finish("child");
+  assert.equal((await world.done(world.events.getBatch("b")))?.done, 1);
+});
+
+test("a batch replaces another while a transaction has locked the join's topic", async (t) => {
+  const { world, start, stateOf } = await startApart(t, 10);
+  await start("b", "first");
+  for (let round = 0; round < 20; round++) {
+    await world.done(world.events.cancel({ topic: "join", ids: ["j"] }));
+    const unrelated = world.transact(async (events) => {
+      await events.cancel({ topic: "join", prefix: "other" });
+      await events.publish({ topic: "child", id: `other-${round}`, payload: "x" });
+    });
+    await world.pass(2 * round);
+    await start("b", `child-${round}`);
+    await world.done(unrelated);
+    assert.equal(await stateOf("join", "j"), "pending");
+  }
+});

@@ -64,13 +64,6 @@ export class TopicLocks {
     return locksTopic(held.footprints, topicId) || held.isClaimed(readWriteSetOf([topicId]));
   }
 
-  /** Returns whether a prepared transaction has locked the event, or its whole topic. */
-  isEventLocked(topicId: number, id: string): boolean {
-    const event = new DocumentReadWriteSet();
-    event.reads.put(eventLockName(topicId, id));
-    return this.#held.footprints.some((each) => readWriteSetsConflict(each, event));
-  }
-
   /**
    * Throws RowsLockedError if a transaction has reserved the topic's next offsets. Operations that
    * publish call this.
