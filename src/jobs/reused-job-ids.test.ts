@@ -299,3 +299,23 @@ test("a batch's id is a duplicate while its join is known, and free immediately 
     ],
   );
 });
+
+test("a late retry needs no force if the run's undo has purged its job's dead letter", async (t) => {
+  const { db, declined, work, charged } = await openShop(t);
+  const undoing = defineWorkflow(
+    "undoing",
+    async (flow) => {
+      await flow.step("reserve", () => 1, { undo: () => {} });
+      return flow.job("charge", charge, "old");
+    },
+    { retentionMs: 100 * dayMs },
+  );
+  db.workflows.work(undoing, ignoreFailures);
+  work();
+  const run = await db.workflows.start(undoing, "run", undefined);
+  await db.clock.advance(20 * dayMs);
+  declined.clear();
+  await db.workflows.retry(undoing, "run");
+  await db.clock.advance(1000);
+  assert.deepEqual([await run.result(), charged], ["old", ["old"]]);
+});

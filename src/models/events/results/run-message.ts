@@ -19,7 +19,7 @@ export type RunAction =
   | { kind: "cancelChild"; link: StepLink; stop: RunStop }
   /** Keeps a failed child run or job from being redriven, because its parent is being undone. */
   | { kind: "disownChild"; link: StepLink; stop: RunStop; isLate?: true }
-  /** The reply to a "disownChild" that has cancelled a redriven job. */
+  /** The reply to a "disownChild" that has cancelled a redriven job, or purged its dead letter. */
   | { kind: "redriveCancelled"; link: StepLink }
   /** Announces the parent's retry. A child run that is being undone continues afterwards. */
   | { kind: "resumeChild"; link: StepLink; force: boolean }

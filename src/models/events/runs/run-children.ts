@@ -122,8 +122,8 @@ export function receiveChildRenamed(run: OpenRun, link: StepLink, child: RunAddr
 }
 
 /**
- * Records that the run itself has cancelled its failed job after a redrive. A cancelled event leaves
- * no trace, so a retry would otherwise take the job for one that has succeeded and expired.
+ * Records that the run itself has purged its failed job, or cancelled it after a redrive. That leaves
+ * no lasting trace, so a retry would otherwise take the job for one that has succeeded and expired.
  */
 export function receiveRedriveCancelled(run: OpenRun, link: StepLink): void {
   const { row, keys, tx } = run;

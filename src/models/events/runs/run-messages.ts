@@ -252,11 +252,10 @@ function disownChild(op: RunOperation, id: string, action: Action<"disownChild">
   if (run === undefined) {
     const linked = { topic, id, identity: link.event, hasEnded: true };
     const job = deps.events.findLinked(tx, linked);
-    if (job?.end?.state === "dead") deps.events.purgeDeadLetter(tx, topic, job.position);
-    else if (job !== undefined && job.end === undefined) {
-      deps.events.cancelLinked(tx, linked);
-      if (stop.isResumable === true) op.send(link, { kind: "redriveCancelled", link });
-    }
+    if (job === undefined || (job.end !== undefined && job.end.state !== "dead")) return;
+    if (job.end === undefined) deps.events.cancelLinked(tx, linked);
+    else deps.events.purgeDeadLetter(tx, topic, job.position);
+    if (stop.isResumable === true) op.send(link, { kind: "redriveCancelled", link });
   } else if (isChildOf(run, link)) {
     // The cancellation did reach this child. Its dead letter repeats only the failed undo.
     if (isLate === true && run.row.stop?.state === "cancelled") return;
