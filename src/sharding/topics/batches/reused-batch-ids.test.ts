@@ -121,6 +121,13 @@ test("a transaction that cancels a join and starts its batch again changes nothi
   });
   await assert.rejects(world.done(restart), /Batch id b is in use: .* commit the cancel/);
   assert.equal(await stateOf("join", "j"), "pending");
+  const twice = world.transact(async (events) => {
+    const batch = { id: "c", children, join: { ...join, id: "k", meta: { day: "1" } } };
+    await events.startBatch(batch);
+    await events.cancel({ topic: "join", meta: { day: 1 } });
+    await events.startBatch(batch);
+  });
+  await assert.rejects(world.done(twice), /Batch id c is in use: .* commit the cancel/);
 });
 
 test("a batch is refused if its id has expired and its join is a dead letter on another shard", async (t) => {

@@ -5,6 +5,7 @@
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { checkIdFormat } from "../../../engine/events/batch-queries.ts";
 import type { BatchInput } from "../../../engine/events/results-api.ts";
+import type { EventSelectorInput } from "../../../models/events/changes/select.ts";
 import {
   batchIdInUseError,
   isBatchStarted,
@@ -55,16 +56,20 @@ export class TransactionBatches {
   /** Returns the transaction's other changes together with those that create its new batches. */
   async insertInto(others: readonly PendingTopicChange[]): Promise<PendingTopicChange[]> {
     const parts: PendingTopicChange[][] = [];
-    const byName = new Map<string, StartedBatch["batch"]>();
+    const byName = new Map<string, StartedBatch>();
     let from = 0;
     for (const started of this.#started) {
       const { namespaceId, batch, position } = started;
       const name = `${namespaceId} ${batch.id}`;
-      if (isBatchStarted(batch, byName.get(name))) continue;
-      byName.set(name, batch);
+      const earlier = byName.get(name);
+      if (earlier !== undefined && isBatchStarted(batch, earlier.batch)) {
+        checkJoinNotCancelled(earlier, others.slice(earlier.position, position));
+        continue;
+      }
+      byName.set(name, started);
       const number = await this.#newNumber(started);
       if (number === undefined) {
-        checkJoinNotCancelled(started, others);
+        checkJoinNotCancelled(started, others.slice(0, position));
         continue;
       }
       started.isNew = true;
@@ -129,14 +134,22 @@ export class TransactionBatches {
  * join. Without this check, the cancel would commit and the new batch would be dropped.
  */
 function checkJoinNotCancelled(
-  { namespaceId, batch, position }: StartedBatch,
-  others: readonly PendingTopicChange[],
+  { namespaceId, batch }: StartedBatch,
+  before: readonly PendingTopicChange[],
 ): void {
-  const { topic, id } = batch.join;
-  for (const { change } of others.slice(0, position)) {
+  for (const { change } of before) {
     if (change.kind !== "cancel" || change.namespaceId !== namespaceId) continue;
-    const { selector } = change;
-    if (selector.topic === topic && selector.ids?.includes(id) === true)
+    if (selects(change.selector, batch.join))
       throw batchIdInUseError(batch.id, "with several shards, commit the cancel of its join first");
   }
+}
+
+function selects(
+  { topic, ids, prefix, meta = {} }: EventSelectorInput,
+  join: StartedBatch["batch"]["join"],
+): boolean {
+  if (topic !== join.topic) return false;
+  if (ids !== undefined) return ids.includes(join.id);
+  if (prefix !== undefined) return join.id.startsWith(prefix);
+  return Object.entries(meta).every(([tag, value]) => String(join.meta?.[tag]) === String(value));
 }
