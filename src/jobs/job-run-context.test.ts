@@ -33,6 +33,7 @@ test("children() reads a page again after a lost connection", async () => {
   const listBatchChildren = async () => (failures[0] ? Promise.reject(failures.pop()) : { items });
   const clock = new SimulatedClock(0);
   const store = { clock, data: () => ({ events: { listBatchChildren } }) } as unknown as JobStore;
-  const event = { meta: { "cronos.batch": "b" } } as unknown as EventDelivery;
+  const { signal } = new AbortController();
+  const event = { meta: { "cronos.batch": "b" }, signal } as unknown as EventDelivery;
   assert.deepEqual(await collectItems(new JobRunContext(store, event, {}).children()), items);
 });

@@ -87,6 +87,8 @@ export class JobRunContext implements Run {
       const query = { id, after, limit: CHILDREN_PER_PAGE };
       const read = () => this.#store.data().events.listBatchChildren(query);
       const page: Page<BatchChild> = await retryUntilAvailable(this.#store, read, this.event);
+      // The id of a cancelled join's batch may belong to a new batch by now.
+      this.signal.throwIfAborted();
       for (const child of page.items) {
         if (child.state === "cancelled") yield { ...child, error: "Job was cancelled" };
         else if (child.result === undefined) yield child;

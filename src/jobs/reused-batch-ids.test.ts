@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { dayMs, ignoreFailures, openLibrary } from "../../test/support/library-database.ts";
+import { dayMs, ignoreFailures, latch, openLibrary } from "../../test/support/library-database.ts";
 import { KEY_U48_MAX } from "../base/key.ts";
 import { PermanentError } from "../base/permanent-error.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -91,4 +91,34 @@ test("a replaced batch is not listed, frees its skipped children's ids, and expi
   assert.equal([...stored].length, 1);
   await start("other", "old");
   assert.equal(await db.events.eventState("part", "old"), "ready");
+});
+
+test("a batch is refused if another job has taken the id of its cancelled join", async (t) => {
+  const { db, start } = await openWithWorkers(t);
+  await (await start("old", 1000)).cancel();
+  await db.jobs.add(join, "by hand", { id: "b" });
+  await assert.rejects(start("new", 0), { code: "ALREADY_EXISTS", message: /another event has/ });
+});
+
+test("a cancelled join that is still running does not read the next batch's children", async (t) => {
+  const db = await openLibrary(t);
+  const [started, replaced, ended] = [latch(), latch(), latch()];
+  const seen: unknown[] = [];
+  db.jobs.work(join, ignoreFailures, async (_text, run) => {
+    started.open();
+    await replaced.opened;
+    try {
+      for await (const { id } of run.children()) seen.push(id);
+    } finally {
+      ended.open();
+    }
+    return [];
+  });
+  const old = await db.jobs.batch("b", [], { then: join.call("old") });
+  await started.opened;
+  await old.cancel();
+  await db.jobs.batch("b", [part.call("new")], { then: join.call("new") });
+  replaced.open();
+  await ended.opened;
+  assert.deepEqual(seen, []);
 });

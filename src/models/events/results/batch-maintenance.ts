@@ -16,7 +16,11 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
+import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { topicRef } from "../messages/topic-ref.ts";
+import { readJoinBatchNumber } from "../messages/waiting-join.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
+import type { StoredEventBytes } from "../topics/lookup.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import {
   encodeJsonRowValue,
@@ -29,6 +33,7 @@ import type { BatchAddress, BatchRow, BatchLink, BatchChildTopicAndId } from "./
 import {
   batchIdInUseError,
   batchRowKeys,
+  isSharedBatch,
   storedBatchTables,
   tableOfBatch,
   BATCH_CHILDREN_PER_CHUNK,
@@ -265,20 +270,40 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    */
   isJoinKnownHere(
     view: ReadView,
-    { namespaceId, id, join }: Pick<BatchRow, "namespaceId" | "id" | "join">,
+    batch: Pick<BatchRow, "namespaceId" | "id" | "number" | "join">,
   ): boolean | undefined {
+    const { namespaceId, id, join } = batch;
     const { catalog, changes, stateOf, isDeadLetter, isMeta } = this.#deps;
     const topic = catalog.find(topicRef(namespaceId, join.topic));
     if (topic === undefined) return isMeta() ? false : undefined;
     // A topic that has had a join cannot be divided, so this one was created after its deletion.
     if (topic.isDivided) return false;
     if (!topic.isWhole) return undefined;
+    if (this.#hasOtherEventTakenJoinId(view, topic, batch)) {
+      const state = `its join was cancelled, and another event has the id ${join.topic}/${join.id}`;
+      throw batchIdInUseError(id, state);
+    }
     if (changes.isKnown(topic.ref, Buffer.from(join.id), view)) return true;
     const state = stateOf(view, { topic, id: join.id, identity: undefined });
     if (state !== "dead") return state !== undefined;
     if (!isDeadLetter(view, topic, join.id)) return false;
     const reason = `its join ${join.topic}/${join.id} is a dead letter. Purge that, or use a new id`;
     throw batchIdInUseError(id, reason);
+  }
+
+  /** Runs, joins of earlier releases and events that retention has removed have no batch's number. */
+  #hasOtherEventTakenJoinId(
+    view: ReadView,
+    topic: Topic,
+    batch: Pick<BatchRow, "number" | "join">,
+  ): boolean {
+    if (isSharedBatch(batch) || topic.name.startsWith(WORKFLOW_TOPIC_PREFIX)) return false;
+    const events = this.#deps.changes
+      .locationsOf(topic, batch.join.id, view)
+      .flatMap(({ partition, offset }) => findStoredEvent(view, partition, offset) ?? []);
+    const isOther = ({ bytes, start, end, isRemoved }: StoredEventBytes): boolean =>
+      !isRemoved && readJoinBatchNumber(bytes, start, end) !== batch.number;
+    return events.length > 0 && events.every(isOther);
   }
 
   /** Its remaining task finds no batch, and ends. */

@@ -50,7 +50,7 @@ interface WantedBatch extends BatchName {
   readonly join: { readonly topic: string };
 }
 
-type BatchJoin = Pick<BatchRow, "namespaceId" | "id" | "join">;
+type BatchJoin = Pick<BatchRow, "namespaceId" | "id" | "number" | "join">;
 
 interface Calls {
   number(routed: RoutedBatchTable, batch: WantedBatch): number | undefined;
@@ -176,11 +176,11 @@ export class BatchHomes implements BatchSource {
     const stored = findBatch(shard.tip, name, [routed.table]);
     if (stored === undefined || stored.isJoinGone === true || !links.supports("homeBatches"))
       return;
-    const { namespaceId, id, join } = stored;
+    const { namespaceId, id, number, join } = stored;
     const ask = async (): Promise<boolean> => {
       const target = shardOfPartition(places.find(namespaceId, join.topic));
       await links.whenUp(target);
-      return this.#service.call(target, "isJoinKnown", { namespaceId, id, join });
+      return this.#service.call(target, "isJoinKnown", { namespaceId, id, number, join });
     };
     const afterMove = () => sleep(clock, REPEAT_MS).then(() => true);
     if (await repeatCall(this.#deps, ask, { isRead: true, afterMove })) return;
