@@ -123,13 +123,15 @@ export class BucketManager {
   }
 
   /**
-   * Returns the namespace to write to, and creates it if necessary. Must be called before write().
+   * Returns the namespace to write to, and creates it unless the call requires it to exist. Must be
+   * called before write().
    */
   namespaceToWrite(
     context: SessionCallContext,
     name: string = context.namespaceName,
   ): SessionNamespace {
     const isOwn = name === context.namespaceName;
+    if (isOwn && context.requiresNamespace) return context.namespace;
     const find = (): SessionNamespace | undefined => {
       return isOwn ? this.namespaceOf(context) : this.namespaceNamed(context.view(), context, name);
     };

@@ -42,6 +42,8 @@ export interface SessionCallContextOptions {
   readonly snapshot?: DurableSnapshot;
   /** The savepoint that covers all writes of the call. */
   readonly statement?: MultiStepSavepoint;
+  /** See SessionCallContext.requiresNamespace. */
+  readonly requiresNamespace?: boolean;
   /** The value of SessionState.resets when the call started. */
   readonly resets: number;
   /** The call started after its session was closed, so it must not write. */
@@ -80,8 +82,21 @@ export class SessionCallContext {
     if (name === this.namespaceName) return this;
     if (this.#sibling?.namespaceName === name) return this.#sibling;
     const namespace = new CachedNamespaceResolver(this.#state, name);
-    this.#sibling = new SessionCallContext(this.#state, { ...this.#binding, namespace });
-    return this.#sibling;
+    const binding = { ...this.#binding, namespace, requiresNamespace: false };
+    return (this.#sibling = new SessionCallContext(this.#state, binding));
+  }
+
+  /**
+   * Whether the call fails with NOT_FOUND without its namespace, as the library's calls do. Otherwise
+   * a write of documents creates the namespace, as in MongoDB.
+   */
+  get requiresNamespace(): boolean {
+    return this.#binding.requiresNamespace === true;
+  }
+
+  requiringNamespace(requiresNamespace = true): SessionCallContext {
+    if (requiresNamespace === this.requiresNamespace) return this;
+    return new SessionCallContext(this.#state, { ...this.#binding, requiresNamespace });
   }
 
   /** The context for a call that another process has forwarded as a part of this transaction. */

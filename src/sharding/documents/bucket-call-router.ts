@@ -108,6 +108,8 @@ export class BucketCallRouter {
    */
   find(context: SessionCallContext, name: string): RoutedBucketContext | undefined {
     const bucket = usableBucketDefinition(this.host, context, name);
+    // A call that is routed again may have lost its namespace.
+    if (bucket === undefined && context.requiresNamespace) void context.namespace;
     if (bucket !== undefined && isBlockedByMove(bucket)) throw bucketMovedError(name);
     if (context.isAtomic && !isOnlyOnShard(bucket ?? {}, this.host.links.own))
       throw bucketMovedError(name);
@@ -142,7 +144,8 @@ export class BucketCallRouter {
     call: BucketShardCall<Name>,
   ): Promise<DocumentResultOf<Name>> {
     const { branches, links } = this.host;
-    const forwarded = { ...call, namespace: context.namespaceName };
+    const namespaceId = context.requiresNamespace ? context.namespace.id : undefined;
+    const forwarded = { ...call, namespace: context.namespaceName, namespaceId };
     if (context.transaction === undefined) return this.#server.call(META_SHARD, forwarded, context);
     const mayJoin = branches.coordinatedHere(context)?.isOptimistic === true;
     if (!mayJoin || !links.supports("lazyTransactions"))

@@ -20,6 +20,7 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { encodeWatchedScope } from "../../models/documents/change-scope.ts";
 import { bucketMovedError } from "../../models/documents/placement.ts";
 import { documentRowPrefix, rowRangeOfPrefix } from "../../models/documents/rows.ts";
+import { namespaceReplacedError } from "../../models/namespaces/namespace-error.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
 import { DocumentReadWriteSet } from "../locks/document-read-write-set.ts";
@@ -56,6 +57,11 @@ export interface RoutedBucketCall<
   Name extends DocumentCallName = DocumentCallName,
 > extends BucketShardCall<Name> {
   readonly namespace: string;
+  /**
+   * The id that the caller has found, if the call has no `bucketId` and requires its namespace. The
+   * caller's copy of the namespaces may be behind the meta shard.
+   */
+  readonly namespaceId?: number | undefined;
   /**
    * The bucket id with which the call was routed. If it is omitted, the meta shard routes the call.
    */
@@ -231,7 +237,7 @@ export class BucketShardServer {
     const { held, documents } = this.#host;
     if (call.bucketId === undefined) {
       assert(this.#host.links.own === META_SHARD, "Only the meta shard may route a forwarded call");
-      return documents[call.name as "find"](context, call.request);
+      return documents[call.name as "find"](inExpectedNamespace(context, call), call.request);
     }
     const bucket = usableBucketDefinition(this.#host, context, call.request.bucket);
     const isFenced = bucket?.placement?.move?.phase === "fenced";
@@ -325,6 +331,17 @@ export function waitForStreamedWritesVisible(
   return (
     parts.changes.retainedHistory(encodeWatchedScope(context.namespaceName, bucket)) && announced
   );
+}
+
+function inExpectedNamespace(
+  context: SessionCallContext,
+  { namespace, namespaceId, transaction }: RoutedBucketCall,
+): SessionCallContext {
+  if (namespaceId === undefined) return context;
+  // Only a transaction is bound to the namespace that had the name earlier.
+  const { id } = context.namespace;
+  if (transaction !== undefined && id !== namespaceId) throw namespaceReplacedError(namespace);
+  return context.requiringNamespace();
 }
 
 function hasCursor({ name }: BucketShardCall): boolean {

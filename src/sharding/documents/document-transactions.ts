@@ -100,6 +100,10 @@ function keepForRetry(
   awaitingRetry.set(session, kept);
 }
 
+function contextLike(outer: SessionCallContext, session: Session): SessionCallContext {
+  return session.context.requiringNamespace(outer.requiresNamespace);
+}
+
 /** Runs `work` in a new transaction, and retries it after conflicts. */
 export async function transactWithRetries<T>(
   host: DocumentShardDependencies,
@@ -116,7 +120,7 @@ export async function transactWithRetries<T>(
     for (let tries = 1; ; tries++) {
       try {
         await coordinator.begin(false, aligns ? "all" : "none");
-        const result = await work(session.context, coordinator.isAligned);
+        const result = await work(contextLike(outer, session), coordinator.isAligned);
         await coordinator.end();
         return result;
       } catch (error) {
@@ -153,7 +157,7 @@ export async function tryInCrossShardTransaction<T>(
     for (let attempt = 0; attempt <= last; attempt++) {
       try {
         await coordinator.begin(attempt === last, scope);
-        const value = await work(session.context);
+        const value = await work(contextLike(outer, session));
         await coordinator.end();
         return { value };
       } catch (error) {

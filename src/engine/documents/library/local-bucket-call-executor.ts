@@ -49,7 +49,8 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
 
   constructor(deps: LocalBucketCallDependencies) {
     this.#parts = deps.documents.shardParts.parts;
-    this.#deps = deps;
+    // The namespace may be moved while a call waits, or is on its way to another shard.
+    this.#deps = { ...deps, context: deps.context.requiringNamespace() };
   }
 
   async call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
@@ -357,10 +358,7 @@ export class TransactionBucketCallExecutor implements SyncBucketCallExecutor {
   }
 }
 
-/**
- * Throws NOT_FOUND if the call's namespace does not exist. Without this check, a write would create
- * it.
- */
+/** Throws NOT_FOUND if the call's namespace does not exist. Otherwise it would appear empty. */
 function checkNamespace({ context }: BucketCallContext): void {
   void context.namespace;
 }
