@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { CronosError } from "../../src/base/errors.ts";
 import type { RemoteTransaction } from "../../src/engine/library/async-transaction-api.ts";
 import type { Database } from "../../src/engine/library/database-api.ts";
 import { GrpcCaller, nextStreamMessage } from "../support/grpc-caller.ts";
@@ -53,6 +54,21 @@ for (const [kind, open] of Object.entries(databases)) {
       });
     }
   }
+
+  test(`${kind}: a retry is refused again after the function has caught the refusal`, async (t) => {
+    const db = await open(t);
+    await db.namespaces.create("a");
+    let attempts = 0;
+    const done = db.transact(async (tx) => {
+      if (++attempts > 1) return tx.keys("a").set("w", 1);
+      await tx.keys("a").get("k");
+      await replace(db);
+      await assert.rejects(tx.keys("a").get("k"), { code: "NOT_FOUND" });
+      throw new CronosError("CONFLICT", "Try again");
+    });
+    await assert.rejects(done, { code: "NOT_FOUND" });
+    assert.equal(await db.namespace("a").keys.get("w"), undefined);
+  });
 
   test(`${kind}: the next transaction uses the namespace that has taken the name`, async (t) => {
     const db = await open(t);

@@ -219,7 +219,6 @@ export class LibrarySession {
   async rollback(): Promise<void> {
     const { session } = this.#deps;
     if (session.transaction !== undefined) this.#transactions.rollback(session.transaction);
-    this.#pins.rolledBack();
     void this.#releaseBatches();
     await session.settled();
   }

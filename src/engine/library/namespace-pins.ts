@@ -5,6 +5,8 @@
  * The library and connect() use a session for the attempts of one transaction until a commit succeeds,
  * and discard it after any other outcome. Other gRPC clients do not promise that, so the server clears
  * their pins at each begin.
+ *
+ * The pins outlast a refusal, because the attempt may still end with a conflict and be retried.
  */
 import { namespaceReplacedError } from "../../models/namespaces/namespace-error.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
@@ -12,7 +14,6 @@ import type { NamespacesService } from "../keys/namespaces-service.ts";
 
 export class NamespacePins {
   #ids: Map<string, number> | undefined;
-  #hasRefused = false;
 
   /** Throws NOT_FOUND if the name referred to another namespace when it was first used. */
   check(namespaces: Pick<NamespacesService, "findNewest">, name: string): void {
@@ -22,19 +23,10 @@ export class NamespacePins {
     if (id === undefined) return;
     const pinned = this.#ids?.get(name);
     if (pinned === undefined) (this.#ids ??= new Map()).set(name, id);
-    else if (pinned !== id) {
-      this.#hasRefused = true;
-      throw namespaceReplacedError(name);
-    }
-  }
-
-  /** A refusal is not retried, so the session is free for another transaction after its rollback. */
-  rolledBack(): void {
-    if (this.#hasRefused) this.clear();
+    else if (pinned !== id) throw namespaceReplacedError(name);
   }
 
   clear(): void {
     this.#ids = undefined;
-    this.#hasRefused = false;
   }
 }
