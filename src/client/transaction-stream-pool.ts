@@ -73,7 +73,9 @@ export class TransactionStreamPool {
         const isAimed = namespace !== undefined && !needsMetaShard;
         // Idle streams may have lost their connection too, without having noticed it yet.
         const mayReuse = own?.stream.isLost !== true;
+        const pins = own?.stream.pins;
         own = this.#take(isAimed ? ["namespace", namespace, ""] : undefined, mayReuse);
+        if (pins !== undefined) own.stream.pin(pins);
         return own.stream;
       },
       release: (hasCommitted) => {

@@ -36,6 +36,8 @@ export class TransactionStream {
   readonly isDirect: boolean;
   /** Whether the server has asked for the transaction to be repeated on the meta shard. */
   needsMetaShard = false;
+  /** The namespaces that the transaction had used by then. An older server does not report them. */
+  pins: DataValueMessage | undefined;
   readonly #calls: RpcClient;
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #waiting = new Fifo<Waiting>();
@@ -89,16 +91,23 @@ export class TransactionStream {
   }
 
   /** Returns the value in a response, or throws its error. */
-  valueOf({ code, message, value, needsMetaShard }: TransactResponse): DataValueMessage {
+  valueOf({ code, message, value, needsMetaShard, pins }: TransactResponse): DataValueMessage {
     if (code === undefined) return value ?? {};
     if (needsMetaShard?.boolean === true) {
       this.needsMetaShard = true;
+      this.pins = pins;
       throw needsOtherFormError(message?.text);
     }
     const known = isErrorCode(code.text) ? code.text : "INTERNAL";
     const error = new CronosError(known, message?.text ?? "");
     if (isNotLeaderError(error)) this.#leave(error);
     throw error;
+  }
+
+  /** Keeps the next transaction in the namespaces that it has used on another stream. */
+  pin(pins: DataValueMessage): void {
+    // The next request reports a lost stream, and an older server only refuses this one.
+    this.request({ operation: "pin", namespace: "", arguments: [pins] }).catch(() => {});
   }
 
   close(): void {

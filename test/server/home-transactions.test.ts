@@ -62,7 +62,45 @@ test("a tenant's transactions run at its home, unless they need the meta shard",
   const sum = await db.series("metrics").query("SELECT sum(n) + 40 FROM orders");
   assert.match(JSON.stringify(sum), /\b43\b/);
 
+  // The attempt on the meta shard stays in the namespace that the attempt at the home has used.
+  await db.namespaces.create("other");
+  let attempts = 0;
+  const repeated = tenant.transact(async (tx) => {
+    await tx.bucket("orders").count();
+    await tx.keys("other").set("k", 1);
+    if (++attempts === 1) {
+      await db.namespaces.move("other", "former");
+      await db.namespaces.create("other");
+    }
+    await tx.series("metrics").write("orders n=3 3");
+  });
+  await assert.rejects(repeated, { code: "NOT_FOUND" });
+  assert.equal(await db.namespace("other").keys.get("k"), undefined);
+
   await limit(1);
   await assert.rejects(order(-1), { code: "LIMIT_EXCEEDED" });
   assert.equal(await tenant.bucket("orders").count(), count + 2);
+});
+
+test("a conflict that hides the refusal of a replaced namespace does not free its name", async (t) => {
+  const server = await shardedServers(t).start(["--processes", "3"]);
+  await server.logged("All keys are on their shards", "ever");
+  const db = await connect(must(server.ready.grpc));
+  t.after(() => db.close());
+  for (const name of ["a", "b", "c"]) {
+    await db.namespaces.create(name);
+    let attempts = 0;
+    const done = db.transact(async (tx) => {
+      await tx.keys().get("hot");
+      await tx.keys(name).get("owner");
+      if (++attempts === 1) {
+        await db.keys.set("hot", name);
+        await db.namespaces.move(name, `former-${name}`);
+        await db.namespaces.create(name);
+      }
+      await tx.bucket("invoices", name).insert({});
+    });
+    await assert.rejects(done, { code: "NOT_FOUND" });
+    assert.equal(await db.namespace(name).bucket("invoices").count(), 0);
+  }
 });

@@ -228,6 +228,16 @@ export class LibrarySession {
     this.#pins.clear();
   }
 
+  /** The ids of the namespaces that the attempts of the transaction have used, by name. */
+  get pinnedNamespaces(): Readonly<Record<string, number>> {
+    return this.#pins.list();
+  }
+
+  /** Declares that the next transaction is a retry of one that has used these namespaces. */
+  pinNamespaces(ids: Readonly<Record<string, number>>): void {
+    this.#pins.replace(ids);
+  }
+
   /** Closes the session and rolls back any open transaction. */
   close(): void {
     this.#deps.spread?.close();

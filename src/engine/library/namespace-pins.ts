@@ -26,6 +26,15 @@ export class NamespacePins {
     else if (pinned !== id) throw namespaceReplacedError(name);
   }
 
+  /** The ids by name, for a transaction that continues in another session. */
+  list(): Record<string, number> {
+    return Object.fromEntries(this.#ids ?? []);
+  }
+
+  replace(ids: Readonly<Record<string, number>>): void {
+    this.#ids = new Map(Object.entries(ids));
+  }
+
   clear(): void {
     this.#ids = undefined;
   }

@@ -31,6 +31,14 @@ export class DataCallArgumentReader {
     return Object.fromEntries(fields.map(([name, value]) => [name, this.#bytesIn(value, at)]));
   }
 
+  /** Returns an object argument whose values are all numbers. */
+  numbersByName(at: number): Readonly<Record<string, number>> {
+    const fields = Object.entries(this.#fields(at)).map(([name, value]) => {
+      return [name, typeof value === "number" ? value : this.#refuse(at, "numbers")] as const;
+    });
+    return Object.fromEntries(fields);
+  }
+
   text(at: number): string {
     return this.optionalText(at) ?? this.#refuse(at, "text");
   }

@@ -6,6 +6,7 @@
  *   begin       optionally "exclusive"        { defersEvents }
  *   commit      token, encoded request …      nothing
  *   rollback
+ *   pin         namespace ids by name         nothing
  *   atomic      a whole transaction           see transaction-batches.ts
  *
  * transaction-request.ts has the other operations. The requests inside a commit run first, and if
@@ -14,6 +15,8 @@
  * open transaction, a commit looks up the outcome of its token.
  *
  * With several shards, the namespace of `begin` and `atomic` says where the transaction begins.
+ * An error with `needsMetaShard` asks for a retry on a stream to the meta shard. Its field `pins` is
+ * the argument of `pin` there, which keeps the retry in the same namespaces.
  */
 import { status } from "@grpc/grpc-js";
 import {
@@ -140,7 +143,7 @@ async function respondTo(stream: TransactStream, request: DataRequest): Promise<
     const account = authenticateCaller(engine, call);
     return await encodeTransactReply((await run(stream, request, account)) ?? undefined, clock);
   } catch (thrown) {
-    return encodeDataValue(errorFieldsOf(thrown));
+    return encodeDataValue(errorFieldsOf(stream, thrown));
   }
 }
 
@@ -155,11 +158,18 @@ function run(
     case "rollback":
       stream.cursors.close();
       return stream.conversation.rollback();
+    case "pin":
+      return pin(stream, request);
     case "commit":
       return commitWithRequests(stream, request);
     default:
       return runTransactionRequest(stream, { request, account });
   }
+}
+
+async function pin({ conversation }: TransactStream, request: DataRequest): Promise<void> {
+  const values = request.arguments.map((each) => decodeDataValue(each));
+  conversation.pinNamespaces(new DataCallArgumentReader("pin", values).numbersByName(0));
 }
 
 async function begin(

@@ -127,7 +127,7 @@ class AtomicRequest {
       const request = this.#running ?? this.#sequence.failedAtCommit;
       const result = this.#unexpected;
       return encodeDataValue({
-        ...errorFieldsOf(thrown),
+        ...errorFieldsOf(this.#stream, thrown),
         hasBegun: this.#hasBegun,
         request,
         result,

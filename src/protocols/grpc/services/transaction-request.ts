@@ -53,6 +53,7 @@ export const unlimitedOperations: ReadonlySet<string> = new Set([
   "begin",
   "commit",
   "rollback",
+  "pin",
   "events.ack",
   "events.nack",
   "events.postpone",
@@ -110,9 +111,13 @@ function needsMetaShard(operation: string): boolean {
 }
 
 /** The fields of a response that report this error. */
-export function errorFieldsOf(thrown: unknown): Record<string, DataValue> {
+export function errorFieldsOf(
+  { conversation }: TransactStream,
+  thrown: unknown,
+): Record<string, DataValue> {
   const { code, message, details } = toCronosError(thrown);
-  return { code, message, needsMetaShard: details["needsMetaShard"] === true || undefined };
+  if (details["needsMetaShard"] !== true) return { code, message };
+  return { code, message, needsMetaShard: true, pins: conversation.pinnedNamespaces };
 }
 
 /**
