@@ -49,7 +49,7 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
 
   constructor(deps: LocalBucketCallDependencies) {
     this.#parts = deps.documents.shardParts.parts;
-    // The namespace may be moved while a call waits, or is on its way to another shard.
+    // The namespace may be moved while a call waits, or is being sent to another shard.
     this.#deps = { ...deps, context: deps.context.requiringNamespace() };
   }
 
