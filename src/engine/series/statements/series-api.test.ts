@@ -199,7 +199,7 @@ test("a rejected point in a transaction reports that nothing was stored, and why
       await assert.rejects(run, (error) => {
         assert.ok(isCronosError(error));
         assert.deepEqual([error.code, error.details["stored"]], ["INVALID_ARGUMENT", 0]);
-        assert.match(error.message, / dropped=\d+; nothing was stored, because/);
+        assert.match(error.message, / dropped=\d+$/);
         return error.message.startsWith(`partial write: ${reason}`);
       });
     }

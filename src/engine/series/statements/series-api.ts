@@ -332,13 +332,11 @@ function throwIfPointsRejected({ message, stored, dropped, unreadable }: PointWr
 }
 
 /**
- * Fails a write in a transaction, which the caller then undoes. The message begins with that of a
- * partial write, because programs written for release 0.2.0 match on it.
+ * Fails a write in a transaction, which the caller then undoes. The message is that of a partial
+ * write, because programs written for release 0.2.0 match on its beginning and its end.
  */
 export function throwIfNotAllStored({ message, dropped, unreadable }: PointWriteOutcome): void {
-  const text = message?.startsWith("partial write")
-    ? `${message}; nothing was stored, because a transaction applies all of its points or none`
-    : message;
-  if (text === undefined) return;
-  throw new CronosError("INVALID_ARGUMENT", text, { details: { stored: 0, dropped, unreadable } });
+  if (message === undefined) return;
+  const details = { stored: 0, dropped, unreadable };
+  throw new CronosError("INVALID_ARGUMENT", message, { details });
 }
