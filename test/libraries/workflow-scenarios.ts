@@ -8,8 +8,9 @@ export function signal(stage: Stage, [name, id, signalName]: readonly string[], 
   return stage.ask({ action: "signal", name: name ?? "", id: id ?? "", data, options });
 }
 
+/** The stage creates at most one namespace, which gets the id 1. */
 function keyOf({ namespace }: Stage, path: string): string {
-  return namespace === "global" ? path : `${namespace}:${path}`;
+  return namespace === "global" ? path : `${namespace}~1:${path}`;
 }
 
 /** Approves a run of "order" with the amount 20, and checks that it has charged that once. */
