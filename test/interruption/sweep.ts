@@ -66,8 +66,13 @@ export function testEvery(share: number, names: RegExp): void {
   test(`requests are all or nothing at one point in ${stride}: ${names.source}`, async (t) => {
     const random = new SeededRandom(testSeed);
     const chosen = scenarios.filter(({ name }) => names.test(name));
+    const sampled = new Set<string>();
     const counts = await sweep(t, chosen, (points) => {
-      const offset = random.below(stride);
+      const name = points[0]?.interruption.name;
+      if (name === undefined) return [];
+      // An interruption with only a few points in each scenario could otherwise be left out entirely.
+      const offset = random.below(sampled.has(name) ? stride : Math.min(stride, points.length));
+      sampled.add(name);
       return points.filter((_, at) => at % stride === offset);
     });
     const applicable = interruptions.filter(({ appliesTo }) => {
