@@ -56,3 +56,25 @@ test("CatalogObjectStore refuses names that are empty or too long", async () => 
     await assert.rejects(put, hasCode("INVALID_ARGUMENT"));
   }
 });
+
+test("saveProgress() is stored and undone like put(), but keeps the version", async () => {
+  const { shard } = await openTestShard();
+  const kind = catalogObjectKindCodes.binding;
+  const definitions = new CatalogObjectStore<{ seen: number }>(kind, shard.tip);
+  const at = (seen: number) => ({ databaseId: 1, name: "a", content: { seen } });
+  await shard.execute((tx) => definitions.put(tx, at(1)));
+  const { version } = definitions;
+  await shard.execute((tx) => definitions.saveProgress(tx, at(2)));
+  const failing = shard.execute((tx) => {
+    definitions.saveProgress(tx, at(3));
+    throw new Error("undone");
+  });
+  await assert.rejects(failing, /undone/);
+  assert.equal(definitions.version, version);
+  for (const each of [definitions, new CatalogObjectStore(kind, shard.tip)]) {
+    assert.deepEqual(
+      each.list(1).map(({ content }) => content),
+      [{ seen: 2 }],
+    );
+  }
+});

@@ -7,8 +7,10 @@
  *
  * `order` increases with each definition of a kind, so that they can be listed in creation order.
  */
+import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, encodeKeyU8, readKeyU32 } from "../../../base/key.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -30,6 +32,8 @@ export const catalogObjectKindCodes = {
   ruleFile: 20,
 } as const;
 
+type CatalogObjectKindCode = (typeof catalogObjectKindCodes)[keyof typeof catalogObjectKindCodes];
+
 /** The maximum number of definitions of one kind across all databases. */
 export const CATALOG_OBJECTS_PER_KIND_MAX = 10_000;
 
@@ -48,24 +52,26 @@ interface Row<T> {
   readonly content: T;
 }
 
+type Definition<T> = Row<T> & NamedCatalogObject<T>;
+
 /** The definitions of one kind. `T` must be serializable as JSON. */
 export class CatalogObjectStore<T extends object> implements DerivedState {
+  readonly #kind: CatalogObjectKindCode;
   readonly #prefix: Key;
   /** The definitions, keyed by row key. */
-  readonly #rows = new Map<Key, Row<T> & { readonly databaseId: number }>();
+  readonly #rows = new Map<Key, Definition<T>>();
+  readonly #rowsByDatabase = new Map<number, Map<Key, Definition<T>>>();
   #lastOrder = 0;
   #version = 0;
 
   /** The caller attaches the new object to the shard so that it is rebuilt after a rollback. */
-  constructor(
-    kind: (typeof catalogObjectKindCodes)[keyof typeof catalogObjectKindCodes],
-    view: ReadView,
-  ) {
-    this.#prefix = catalogPrefix + encodeKeyU8(kind);
+  constructor(kind: CatalogObjectKindCode, view: ReadView) {
+    this.#kind = kind;
+    this.#prefix = prefixOfKind(kind);
     this.rebuild(view);
   }
 
-  /** A counter that increases on every change or rollback. */
+  /** A counter that increases on every change or rollback, except in saveProgress(). */
   get version(): number {
     return this.#version;
   }
@@ -73,19 +79,23 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
   rebuild(view: ReadView): void {
     this.#version++;
     this.#rows.clear();
-    for (const [key, value] of view.range(this.#prefix, prefixUpperBound(this.#prefix))) {
-      const databaseId = readKeyU32(key, this.#prefix.length);
-      const row = decodeJsonBytes<Row<T>>(value);
-      this.#rows.set(key, { ...row, databaseId });
+    this.#rowsByDatabase.clear();
+    const rows = Array.from(readCatalogObjects<T>(view, this.#kind));
+    // With the map in creation order, list() has nothing to move.
+    for (const [key, row] of rows.toSorted(([, a], [, b]) => a.order - b.order)) {
+      this.#set(key, row);
       this.#lastOrder = Math.max(this.#lastOrder, row.order);
     }
   }
 
   /** Returns the definitions of one database, or of all databases, in creation order. */
   list(databaseId?: number): readonly NamedCatalogObject<T>[] {
-    return [...this.#rows.values()]
-      .filter((row) => databaseId === undefined || row.databaseId === databaseId)
-      .toSorted((a, b) => a.order - b.order);
+    const rows = databaseId === undefined ? this.#rows : this.#rowsByDatabase.get(databaseId);
+    return [...(rows?.values() ?? [])].toSorted((a, b) => a.order - b.order);
+  }
+
+  hasAnyIn(databaseId: number): boolean {
+    return this.#rowsByDatabase.has(databaseId);
   }
 
   get(databaseId: number, name: string): T | undefined {
@@ -93,16 +103,18 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
   }
 
   /** Adds or replaces a definition. */
-  put(tx: Transaction, { databaseId, name, content }: NamedCatalogObject<T>): void {
-    const key = this.#key(databaseId, name);
-    const before = this.#rows.get(key);
-    if (before === undefined) this.#checkLimits(name);
-    const order = before?.order ?? ++this.#lastOrder;
-    const row: Row<T> = { order, name, content };
-    tx.put(key, encodeJsonBytes(row));
-    this.#rows.set(key, { ...row, databaseId });
-    this.#version++;
-    tx.onUndone(() => this.#restore(key, before));
+  put(tx: Transaction, definition: NamedCatalogObject<T>): void {
+    this.#write(tx, definition);
+    this.#advanceVersion(tx);
+  }
+
+  /**
+   * Replaces a definition with one that differs only in its task's progress. Running tasks do this
+   * all the time, so it must not invalidate what is derived from all definitions.
+   */
+  saveProgress(tx: Transaction, definition: NamedCatalogObject<T>): void {
+    assert(this.get(definition.databaseId, definition.name) !== undefined, "Unknown definition");
+    this.#write(tx, definition);
   }
 
   /** Removes a definition and returns whether it existed. */
@@ -111,9 +123,9 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
     const before = this.#rows.get(key);
     if (before === undefined) return false;
     tx.delete(key);
-    this.#rows.delete(key);
-    this.#version++;
-    tx.onUndone(() => this.#restore(key, before));
+    this.#delete(key, databaseId);
+    tx.onUndone(() => this.#set(key, before));
+    this.#advanceVersion(tx);
     return true;
   }
 
@@ -122,10 +134,32 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
     for (const { name } of this.list(databaseId)) this.remove(tx, databaseId, name);
   }
 
-  #restore(key: Key, before: (Row<T> & { readonly databaseId: number }) | undefined): void {
+  #write(tx: Transaction, { databaseId, name, content }: NamedCatalogObject<T>): void {
+    const key = this.#key(databaseId, name);
+    const before = this.#rows.get(key);
+    if (before === undefined) this.#checkLimits(name);
+    const order = before?.order ?? ++this.#lastOrder;
+    const row: Row<T> = { order, name, content };
+    tx.put(key, encodeJsonBytes(row));
+    this.#set(key, { order, name, content, databaseId });
+    tx.onUndone(() => (before ? this.#set(key, before) : this.#delete(key, databaseId)));
+  }
+
+  #advanceVersion(tx: Transaction): void {
     this.#version++;
-    if (before === undefined) this.#rows.delete(key);
-    else this.#rows.set(key, before);
+    tx.onUndone(() => this.#version++);
+  }
+
+  #set(key: Key, row: Definition<T>): void {
+    this.#rows.set(key, row);
+    getOrCreate(this.#rowsByDatabase, row.databaseId, () => new Map()).set(key, row);
+  }
+
+  #delete(key: Key, databaseId: number): void {
+    this.#rows.delete(key);
+    const ofDatabase = this.#rowsByDatabase.get(databaseId);
+    ofDatabase?.delete(key);
+    if (ofDatabase?.size === 0) this.#rowsByDatabase.delete(databaseId);
   }
 
   #checkLimits(name: string): void {
@@ -141,4 +175,20 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
   #key(databaseId: number, name: string): Key {
     return this.#prefix + encodeKeyU32(databaseId) + encodeNameKeyPart(name);
   }
+}
+
+/** Reads the stored definitions of one kind, with their row keys. */
+export function* readCatalogObjects<T>(
+  view: ReadView,
+  kind: CatalogObjectKindCode,
+): Iterable<readonly [Key, Definition<T>]> {
+  const prefix = prefixOfKind(kind);
+  for (const [key, value] of view.range(prefix, prefixUpperBound(prefix))) {
+    const { order, name, content } = decodeJsonBytes<Row<T>>(value);
+    yield [key, { order, name, content, databaseId: readKeyU32(key, prefix.length) }];
+  }
+}
+
+function prefixOfKind(kind: CatalogObjectKindCode): Key {
+  return catalogPrefix + encodeKeyU8(kind);
 }
