@@ -291,8 +291,7 @@ export class SeriesTaskManager {
       ...this.#optionsOf("subscription", models.subscriptions),
       random,
       filter: (subscription) => {
-        const database = this.#databaseOf(subscription.databaseId);
-        return createSubscriptionFilter(subscription, { catalog, database, runner: this.#runner });
+        return createSubscriptionFilter(subscription, { catalog, runner: this.#runner });
       },
       send: (destination, lines, { databaseId, content }) => {
         const { name: database } = this.#databaseOf(databaseId);

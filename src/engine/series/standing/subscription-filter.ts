@@ -5,9 +5,8 @@
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
 import { buildMeasurementSource, buildSelectAll } from "../../../influxql/select-all.ts";
-import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
+import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
-import { policyNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { StandingSelectRunner } from "./select-runner.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
@@ -15,30 +14,28 @@ import type { SubscriptionFilter } from "./subscription-sender.ts";
 
 export interface SubscriptionFilterDependencies {
   readonly catalog: Catalog;
-  readonly database: SeriesDatabase;
   readonly runner: Pick<StandingSelectRunner, "batches">;
 }
 
-/** Throws NOT_FOUND if the subscription's policy was dropped. */
 export function createSubscriptionFilter(
-  { content }: NamedCatalogObject<StoredSubscription>,
-  { catalog, database, runner }: SubscriptionFilterDependencies,
+  { databaseId, content }: NamedCatalogObject<StoredSubscription>,
+  { catalog, runner }: SubscriptionFilterDependencies,
 ): SubscriptionFilter {
-  const policy = catalog.policy(database, content.policy);
-  if (policy === undefined) throw policyNotFoundError(content.policy);
   const condition = content.condition === undefined ? undefined : parseCondition(content.condition);
-  const defaults = { database: database.name, policy: policy.name };
   return async function* filter(all): AsyncGenerator<SeriesChunk, undefined> {
-    const batches = all.filter(({ policyId }) => policyId === policy.id);
-    for (const id of measurementsOf(batches)) {
-      const name = catalog.measurementById(id)?.name;
-      if (name === undefined) continue;
+    for (const id of measurementsOf(all)) {
+      // The database may be renamed at any time, and the policy may be dropped and created again.
+      const database = catalog.databaseById(databaseId);
+      const policy = database && catalog.policy(database, content.policy);
+      if (database === undefined || policy === undefined) return undefined;
+      const measurement = catalog.measurementById(id);
+      if (measurement?.databaseId !== databaseId) continue;
       // Query each measurement separately, because a field name may have different types in
       // different measurements.
       yield* runner.batches(
-        { ...buildSelectAll([buildMeasurementSource(name)]), condition },
-        defaults,
-        batches,
+        { ...buildSelectAll([buildMeasurementSource(measurement.name)]), condition },
+        { database: database.name, policy: policy.name },
+        all.filter(({ policyId }) => policyId === policy.id),
       );
     }
     return undefined;

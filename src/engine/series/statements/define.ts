@@ -173,11 +173,12 @@ function dropSubscription(
   { catalog, subscriptions }: SeriesModels,
 ): void {
   const database = catalog.requireDatabase(databaseName);
-  catalog.requirePolicy(database, policy);
+  // A subscription outlives its policy, so it is found by the policy's name.
   if (subscriptions.get(database.id, name)?.policy === policy) {
     subscriptions.remove(tx, database.id, name);
     return;
   }
+  catalog.requirePolicy(database, policy);
   throw seriesError("NOT_FOUND", "subscription not found");
 }
 
