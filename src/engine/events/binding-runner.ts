@@ -50,6 +50,8 @@ export interface BindingGroupConsumerOptions {
    */
   readonly handlers: number;
   readonly warn: (message: string) => void;
+  /** Delays joining, because a start opens all bindings at once. */
+  readonly turn?: Promise<void> | undefined;
 }
 
 /**
@@ -58,16 +60,18 @@ export interface BindingGroupConsumerOptions {
 export class BindingGroupConsumer {
   readonly #options: BindingGroupConsumerOptions;
   readonly #member: Promise<GroupMember | void>;
+  #hasLeft = false;
 
   constructor(options: BindingGroupConsumerOptions, subscriber: Subscriber) {
     this.#options = options;
-    const { model, topic, group, credits, handlers } = options;
+    const { model, topic, group, credits, handlers, turn } = options;
     const start = { topic, group, partition: undefined, from: "earliest", replay: false } as const;
     // The events of a delivery fail together, so each event gets its own delivery.
     const flow = { credits, handlers, batchSize: 1 };
-    this.#member = model.consumers
-      .subscribe({ ...start, ...flow, subscriptionId: undefined, heldIds: undefined }, subscriber)
-      .catch((error: unknown) => subscriber.ended(toCronosError(error).message));
+    const request = { ...start, ...flow, subscriptionId: undefined, heldIds: undefined };
+    const join = (): Promise<GroupMember> => model.consumers.subscribe(request, subscriber);
+    const joined = turn?.then(() => (this.#hasLeft ? undefined : join())) ?? join();
+    this.#member = joined.catch((error: unknown) => subscriber.ended(toCronosError(error).message));
   }
 
   /**
@@ -82,6 +86,7 @@ export class BindingGroupConsumer {
   }
 
   async leave(): Promise<void> {
+    this.#hasLeft = true;
     const member = await this.#member;
     if (member) await this.#options.model.consumers.leave(member, { kind: "closed" });
   }

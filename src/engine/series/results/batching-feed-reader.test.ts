@@ -16,7 +16,7 @@ test("BatchingFeedReader combines queued writes, and advances its position after
     await shard.execute((tx) => points.write(tx, batch));
   };
   const before = shard.durableIndex;
-  const reader = new BatchingFeedReader(new SeriesWriteFeed(shard).read(), clock);
+  const reader = new BatchingFeedReader(new SeriesWriteFeed(shard, { clock }).read(), clock);
   const timesOf = ({ value }: IteratorResult<SeriesFeedItem, undefined>): number[] => {
     assert.ok(value?.kind === "points");
     return value.batches.map(({ nanos }) => nanos[0] as number);
@@ -44,7 +44,7 @@ test("BatchingFeedReader combines queued writes, and advances its position after
 test("BatchingFeedReader combines fewer writes if they have long strings", async () => {
   const { shard, clock } = await openTestShard();
   const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
-  const reader = new BatchingFeedReader(new SeriesWriteFeed(shard).read(), clock);
+  const reader = new BatchingFeedReader(new SeriesWriteFeed(shard, { clock }).read(), clock);
   const point = { seriesId: 1, time: 1n, fields: { 0: "x".repeat(FEED_BATCH_BYTES_MAX / 64) } };
   const batch = seriesBatch(Array.from({ length: 32 }, () => point));
   for (let writes = 0; writes < 3; writes++) await shard.execute((tx) => points.write(tx, batch));

@@ -25,7 +25,12 @@ async function fixture(): Promise<Fixture> {
     const batch = seriesBatch(Array.from({ length: rows }, () => point));
     return parts.shard.execute((tx) => points.write(tx, batch));
   };
-  return { ...parts, points, feed: new SeriesWriteFeed(parts.shard), write };
+  return {
+    ...parts,
+    points,
+    feed: new SeriesWriteFeed(parts.shard, { clock: parts.clock }),
+    write,
+  };
 }
 
 /** Reads the given number of writes, and returns the times of their points. */
@@ -151,4 +156,56 @@ test("readers that join or leave while a large record is decoded get each write 
   await first.return?.();
   await write(2);
   assert.deepEqual([await take(earlier, 2), await take(later, 1)], [[1, 2], [2]]);
+});
+
+test("readers that resume together read the log once, except for the oldest few", async (t) => {
+  const { feed, shard, write } = await fixture();
+  const positions: number[] = [];
+  for (let time = 1; time <= 20; time++) {
+    positions.push(shard.durableIndex);
+    await write(time);
+  }
+  const fromLog = t.mock.method(feed, "records").mock;
+  const readers: AsyncIterator<SeriesFeedItem>[] = [];
+  const open = (last: number) => readers.push(feed.read(logIndex(last + 1)));
+  feed.resumeTogether(positions, () => positions.map(open));
+  await write(21);
+  for (const [at, reader] of readers.entries()) {
+    const expected = Array.from({ length: 21 - at }, (_, n) => at + n + 1);
+    assert.deepEqual(await take(reader, expected.length), expected);
+  }
+  assert.equal(fromLog.callCount(), 4);
+});
+
+test("readers that resume together in a trimmed log read the store", async () => {
+  const { feed, shard, write } = await fixture();
+  await write(1);
+  const positions = Array.from({ length: 10 }, () => shard.durableIndex);
+  for (const time of [2, 3]) await write(time);
+  await shard.flush();
+  let readers: AsyncIterator<SeriesFeedItem>[] = [];
+  feed.resumeTogether(positions, () => {
+    readers = positions.map((last) => feed.read(logIndex(last + 1)));
+  });
+  for (const reader of readers) assert.deepEqual(await take(reader, 2), [2, 3]);
+});
+
+test("a write asks the readers' filters only the first time that it has a measurement", async () => {
+  const { feed, write } = await fixture();
+  let asked = 0;
+  for (let count = 0; count < 50; count++) feed.read(undefined, () => ++asked < 0);
+  const reader = feed.read();
+  for (const time of [1, 2, 3]) await write(time);
+  assert.deepEqual([await take(reader, 3), asked], [[1, 2, 3], 50]);
+});
+
+test("a write wakes thousands of readers over several turns", async () => {
+  const { feed, write } = await fixture();
+  let woken = 0;
+  const reads = Array.from({ length: 2000 }, () => take(feed.read(), 1).then(() => woken++));
+  const written = write(1);
+  const counts = new Set<number>();
+  for (; woken < reads.length; await nextTick()) counts.add(woken);
+  await written;
+  assert.ok(counts.size >= 4, [...counts].join(" "));
 });

@@ -28,7 +28,11 @@ import { readSealedHeadWatermark } from "../../../models/series/points/sealer.ts
 import { readNextLoggedPointWrite } from "../../../models/series/points/logged-point-writes.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { decodeOutboxEntry } from "../../../models/series/points/outbox-entry.ts";
+import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
+import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { ReadersByMeasurement } from "./readers-by-measurement.ts";
+import type { MeasurementFilter, MeasurementInPolicy } from "./readers-by-measurement.ts";
 
 /**
  * An item of the feed: the points of one log record, with one batch per write, or a gap where
@@ -47,14 +51,6 @@ export type SeriesFeedItem =
       readonly bytes: number;
     }
   | { readonly kind: "gap"; readonly index: LogIndex };
-
-export interface MeasurementInPolicy {
-  readonly policyId: number;
-  readonly measurementId: number;
-}
-
-/** Returns true if a reader wants the points of this measurement in this retention policy. */
-export type MeasurementFilter = (policyId: number, measurementId: number) => boolean;
 
 /** A reader of the feed. Breaking out of the loop closes it. */
 export interface SeriesFeedReader extends AsyncIterableIterator<SeriesFeedItem> {
@@ -77,24 +73,40 @@ const ROW_BYTES = 28;
 const VALUE_BYTES = 11;
 const TEXT_BYTES = 24;
 
+/** The number of readers that catch up by themselves after a restart, and so delay no others. */
+const SEPARATE_READERS_MAX = 4;
+/** The work of the pump between two pauses, and that of waking a reader, in calls of a filter. */
+const SLICE_COST = 10_000;
+const WAKE_COST = 20;
+
 /** Returns false if the batches certainly contain nothing that a reader wants. */
 export type WriteBatchFilter = (batches: readonly WriteBatch[]) => boolean;
 
 export type SeriesFeedPoints = SeriesFeedItem & { readonly kind: "points" };
 type Source = Pick<Shard, "observe" | "visitRecord" | "durableIndex" | "durable" | "holdLog">;
 
+export interface SeriesWriteFeedOptions {
+  readonly clock: SchedulerClock;
+  /** Returns true if other shards also store points. */
+  readonly isSharded?: () => boolean;
+  /** Returns a number that changes whenever the result of a reader's filter may change. */
+  readonly generation?: () => number;
+}
+
 export class SeriesWriteFeed {
   readonly #shard: Source;
-  readonly #live = new Set<FeedReader>();
+  readonly #clock: SchedulerClock;
+  readonly #live: ReadersByMeasurement<FeedReader>;
   readonly #isSharded: () => boolean;
   #sharedReader: AsyncIterableIterator<LogRecord> | undefined;
   /** The last record that the shared log reader (`#sharedReader`) has dispatched. */
   #lastDispatched: LogIndex;
 
-  /** `isSharded` returns true if other shards also store points. */
-  constructor(shard: Source, isSharded = (): boolean => false) {
+  constructor(shard: Source, { clock, isSharded, generation }: SeriesWriteFeedOptions) {
     this.#shard = shard;
-    this.#isSharded = isSharded;
+    this.#clock = clock;
+    this.#isSharded = isSharded ?? (() => false);
+    this.#live = new ReadersByMeasurement(generation ?? (() => 0));
     this.#lastDispatched = shard.durableIndex;
   }
 
@@ -108,10 +120,19 @@ export class SeriesWriteFeed {
     mayHave: WriteBatchFilter = () => true,
   ): SeriesFeedReader & Pick<FeedReader, "beginWithGap"> {
     const first = from ?? logIndex(this.#shard.durableIndex + 1);
-    return new FeedReader(this, first, (fed) => {
-      const isThere = fed.places.some((at) => wants(at.policyId, at.measurementId));
-      return isThere && mayHave(fed.batches);
-    });
+    return new FeedReader(this, first, { wants, mayHave });
+  }
+
+  /**
+   * Calls `open`, which creates readers that continue after `positions`. If many of them are behind,
+   * as after a restart, the log is read once for all of them but the oldest few.
+   */
+  resumeTogether(positions: readonly number[], open: () => void): void {
+    const last = positions.toSorted((a, b) => a - b)[SEPARATE_READERS_MAX];
+    const isBehind = last !== undefined && last < this.#shard.durableIndex;
+    if (isBehind && this.#sharedReader === undefined) this.#startAfter(logIndex(last));
+    open();
+    if (this.#live.size === 0) this.close();
   }
 
   /** Stops the shared log reader. Feed readers end when the shard closes. */
@@ -125,7 +146,7 @@ export class SeriesWriteFeed {
     return this.#shard.observe(from);
   }
 
-  pointsOf(record: LogRecord): Promise<SeriesFeedItem | undefined> {
+  pointsOf(record: LogRecord): Promise<SeriesFeedPoints | undefined> {
     return pointsOf(this.#shard, record);
   }
 
@@ -164,9 +185,7 @@ export class SeriesWriteFeed {
   join(reader: FeedReader, last: LogIndex): boolean {
     if (this.#sharedReader === undefined) {
       if (last < this.#shard.durableIndex) return false;
-      this.#lastDispatched = last;
-      this.#sharedReader = this.#shard.observe(logIndex(last + 1));
-      void this.#run(this.#sharedReader);
+      this.#startAfter(last);
     } else if (last < this.#lastDispatched) return false;
     this.#live.add(reader);
     return true;
@@ -177,23 +196,41 @@ export class SeriesWriteFeed {
     if (this.#live.size === 0) this.close();
   }
 
+  #startAfter(last: LogIndex): void {
+    this.#lastDispatched = last;
+    this.#sharedReader = this.#shard.observe(logIndex(last + 1));
+    void this.#run(this.#sharedReader);
+  }
+
   async #run(pump: AsyncIterableIterator<LogRecord>): Promise<void> {
     let failure: unknown;
+    let cost = 0;
+    const pause = (): Promise<void> => {
+      cost = 0;
+      return nextUpkeepSlice(this.#clock, "feed of points");
+    };
     try {
       for await (const record of pump) {
         const fed = await this.pointsOf(record);
         if (this.#sharedReader !== pump) return;
         this.#lastDispatched = record.index;
-        if (fed !== undefined) for (const reader of this.#live) reader.take(fed);
+        if (fed === undefined) continue;
+        // All readers get the item in one step, because their positions follow #lastDispatched.
+        const { readers, asked } = this.#live.of(fed.places);
+        const takers = readers.filter((reader) => reader.take(fed));
+        cost += asked + readers.length;
+        for (const reader of takers) {
+          reader.wake();
+          if ((cost += WAKE_COST) >= SLICE_COST) await pause();
+        }
+        if (cost >= SLICE_COST) await pause();
       }
     } catch (error) {
       failure = error;
     }
     if (this.#sharedReader !== pump) return;
     this.#sharedReader = undefined;
-    const readers = [...this.#live];
-    this.#live.clear();
-    for (const reader of readers) {
+    for (const reader of this.#live.takeAll()) {
       if (isCronosError(failure, "OUT_OF_RANGE")) reader.fellBehind();
       else reader.ended(failure);
     }
@@ -220,12 +257,18 @@ class FeedReader implements SeriesFeedReader {
   #done: LogIndex;
   /** Whether a call of next() is in progress. */
   #isReading = false;
-  readonly #wants: (fed: SeriesFeedPoints) => boolean;
+  readonly wants: MeasurementFilter;
+  readonly #mayHave: WriteBatchFilter;
   readonly #release: () => void;
 
-  constructor(feed: SeriesWriteFeed, from: LogIndex, wants: (fed: SeriesFeedPoints) => boolean) {
+  constructor(
+    feed: SeriesWriteFeed,
+    from: LogIndex,
+    { wants, mayHave }: { readonly wants: MeasurementFilter; readonly mayHave: WriteBatchFilter },
+  ) {
     this.#feed = feed;
-    this.#wants = wants;
+    this.wants = wants;
+    this.#mayHave = mayHave;
     this.#last = logIndex(from - 1);
     this.#done = this.#last;
     this.#isLive = feed.join(this, this.#last);
@@ -282,14 +325,14 @@ class FeedReader implements SeriesFeedReader {
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** Receives an item from the shared log reader. */
-  take(fed: SeriesFeedItem): void {
-    if (fed.index <= this.#last) return;
-    if (!this.#isWanted(fed)) {
-      if (this.#queue.length === 0) this.#last = fed.index;
-      return;
-    }
-    if (fed.kind === "points") this.#queuedBytes += fed.bytes;
+  /**
+   * Receives an item with a wanted measurement from the shared log reader. Returns true if wake()
+   * must be called.
+   */
+  take(fed: SeriesFeedPoints): boolean {
+    if (fed.index <= this.#last || !this.#mayHave(fed.batches)) return false;
+    this.#skipTo(logIndex(fed.index - 1));
+    this.#queuedBytes += fed.bytes;
     this.#queue.push(fed);
     if (this.#queuedBytes > FEED_QUEUE_BYTES_MAX && this.#queue.length > 1) {
       // Discard the queue. This reader will read the same writes from the log instead.
@@ -297,13 +340,23 @@ class FeedReader implements SeriesFeedReader {
       this.#queuedBytes = 0;
       this.#leave();
     }
+    return true;
+  }
+
+  wake(): void {
     this.#wake?.();
   }
 
   /** Called when the log was trimmed before the shared log reader had read it. */
   fellBehind(): void {
+    this.#skipTo(this.#feed.pumped);
     this.#isLive = false;
     this.#wake?.();
+  }
+
+  /** Passes over the records that the shared log reader has not handed to this reader. */
+  #skipTo(index: LogIndex): void {
+    if (this.#queue.length === 0 && index > this.#last) this.#last = index;
   }
 
   /** Ends the reader, with an error if `failure` is defined. */
@@ -324,7 +377,9 @@ class FeedReader implements SeriesFeedReader {
   }
 
   #isWanted(fed: SeriesFeedItem): boolean {
-    return fed.kind === "gap" || this.#wants(fed);
+    if (fed.kind === "gap") return true;
+    const isThere = fed.places.some((at) => this.wants(at.policyId, at.measurementId));
+    return isThere && this.#mayHave(fed.batches);
   }
 
   #leave(): void {
@@ -368,7 +423,7 @@ function bytesOf({ rows, values, texts }: WriteBatch): number {
   return rows * ROW_BYTES + values.length * VALUE_BYTES + textBytes;
 }
 
-async function pointsOf(shard: Source, record: LogRecord): Promise<SeriesFeedItem | undefined> {
+async function pointsOf(shard: Source, record: LogRecord): Promise<SeriesFeedPoints | undefined> {
   const batches: WriteBatch[] = [];
   const removals: PointRemoval[] = [];
   let isBrought = false;

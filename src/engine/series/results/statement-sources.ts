@@ -3,6 +3,7 @@
  * queries, streams and subscriptions can then check whether a write affects them without running
  * the query.
  */
+import { getOrCreate } from "../../../base/maps.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
@@ -26,13 +27,14 @@ export interface DefaultDatabaseAndPolicy {
 
 interface ResolvedSource {
   readonly policyId: number;
-  readonly isNamed: (name: string) => boolean;
+  /** It is valid until the catalog's `namesVersion` changes. */
+  readonly has: (measurementId: number) => boolean;
 }
 
 /**
  * Returns a predicate for the sources of a statement, including subqueries and joins. The predicate
  * follows changes of the catalog. Throws NOT_FOUND if a database or policy does not exist now; if
- * one is dropped later, it just stops matching.
+ * one is dropped later, it does not match until it is created again.
  */
 export function createReadsMeasurementPredicate(
   statement: SelectStatement,
@@ -41,24 +43,14 @@ export function createReadsMeasurementPredicate(
 ): ReadsMeasurementPredicate {
   const sources = measurementsInSources(statement.sources);
   let resolvedSources = sources.map((source) => resolveSource(source, defaults, catalog));
-  let { generation } = catalog;
-  /**
-   * A cache of the policies in which each measurement is read. A measurement's name never changes.
-   */
-  const known = new Map<number, ReadonlySet<number>>();
+  let version = catalog.namesVersion;
   return (policyId, measurementId) => {
-    if (catalog.generation !== generation) {
-      ({ generation } = catalog);
-      known.clear();
+    if (catalog.namesVersion !== version) {
+      version = catalog.namesVersion;
       resolvedSources = resolveExistingSources(sources, defaults, catalog);
     }
-    let policies = known.get(measurementId);
-    if (policies === undefined) {
-      const name = catalog.measurementById(measurementId)?.name;
-      const named = resolvedSources.filter((each) => name !== undefined && each.isNamed(name));
-      known.set(measurementId, (policies = new Set(named.map((each) => each.policyId))));
-    }
-    return policies.has(policyId);
+    // Every write asks every task, so most calls must end at the comparison of the policy.
+    return resolvedSources.some((each) => each.policyId === policyId && each.has(measurementId));
   };
 }
 
@@ -122,9 +114,21 @@ function resolveSource(
   if (database === undefined) throw databaseNotFoundError(databaseName);
   const policy = catalog.requirePolicy(database, policyName);
   const { name, regex } = source;
-  if (regex === undefined) return { policyId: policy.id, isNamed: (other) => other === name };
-  const pattern = compileCachedRegex(regex.source);
-  return { policyId: policy.id, isNamed: (other) => pattern.test(other) };
+  const has =
+    regex === undefined
+      ? (id: number) => catalog.measurementById(id)?.name === name
+      : cachedMatcher(regex.source, catalog);
+  return { policyId: policy.id, has };
+}
+
+function cachedMatcher(source: string, catalog: Catalog): ResolvedSource["has"] {
+  const pattern = compileCachedRegex(source);
+  const known = new Map<number, boolean>();
+  return (id) =>
+    getOrCreate(known, id, () => {
+      const name = catalog.measurementById(id)?.name;
+      return name !== undefined && pattern.test(name);
+    });
 }
 
 function resolveExistingSources(

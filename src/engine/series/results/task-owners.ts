@@ -5,11 +5,11 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Statement } from "../../../influxql/ast.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
 import { requiredPrivileges } from "../access/series-privileges.ts";
 import type { RequiredPrivilege } from "../access/series-privileges.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { ParsedDefinitions } from "./parsed-definitions.ts";
 
 export type SeriesTaskKind = "continuous query" | "subscription" | "binding";
 
@@ -37,6 +37,10 @@ export interface SeriesTaskId {
   readonly name: string;
 }
 
+export function seriesTaskKey({ databaseId, name }: SeriesTaskId): string {
+  return `${databaseId} ${name}`;
+}
+
 /** The extra columns that SHOW statements display for a task. */
 export interface SeriesTaskOwnerStatus {
   /** The owner's name, or undefined if the task runs as the server. */
@@ -45,15 +49,18 @@ export interface SeriesTaskOwnerStatus {
   readonly status: string;
 }
 
-type Models = Pick<SeriesModels, "catalog" | "continuousQueries" | "subscriptions" | "bindings">;
+type OwnedTask = NamedCatalogObject<{ readonly user?: string | undefined }>;
+
+type Models = Pick<
+  SeriesModels,
+  "catalog" | "continuousQueries" | "subscriptions" | "bindings" | "statements"
+>;
 
 export class SeriesTaskOwnerChecker {
   readonly #models: Models;
   readonly #permissions: Pick<SeriesTaskPermissions, "refusal">;
   readonly #warn: (message: string) => void;
-  /** The required permissions, cached by statement text until a definition changes. */
-  readonly #needs = new Map<string, SeriesTaskRequiredAccess>();
-  readonly #parsed = new ParsedDefinitions();
+  readonly #needs = new WeakMap<Statement, SeriesTaskRequiredAccess>();
   /** The tasks that were already logged as stopped. */
   #loggedAsStopped: ReadonlySet<string> = new Set();
 
@@ -89,15 +96,14 @@ export class SeriesTaskOwnerChecker {
    * change.
    */
   recheck(): void {
-    this.#needs.clear();
-    this.#parsed.forgetUnused();
     const stopped = new Map<string, string>();
     const running = new Set<string>();
     for (const [kind, places] of this.#all()) {
       for (const taskId of places) {
-        if (this.#userOf(kind, taskId) === undefined) continue;
-        const title = `${kind} "${taskId.name}" of database "${this.#databaseName(taskId)}"`;
+        if (taskId.content.user === undefined) continue;
         const refusal = this.refusal(kind, taskId);
+        if (refusal === undefined && this.#loggedAsStopped.size === 0) continue;
+        const title = `${kind} "${taskId.name}" of database "${this.#databaseName(taskId)}"`;
         if (refusal === undefined) running.add(title);
         else stopped.set(title, refusal);
       }
@@ -111,7 +117,7 @@ export class SeriesTaskOwnerChecker {
     this.#loggedAsStopped = new Set(stopped.keys());
   }
 
-  #all(): readonly (readonly [SeriesTaskKind, readonly SeriesTaskId[]])[] {
+  #all(): readonly (readonly [SeriesTaskKind, readonly OwnedTask[]])[] {
     const { continuousQueries, subscriptions, bindings } = this.#models;
     return [
       ["continuous query", continuousQueries.list()],
@@ -133,13 +139,15 @@ export class SeriesTaskOwnerChecker {
   }
 
   #needsOf(kind: SeriesTaskKind, taskId: SeriesTaskId): SeriesTaskRequiredAccess {
-    const { continuousQueries, bindings } = this.#models;
+    const { continuousQueries, bindings, statements } = this.#models;
     if (kind === "subscription") {
       return { privileges: [{ privilege: "READ", database: this.#databaseName(taskId) }] };
     }
     const definitions = kind === "binding" ? bindings : continuousQueries;
     const text = definitions.get(taskId.databaseId, taskId.name)?.text ?? "";
-    return getOrCreate(this.#needs, text, () => needsOfStatement(this.#parsed.parse(text)));
+    const statement = statements.parse(text);
+    if (statement === undefined) return { privileges: [] };
+    return getOrCreate(this.#needs, statement, () => needsOfStatement(statement));
   }
 
   #databaseName({ databaseId }: SeriesTaskId): string {
@@ -147,10 +155,10 @@ export class SeriesTaskOwnerChecker {
   }
 }
 
-function needsOfStatement(statement: Statement | undefined): SeriesTaskRequiredAccess {
-  if (statement?.kind === "create binding") {
+function needsOfStatement(statement: Statement): SeriesTaskRequiredAccess {
+  if (statement.kind === "create binding") {
     const { database, topic } = statement;
     return { privileges: [{ privilege: "WRITE", database }], topic };
   }
-  return { privileges: statement === undefined ? [] : requiredPrivileges(statement) };
+  return { privileges: requiredPrivileges(statement) };
 }

@@ -20,6 +20,7 @@ import { RuleEvaluation } from "./rule-evaluation.ts";
 import { createRulePacer } from "./rule-pacer.ts";
 import { runRuleQuery } from "./rule-query.ts";
 import type { RuleQueryServices } from "./rule-query.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 
 const RUNNING_GROUPS_MAX = 4;
 /** After a start, a group waits for one interval, up to this long, so that writers can reconnect. */
@@ -60,6 +61,8 @@ export class RuleRunner {
   readonly #running = new Map<ScheduledGroup, Promise<void>>();
   #clockWatch: Timer | undefined;
   #isStarted = false;
+  /** The version of the rule files that the groups reflect. */
+  #version: number | undefined;
 
   constructor(deps: RuleRunnerDependencies) {
     this.#deps = deps;
@@ -77,11 +80,15 @@ export class RuleRunner {
   changed(delayMsMax = 0): void {
     if (!this.#isStarted) return;
     const { models, clock } = this.#deps;
+    this.#sweeper.wake();
+    if (this.#version === models.ruleFiles.version) return;
+    this.#version = models.ruleFiles.version;
     const obsolete = new Map(this.#groups);
     for (const file of liveRuleFiles(models)) {
       for (const group of file.content.groups) {
-        const old = obsolete.get(groupKey(file, group));
-        obsolete.delete(groupKey(file, group));
+        const key = groupKey(file, group);
+        const old = obsolete.get(key);
+        obsolete.delete(key);
         if (old?.file.content.revision === file.content.revision) continue;
         if (old !== undefined) this.#remove(old);
         // A group that is replaced soon after a start still waits for the writers.
@@ -90,7 +97,6 @@ export class RuleRunner {
       }
     }
     for (const entry of obsolete.values()) this.#remove(entry);
-    this.#sweeper.wake();
   }
 
   outcomesOf(file: RuleFile, group: StoredRuleGroup): ReadonlyMap<string, RuleOutcome> | undefined {
@@ -171,6 +177,7 @@ export class RuleRunner {
     const isFirst = outcomes.size === 0;
     // The series of a removed rule end before its successor returns the same series.
     if (isFirst) await this.#sweeper.idle();
+    await backgroundPacerOf(clock).admit();
     const now = clock.now();
     // The scheduled time keeps a late timer from delaying `for` by a whole interval.
     const time = isFirst ? now : now - (now % group.intervalMs);
@@ -232,5 +239,5 @@ export class RuleRunner {
 }
 
 function groupKey({ databaseId, name }: RuleFile, group: StoredRuleGroup): string {
-  return JSON.stringify([databaseId, name, group.name]);
+  return `${databaseId} ${name.length} ${name}${group.name}`;
 }

@@ -1,8 +1,9 @@
 /** Declares the database services that continuous queries depend on. */
-import type { SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
+import type { IntoTarget } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
+import type { IndexedQuery, QueriesBySource } from "../state/queries-by-source.ts";
 import type { StandingSelectRunner } from "./select-runner.ts";
 import type { IntoTargetLock } from "./target-lock.ts";
 
@@ -36,6 +37,6 @@ export interface ContinuousQueryDependencies {
   readonly remove: (points: IntoTargetPointSelector) => Promise<void>;
   /** Returns the current time in Unix nanoseconds. */
   readonly now: () => bigint;
-  /** The statements of all continuous queries. */
-  readonly queries: () => readonly SelectStatement[];
+  /** Returns all continuous queries. It is the same object until one of them changes. */
+  readonly queries: () => QueriesBySource<IndexedQuery>;
 }

@@ -22,7 +22,7 @@ import { DAY_NS, POINT_TIME_NS_MIN } from "../../../models/series/catalog/series
 import { REPLACEMENT_MARKER_ID } from "../../../models/series/lines/replacement-marker.ts";
 import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
-import { readsOwnResults } from "./query-cycles.ts";
+import { isInCycle } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { LatePointFilter } from "./late-windows.ts";
@@ -72,7 +72,10 @@ export interface ContinuousRunState {
   readonly readsReplacements?: boolean;
 }
 
-/** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
+/**
+ * Plans a stored CREATE CONTINUOUS QUERY statement, or throws if it is invalid. The plan stays valid
+ * when the catalog or other queries change.
+ */
 export function planContinuousQuery(
   statement: Statement | undefined,
   deps: ContinuousQueryDependencies,
@@ -83,8 +86,7 @@ export function planContinuousQuery(
   const { select, backfill } = statement;
   const defaults = { database: statement.database, policy: "" };
   const interval = requireGroupByInterval(select, deps.now());
-  let isCircle: boolean | undefined;
-  const comesBackToIt = (): boolean => (isCircle ??= readsOwnResults(select, deps.queries()));
+  const comesBackToIt = (): boolean => isInCycle(select, deps.queries());
   /** Returns the start of the first window that may be written. */
   const firstWhole = (known: bigint): bigint => {
     const kept = sourcesRetentionCutoff(select, defaults, {

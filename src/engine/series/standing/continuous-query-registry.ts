@@ -10,12 +10,16 @@ import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
+import type { MeasurementInPolicy } from "../results/readers-by-measurement.ts";
 import type { TaskLagLogger } from "../results/task-report.ts";
 import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
+import { seriesTaskKey } from "../results/task-owners.ts";
 
 export interface ContinuousRunnerOptions extends WriteFeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
-  readonly plan: (databaseId: number, text: string) => ContinuousQueryPlan;
+  readonly plan: (text: string) => ContinuousQueryPlan;
+  /** Returns the queries that may read any of these measurements. */
+  readonly readersOf: (places: readonly MeasurementInPolicy[]) => Iterable<ContinuousQueryId>;
 }
 
 export interface ContinuousQueryId {
@@ -57,8 +61,6 @@ export class ContinuousQueryRegistry {
   readonly #states = new Map<string, ContinuousQueryState>();
   /** The background error that was logged last. It is cleared when a row is saved. */
   #backgroundError: string | undefined;
-  /** The cached list of queries, which every write needs. */
-  #cached: { readonly version: number; readonly queries: readonly Row[] } | undefined;
   /** Serializes all runs. */
   readonly #queue = new SerialQueue();
   #isClosed = false;
@@ -72,20 +74,15 @@ export class ContinuousQueryRegistry {
   }
 
   list(): readonly Row[] {
-    const { definitions } = this.#options;
-    if (this.#cached?.version !== definitions.version) {
-      const queries = definitions.list().filter(({ content }) => content.copies !== true);
-      this.#cached = { version: definitions.version, queries };
-    }
-    return this.#cached.queries;
+    return this.#options.definitions.list().filter(({ content }) => content.copies !== true);
   }
 
-  plan({ databaseId }: ContinuousQueryId, { text }: StoredContinuousQuery): ContinuousQueryPlan {
-    return this.#options.plan(databaseId, text);
+  plan({ text }: StoredContinuousQuery): ContinuousQueryPlan {
+    return this.#options.plan(text);
   }
 
   stateOf(query: ContinuousQueryId): ContinuousQueryState {
-    const key = continuousQueryKey(query);
+    const key = seriesTaskKey(query);
     return getOrCreate(this.#states, key, () => ({}));
   }
 
@@ -154,8 +151,4 @@ export class ContinuousQueryRegistry {
   close(): void {
     this.#isClosed = true;
   }
-}
-
-export function continuousQueryKey({ databaseId, name }: ContinuousQueryId): string {
-  return `${databaseId} ${name}`;
 }

@@ -9,11 +9,15 @@
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { hasReplacementMarker } from "../../../models/series/lines/replacement-marker.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { pointRemovalToWriteBatch } from "../../../models/series/points/point-removal-log.ts";
 import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { Timer } from "../../../ports/clock.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
+import type { SeriesFeedPoints } from "../results/series-feed.ts";
 import { latePointCutoff, mergeTimeSpans } from "./continuous-schedule.ts";
 import type { ContinuousQueryPlan, ContinuousRunState } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -29,12 +33,12 @@ import { PointRetractionQueue } from "./point-retraction-queue.ts";
 import { LatePointWatcher } from "./late-point-watcher.ts";
 import type { IntoWriteRejection } from "./rejection.ts";
 import { RejectedWindowRetryQueue } from "./rejected-windows.ts";
-import { continuousQueryKey } from "./continuous-query-registry.ts";
 import type {
   ContinuousQueryId,
   ContinuousQueryRegistry,
   ContinuousRunnerOptions,
 } from "./continuous-query-registry.ts";
+import { seriesTaskKey } from "../results/task-owners.ts";
 
 /** How long late points are collected before their windows are recomputed. */
 export const LATE_WINDOW_RECOMPUTE_DELAY_MS = 1000;
@@ -57,6 +61,19 @@ export const REJECTED_RESULTS_RETRY_MS = 60_000;
 export const WINDOWS_PER_RUN_MAX = 10_000n;
 const PARTLY_EXPIRED_MESSAGE =
   "groups keep their results when retention has removed some of their points";
+
+/** Checking whether a point is late takes about as long as reading this many bytes of rows. */
+const LATE_CHECK_COST = 8;
+
+/** A part of a log record that may contain late points. */
+interface CheckedWrite {
+  readonly batch: WriteBatch;
+  readonly index: LogIndex;
+  /** If it is given, the batch stands for deleted points. */
+  readonly removal: PointRemoval | undefined;
+  /** The earliest time in the batch, rounded down. */
+  readonly first: bigint;
+}
 
 export class ContinuousResultUpdater {
   readonly #options: ContinuousRunnerOptions;
@@ -81,14 +98,10 @@ export class ContinuousResultUpdater {
       kept: () =>
         this.#queries.list().flatMap(({ content }) => (content.done ? [content.seen] : [])),
       keep: () => this.#savePositions(),
-      note: ({ batches, removals, index }) => {
-        for (const batch of batches) this.#markLateWindows(batch, index);
-        for (const removal of removals)
-          this.#markLateWindows(pointRemovalToWriteBatch(removal), index, removal);
-      },
+      note: (fed) => runInSlices(this.#checkForLatePoints(fed), options.clock),
     });
     for (const query of this.#queries.list()) {
-      const key = continuousQueryKey(query);
+      const key = seriesTaskKey(query);
       this.#late.add(key, parseStoredTimeSpans(query.content.late));
       if (query.content.readsReplacements === true) this.#readsReplacements.add(key);
     }
@@ -162,7 +175,7 @@ export class ContinuousResultUpdater {
       if (content === undefined || content.text !== (change.text ?? content.text)) return;
       // Save the late and the rejected windows together with the log position (`seen`), because a
       // restart looks for late points only after that position.
-      const key = continuousQueryKey(query);
+      const key = seriesTaskKey(query);
       const late = serializeTimeSpans(
         mergeTimeSpans([...this.#late.of(key), ...this.#rejected.of(key)]),
       );
@@ -172,7 +185,7 @@ export class ContinuousResultUpdater {
         late,
         readsReplacements: this.#readsReplacements.has(key) || undefined,
       };
-      definitions.put(tx, { ...query, content: { ...content, ...change, ...progress } });
+      definitions.saveProgress(tx, { ...query, content: { ...content, ...change, ...progress } });
     });
     this.#queries.clearBackgroundError();
   }
@@ -185,48 +198,62 @@ export class ContinuousResultUpdater {
     });
   }
 
-  /**
-   * Queues for recomputation the already computed windows that a batch affects. If `removal` is
-   * given, the batch stands for deleted points.
-   */
-  #markLateWindows(batch: WriteBatch, index: LogIndex, removal?: PointRemoval): void {
-    const first = earliestSecondOfBatch(batch);
-    for (const query of this.#queries.list()) {
-      const { ran, done } = query.content;
-      const key = continuousQueryKey(query);
-      const { inProgress, counted } = this.#queries.findState(key) ?? {};
-      const upTo = inProgress?.done ?? (done === "" ? undefined : BigInt(done));
-      if (upTo === undefined || first >= upTo) continue;
-      try {
-        const plan = this.#queries.plan(query, query.content);
-        const isFirstReplacement = !this.#readsReplacements.has(key) && hasReplacementMarker(batch);
-        if (isFirstReplacement && findLateWindows(batch, plan, upTo).length > 0) {
-          this.#readsReplacements.add(key);
-        }
-        const at = inProgress?.ran ?? (ran === "" ? undefined : BigInt(ran));
-        // Find the time before which points are late. A backfill has no last run time yet and
-        // continues after the computed windows, so use their end.
-        let before =
-          at === undefined ? upTo : latePointCutoff(plan.intervals, { ran: at, done: upTo });
-        if (counted !== undefined && index <= counted.index)
-          before = minBigInt(before, counted.from);
-        // Treat a deleted point in any computed window as late, because scheduled runs cannot find
-        // groups that have lost all their points.
-        const spans = findLateWindows(batch, plan, removal === undefined ? before : upTo);
-        if (spans.length === 0) continue;
-        this.#late.add(key, spans);
-        if (removal !== undefined && !this.#removals.add(key, removal, index)) {
-          this.#queries.reportProblem(
-            query,
-            "keeps results of points that were rolled back: there are too many",
-          );
-        }
-        this.#queries.stateOf(query).lateSince ??= this.#options.clock.now();
-        this.#armLate();
-      } catch {
-        // Skip a query that cannot be planned now. The error is reported when it runs.
+  *#checkForLatePoints({ batches, removals, index, places }: SeriesFeedPoints): Steps<void> {
+    const readers = [...this.#options.readersOf(places)];
+    if (readers.length === 0) return;
+    const meter = new StepMeter();
+    for (const change of [...batches, ...removals]) {
+      const removal = "rows" in change ? undefined : change;
+      const batch = "rows" in change ? change : pointRemovalToWriteBatch(change);
+      const write = { batch, index, removal, first: earliestSecondOfBatch(batch) };
+      for (const query of readers) {
+        if (meter.add(this.#markLateWindows(query, write) * LATE_CHECK_COST)) yield;
       }
     }
+  }
+
+  /**
+   * Queues for recomputation the already computed windows of a query that a write affects. Returns
+   * the number of rows that it has examined.
+   */
+  #markLateWindows(query: ContinuousQueryId, write: CheckedWrite): number {
+    const { batch, index, removal, first } = write;
+    const content = this.#options.definitions.get(query.databaseId, query.name);
+    if (content === undefined || content.copies === true) return 0;
+    const { ran, done } = content;
+    const key = seriesTaskKey(query);
+    const { inProgress, counted } = this.#queries.findState(key) ?? {};
+    const upTo = inProgress?.done ?? (done === "" ? undefined : BigInt(done));
+    if (upTo === undefined || first >= upTo) return 0;
+    try {
+      const plan = this.#queries.plan(content);
+      const isFirstReplacement = !this.#readsReplacements.has(key) && hasReplacementMarker(batch);
+      if (isFirstReplacement && findLateWindows(batch, plan, upTo).length > 0) {
+        this.#readsReplacements.add(key);
+      }
+      const at = inProgress?.ran ?? (ran === "" ? undefined : BigInt(ran));
+      // Find the time before which points are late. A backfill has no last run time yet and
+      // continues after the computed windows, so use their end.
+      let before =
+        at === undefined ? upTo : latePointCutoff(plan.intervals, { ran: at, done: upTo });
+      if (counted !== undefined && index <= counted.index) before = minBigInt(before, counted.from);
+      // Treat a deleted point in any computed window as late, because scheduled runs cannot find
+      // groups that have lost all their points.
+      const spans = findLateWindows(batch, plan, removal === undefined ? before : upTo);
+      if (spans.length === 0) return batch.rows;
+      this.#late.add(key, spans);
+      if (removal !== undefined && !this.#removals.add(key, removal, index)) {
+        this.#queries.reportProblem(
+          query,
+          "keeps results of points that were rolled back: there are too many",
+        );
+      }
+      this.#queries.stateOf(query).lateSince ??= this.#options.clock.now();
+      this.#armLate();
+    } catch {
+      // Skip a query that cannot be planned now. The error is reported when it runs.
+    }
+    return batch.rows;
   }
 
   #armLate(leastMs = LATE_WINDOW_RECOMPUTE_DELAY_MS): void {
@@ -247,20 +274,20 @@ export class ContinuousResultUpdater {
     let hasFailed = false;
     for (const { databaseId, name } of this.#queries.list()) {
       const query = { databaseId, name };
+      if (this.#late.of(seriesTaskKey(query)).length === 0) continue;
       const content = definitions.get(databaseId, name);
       // The late windows of a stopped query are kept until it may run again.
       if (content === undefined || refusal?.(query) !== undefined) continue;
-      const spans = [...this.#late.take(continuousQueryKey(query))];
-      if (spans.length === 0) continue;
+      const spans = [...this.#late.take(seriesTaskKey(query))];
       const taken = clock.now();
-      const { length: removals } = this.#removals.of(continuousQueryKey(query));
+      const { length: removals } = this.#removals.of(seriesTaskKey(query));
       await this.#queries.reportingFailure(query, () => this.#runSpans(query, content, spans));
-      if (spans.length === 0) this.#removals.settle(continuousQueryKey(query), removals);
+      if (spans.length === 0) this.#removals.settle(seriesTaskKey(query), removals);
       hasFailed ||= spans.length > 0;
       const runs = this.#queries.stateOf(query);
       if (spans.length > 0) runs.lateSince ??= taken;
-      else runs.lateSince = this.#late.of(continuousQueryKey(query)).length > 0 ? taken : undefined;
-      this.#late.add(continuousQueryKey(query), spans);
+      else runs.lateSince = this.#late.of(seriesTaskKey(query)).length > 0 ? taken : undefined;
+      this.#late.add(seriesTaskKey(query), spans);
       await this.saveProgress(query, { text: content.text });
     }
     const ended = clock.monotonic();
@@ -276,7 +303,7 @@ export class ContinuousResultUpdater {
     content: StoredContinuousQuery,
     spans: TimeSpan[],
   ): Promise<void> {
-    const plan = this.#queries.plan(query, content);
+    const plan = this.#queries.plan(content);
     for (let [span] = spans; span !== undefined && !this.#queries.isClosed; [span] = spans) {
       const most = span.from + WINDOWS_PER_RUN_MAX * plan.intervals.interval;
       const to = most < span.to ? most : span.to;
@@ -302,12 +329,12 @@ export class ContinuousResultUpdater {
     const { definitions, refusal } = this.#options;
     for (const { databaseId, name } of this.#queries.list()) {
       const query = { databaseId, name };
-      const key = continuousQueryKey(query);
+      const key = seriesTaskKey(query);
+      if (this.#rejected.of(key).length === 0) continue;
       const content = definitions.get(databaseId, name);
       if (content === undefined || refusal?.(query) !== undefined) continue;
-      if (this.#rejected.of(key).length === 0) continue;
       await this.#queries.reportingFailure(query, () => {
-        const plan = this.#queries.plan(query, content);
+        const plan = this.#queries.plan(content);
         const most = { interval: plan.intervals.interval, groupsMax: WINDOWS_PER_RUN_MAX };
         return this.#rejected.retry(key, most, async (span) => {
           return (
@@ -324,7 +351,7 @@ export class ContinuousResultUpdater {
     span: TimeSpan,
     rejection: IntoWriteRejection | undefined,
   ): void {
-    const key = continuousQueryKey(query);
+    const key = seriesTaskKey(query);
     if (rejection?.canPass === true) this.#rejected.add(key, span);
     else this.#rejected.remove(key, span);
     const runs = this.#queries.stateOf(query);
@@ -335,7 +362,7 @@ export class ContinuousResultUpdater {
 
   #runState(query: ContinuousQueryId, known: bigint): ContinuousRunState {
     const { done = "" } = this.#options.definitions.get(query.databaseId, query.name) ?? {};
-    const key = continuousQueryKey(query);
+    const key = seriesTaskKey(query);
     return {
       known: done === "" ? known : maxBigInt(known, BigInt(done)),
       removals: this.#removals.of(key),

@@ -50,9 +50,10 @@ class Fixture {
     this.#runner = new ContinuousQueryRunner({
       shard,
       clock,
-      feed: new SeriesWriteFeed(shard),
+      feed: new SeriesWriteFeed(shard, { clock }),
       definitions: this.definitions,
-      plan: (_, text) => ({
+      readersOf: () => this.definitions.list(),
+      plan: (text) => ({
         intervals: { interval: BigInt(text) * 60_000_000_000n, offset: 0n, every: 0n, for: 0n },
         readsPoint: ({ measurementIds }, row) => measurementIds[row] === SOURCE,
         wholePart: (span) => span,

@@ -27,18 +27,21 @@ import type { TimeSpan } from "./continuous-schedule.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { TaskLagLogger } from "../results/task-report.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
-import { continuousQueryKey, ContinuousQueryRegistry } from "./continuous-query-registry.ts";
+import { ContinuousQueryRegistry } from "./continuous-query-registry.ts";
 import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-registry.ts";
 import {
   ContinuousResultUpdater,
   FAILED_RUN_RETRY_MS,
   WINDOWS_PER_RUN_MAX,
 } from "./continuous-result-updater.ts";
+import { seriesTaskKey } from "../results/task-owners.ts";
 
 export class ContinuousQueryRunner {
   readonly #options: ContinuousRunnerOptions;
   readonly #queries: ContinuousQueryRegistry;
   readonly #results: ContinuousResultUpdater;
+  /** The next scheduled run for each row. Every round and every change needs it for all queries. */
+  readonly #nextRuns = new WeakMap<StoredContinuousQuery, number>();
   #timer: Timer | undefined;
   #isInRound = false;
 
@@ -51,7 +54,7 @@ export class ContinuousQueryRunner {
   /** Must be called when definitions or permissions have changed. */
   changed(): void {
     if (this.#queries.isClosed) return;
-    const keys = new Set(this.#queries.list().map(continuousQueryKey));
+    const keys = new Set(this.#queries.list().map(seriesTaskKey));
     this.#queries.keepOnly(keys);
     this.#results.changed(keys);
     this.#arm();
@@ -67,7 +70,7 @@ export class ContinuousQueryRunner {
       if (content === undefined) return;
       const refusal = this.#options.refusal?.(query);
       if (refusal !== undefined) throw queryOwnerDeniedError(refusal);
-      const plan = this.#queries.plan(query, content);
+      const plan = this.#queries.plan(content);
       const groups = span && alignToWindows(plan.intervals, span);
       const wanted = groups ?? timeSpanOfRun(plan.intervals, this.#now());
       if (wanted !== undefined) await this.#results.computeOrThrow(query, plan, wanted);
@@ -78,10 +81,10 @@ export class ContinuousQueryRunner {
   stateOf(query: ContinuousQueryId): SeriesTaskStatus {
     const content = this.#options.definitions.get(query.databaseId, query.name);
     if (content === undefined) return { lagMs: 0 };
-    const runs = this.#queries.findState(continuousQueryKey(query)) ?? {};
+    const runs = this.#queries.findState(seriesTaskKey(query)) ?? {};
     const { problem } = runs;
     const now = this.#options.clock.now();
-    const due = this.#scheduledAt(query, content);
+    const due = this.#scheduledAt(content);
     const since = [due, runs.failingSince, runs.lateSince, runs.rejectedSince];
     const lagMs = now - Math.min(now, ...since.map((time) => time ?? now));
     if (content.ran === "") return { lagMs, error: problem };
@@ -109,12 +112,12 @@ export class ContinuousQueryRunner {
     if (this.#isInRound) return;
     this.#timer?.cancel();
     this.#timer = undefined;
-    let first: number | undefined;
+    let first = Number.POSITIVE_INFINITY;
     for (const query of this.#queries.list()) {
       const due = this.#dueAt(query, query.content);
-      if (due !== undefined && (first === undefined || due < first)) first = due;
+      if (due < first && this.#mayRun(query)) first = due;
     }
-    if (first !== undefined && !this.#queries.isClosed) {
+    if (Number.isFinite(first) && !this.#queries.isClosed) {
       this.#timer = this.#options.clock.at(first, () => void this.#runRound());
     }
   }
@@ -126,44 +129,51 @@ export class ContinuousQueryRunner {
     this.#arm();
   }
 
+  #mayRun(query: ContinuousQueryId): boolean {
+    return this.#options.refusal?.(query) === undefined;
+  }
+
   /**
-   * Returns the Unix ms of a query's next run, or undefined if its owner lacks permissions. A query
-   * that cannot be planned is checked again in a minute.
+   * Returns the Unix ms of a query's next run. A query that cannot be planned is checked again in a
+   * minute.
    */
-  #dueAt(query: ContinuousQueryId, content: StoredContinuousQuery): number | undefined {
-    if (this.#options.refusal?.(query) !== undefined) return undefined;
-    const now = this.#options.clock.now();
+  #dueAt(query: ContinuousQueryId, content: StoredContinuousQuery): number {
+    const { clock } = this.#options;
     const { retryAt, reached } = this.#queries.stateOf(query);
     if (retryAt !== undefined) return retryAt;
-    if (reached !== undefined) return now;
-    return this.#scheduledAt(query, content) ?? now + 60_000;
+    if (reached !== undefined) return clock.now();
+    return this.#scheduledAt(content) ?? clock.now() + 60_000;
   }
 
   /**
    * Returns the Unix ms of the scheduled run after the last successful one, or undefined if the
    * query cannot be planned.
    */
-  #scheduledAt(query: ContinuousQueryId, content: StoredContinuousQuery): number | undefined {
+  #scheduledAt(content: StoredContinuousQuery): number | undefined {
+    const known = this.#nextRuns.get(content);
+    if (known !== undefined) return known;
     try {
-      const { intervals } = this.#queries.plan(query, content);
+      const { intervals } = this.#queries.plan(content);
       if (content.ran === "") return this.#options.clock.now();
-      return Number(
-        (nextRunTime(intervals, BigInt(content.ran)) + MILLISECOND_NS - 1n) / MILLISECOND_NS,
-      );
+      const next = nextRunTime(intervals, BigInt(content.ran));
+      const nextMs = Number((next + MILLISECOND_NS - 1n) / MILLISECOND_NS);
+      this.#nextRuns.set(content, nextMs);
+      return nextMs;
     } catch {
       return undefined;
     }
   }
 
   async #runDue(): Promise<void> {
-    const now = this.#options.clock.now();
-    for (const { databaseId, name } of this.#queries.list()) {
+    const isDue = (query: ContinuousQueryId, content: StoredContinuousQuery): boolean =>
+      this.#dueAt(query, content) <= this.#options.clock.now() && this.#mayRun(query);
+    const due = this.#queries.list().filter((query) => isDue(query, query.content));
+    for (const { databaseId, name } of due) {
       const query = { databaseId, name };
       // Read the definition again, because it may have changed while other queries ran.
       const content = this.#options.definitions.get(databaseId, name);
-      if (content === undefined || this.#queries.isClosed) continue;
-      const due = this.#dueAt(query, content);
-      if (due !== undefined && due <= now) await this.#runOne(query, content);
+      if (content === undefined || content.copies === true || this.#queries.isClosed) continue;
+      if (isDue(query, content)) await this.#runOne(query, content);
     }
   }
 
@@ -181,7 +191,7 @@ export class ContinuousQueryRunner {
     // unchanged, so the retry also covers the failed run's windows.
     let retryMs = 60_000;
     const failure = await this.#queries.reportingFailure(query, async () => {
-      const plan = this.#queries.plan(query, content);
+      const plan = this.#queries.plan(content);
       retryMs = Number(
         (nextRunTime(plan.intervals, now) - now + MILLISECOND_NS - 1n) / MILLISECOND_NS,
       );

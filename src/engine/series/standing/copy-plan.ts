@@ -1,8 +1,7 @@
 /** Plans a continuous query without GROUP BY time, which copies rows to its target. */
 import { must } from "../../../base/assert.ts";
-import type { SelectStatement } from "../../../influxql/ast.ts";
+import type { SelectStatement, Statement } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
-import { parseQuery } from "../../../influxql/parse.ts";
 import { POINT_TIME_NS_MAX } from "../../../models/series/catalog/series-time.ts";
 import { hasReplacementMarker } from "../../../models/series/lines/replacement-marker.ts";
 import type { PointCopyQueryPlan } from "./point-copy-query-runner.ts";
@@ -24,10 +23,9 @@ const PAST_SPAN_NS = 7n * 86_400_000_000_000n;
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
 export function planPointCopyQuery(
-  text: string,
+  statement: Statement | undefined,
   deps: ContinuousQueryDependencies,
 ): PointCopyQueryPlan {
-  const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
   }

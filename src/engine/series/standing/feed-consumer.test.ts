@@ -27,7 +27,7 @@ class Stepper extends WriteFeedConsumer<StoredSeriesBinding> {
 async function setUp(t: TestContext, refusal: () => string | undefined) {
   const { engine, clock } = await EngineFixture.start(t);
   const { shard } = engine.shardParts;
-  const parts = { shard, clock, feed: new SeriesWriteFeed(shard, () => false), refusal };
+  const parts = { shard, clock, feed: new SeriesWriteFeed(shard, { clock }), refusal };
   const stepper = new Stepper(
     { ...parts, definitions: engine.seriesModels.bindings, shown: () => "", warn: assert.fail },
     { databaseId: 1, name: "s", content: { text: "" } },

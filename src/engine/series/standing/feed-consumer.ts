@@ -14,6 +14,7 @@ import { BatchingFeedReader } from "../results/batching-feed-reader.ts";
 import type { SeriesWriteFeed } from "../results/series-feed.ts";
 import type { SeriesTaskNameFormatter, SeriesTaskStatus } from "../results/task-report.ts";
 import type { ReadsMeasurementPredicate } from "../results/statement-sources.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 
 const POSITION_MS = 1000;
 
@@ -86,10 +87,14 @@ export abstract class WriteFeedConsumer<Content extends object> {
 
   protected saveSoon(): void {
     if (this.isStopped) return;
-    this.#timer ??= this.#options.clock.after(POSITION_MS, () => {
-      this.#timer = undefined;
-      void this.savePosition();
-    });
+    this.#timer ??= this.#options.clock.after(POSITION_MS, () => void this.#saveInTurn());
+  }
+
+  /** After a flush, all tasks save their positions at the same time. */
+  async #saveInTurn(): Promise<void> {
+    await backgroundPacerOf(this.#options.clock).admit();
+    this.#timer = undefined;
+    if (!this.isStopped) await this.savePosition();
   }
 
   /** Waits until the task has its permissions. Returns false if it was stopped meanwhile. */

@@ -21,10 +21,10 @@ test("LatePointWatcher resumes from the saved positions, and requests that they 
   const watch: LatePointWatcher = new LatePointWatcher({
     shard,
     clock,
-    feed: new SeriesWriteFeed(shard),
+    feed: new SeriesWriteFeed(shard, { clock }),
     kept: () => [kept],
     keep: () => (kept = watch.seen),
-    note: ({ index }) => noted.push(index),
+    note: ({ index }) => void noted.push(index),
     warn: assert.fail,
   });
   watch.start();

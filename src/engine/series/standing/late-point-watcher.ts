@@ -27,7 +27,8 @@ export interface LatePointWatcherOptions {
   readonly kept: () => readonly number[];
   /** Saves the current position in the queries' rows. */
   readonly keep: () => void;
-  readonly note: (fed: SeriesFeedPoints) => void;
+  /** The record counts as checked only when the result has resolved. */
+  readonly note: (fed: SeriesFeedPoints) => Promise<void> | void;
   readonly warn: (message: string) => void;
 }
 
@@ -72,7 +73,7 @@ export class LatePointWatcher {
     const { note, warn } = this.#options;
     try {
       for await (const fed of reader) {
-        if (fed.kind === "points") note(fed);
+        if (fed.kind === "points") await note(fed);
         else warn("Continuous queries missed late points: RUN CONTINUOUS QUERY includes them");
       }
     } catch (error) {

@@ -157,7 +157,8 @@ class PointCopyQuery extends WriteFeedConsumer<StoredContinuousQuery> {
         this.saveSoon();
       }
     } catch (error) {
-      warn(`${title} ended: ${toCronosError(error).message}`);
+      this.problem = `ended: ${toCronosError(error).message}`;
+      warn(`${title} ${this.problem}`);
     }
   }
 
@@ -208,7 +209,7 @@ class PointCopyQuery extends WriteFeedConsumer<StoredContinuousQuery> {
     await shard.execute((tx) => {
       const content = definitions.get(databaseId, name);
       if (content?.text !== this.definition.content.text) return;
-      definitions.put(tx, { databaseId, name, content: { ...content, ...change } });
+      definitions.saveProgress(tx, { databaseId, name, content: { ...content, ...change } });
     });
     this.saved = change.seen ?? this.saved;
   }

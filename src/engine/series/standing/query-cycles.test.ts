@@ -1,11 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
+import { QueriesBySource } from "../state/queries-by-source.ts";
 import { readsOwnResults } from "./query-cycles.ts";
 
 function query(from: string, into: string) {
   const [statement] = parseQuery(`SELECT max(v) AS v INTO d.p.${into} FROM d.p.${from}`);
   return statement?.kind === "select" ? statement : assert.fail();
+}
+
+function indexOf(queries: readonly SelectStatement[]) {
+  return new QueriesBySource(queries.map((select) => ({ select })));
 }
 
 test("readsOwnResults() follows names and patterns", () => {
@@ -16,7 +22,7 @@ test("readsOwnResults() follows names and patterns", () => {
     [[query("a", "b"), query("b", "c"), query("/^x/", "a")], false],
   ] as const;
   for (const [queries, expected] of cases)
-    assert.equal(readsOwnResults(queries[0], queries), expected);
+    assert.equal(readsOwnResults(queries[0], indexOf(queries)), expected);
 });
 
 test("readsOwnResults() does not compare each of many queries with all others", () => {
@@ -31,6 +37,7 @@ test("readsOwnResults() does not compare each of many queries with all others", 
       },
     };
   });
-  assert.ok(queries.every((each) => !readsOwnResults(each, queries)));
+  const index = indexOf(queries);
+  assert.ok(queries.every((each) => !readsOwnResults(each, index)));
   assert.ok(reads < 10 * queries.length, `${reads} reads`);
 });

@@ -3,29 +3,37 @@
  * be recomputed from their own results. It compares statements, so it also works for measurements
  * that do not exist yet.
  */
-import { pushToMapList } from "../../../base/maps.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Measurement, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { createRegexPredicate } from "../state/match-series.ts";
+import type { IndexedQuery, QueriesBySource } from "../state/queries-by-source.ts";
 import { measurementsInSources } from "../results/statement-sources.ts";
 import { fieldNamesReadBy, fieldNamesWrittenBy, fieldNamesMayOverlap } from "./statement-fields.ts";
 
-/** The queries by the name of a source. Undefined stands for patterns. */
-type ReadersByName = Map<string | undefined, SelectStatement[]>;
+const cycles = new WeakMap<object, Map<SelectStatement, boolean>>();
 
-/** One write can ask about each query of a list, so none must be compared with all others. */
-const readersByName = new WeakMap<readonly SelectStatement[], ReadersByName>();
+/** Like readsOwnResults(), but cached, because it is needed for each late point. */
+export function isInCycle(query: SelectStatement, all: QueriesBySource<IndexedQuery>): boolean {
+  const known = getOrCreate(cycles, all, () => new Map());
+  return getOrCreate(known, query, () => readsOwnResults(query, all));
+}
 
-/** Returns true if a query may read its own results, directly or through the other queries. */
-export function readsOwnResults(
+/**
+ * Returns true if a query may read its own results, directly or through those of the other queries
+ * that `counts` accepts.
+ */
+export function readsOwnResults<Query extends IndexedQuery>(
   query: SelectStatement,
-  others: readonly SelectStatement[],
+  others: QueriesBySource<Query>,
+  counts: (other: Query) => boolean = () => true,
 ): boolean {
   const reached = new Set<SelectStatement>();
   const waiting = [query];
   for (let from = waiting.pop(); from !== undefined; from = waiting.pop()) {
-    for (const to of [query, ...possibleReaders(from, others)]) {
-      if (reached.has(to) || !feeds(from, to)) continue;
-      if (to === query) return true;
+    if (feeds(from, query)) return true;
+    for (const other of possibleReaders(from, others)) {
+      const to = other.select;
+      if (reached.has(to) || !counts(other) || !feeds(from, to)) continue;
       reached.add(to);
       waiting.push(to);
     }
@@ -34,25 +42,13 @@ export function readsOwnResults(
 }
 
 /** Returns the queries whose sources may include the target of `from`. */
-function possibleReaders(
-  from: SelectStatement,
-  queries: readonly SelectStatement[],
-): readonly SelectStatement[] {
-  const { into } = from;
+function possibleReaders<Query extends IndexedQuery>(
+  { into }: SelectStatement,
+  queries: QueriesBySource<Query>,
+): Iterable<Query> {
   if (into === undefined) return [];
-  if (into.isSameName || into.splitBy !== undefined) return queries;
-  const byName = readersByName.get(queries) ?? groupBySource(queries);
-  readersByName.set(queries, byName);
-  return [...(byName.get(into.name) ?? []), ...(byName.get(undefined) ?? [])];
-}
-
-function groupBySource(queries: readonly SelectStatement[]): ReadersByName {
-  const byName: ReadersByName = new Map();
-  for (const query of queries) {
-    for (const { name, regex } of measurementsInSources(query.sources))
-      pushToMapList(byName, regex === undefined ? name : undefined, query);
-  }
-  return byName;
+  if (into.isSameName || into.splitBy !== undefined) return queries.ofDatabase(into.database);
+  return queries.ofMeasurements(into.database, [into.name]);
 }
 
 /**

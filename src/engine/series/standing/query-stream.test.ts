@@ -32,7 +32,7 @@ class Fixture {
 
   constructor(parts: TestShard) {
     this.parts = parts;
-    this.#feed = new SeriesWriteFeed(parts.shard);
+    this.#feed = new SeriesWriteFeed(parts.shard, { clock: parts.clock });
     const { shard, clock } = parts;
     this.#storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   }

@@ -13,7 +13,7 @@ test("deleteIntoTargetPoints() removes only the given times, and the feed report
     name: "m",
     series: ["a", "c"].map((host) => ({ tags: [["host", host] as const], times: new Set(times) })),
   });
-  const reader = new SeriesWriteFeed(db.shard).read();
+  const reader = new SeriesWriteFeed(db.shard, { clock: db.clock }).read();
   await deleteIntoTargetPoints(points(1n, 3n, 4n), db);
   const left = [{ tags: [["host", "a"]], times: new Set([2n]) }];
   assert.deepEqual(await findIntoTargetPoints(points(1n, 2n, 3n), db), left);

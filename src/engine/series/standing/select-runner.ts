@@ -41,6 +41,7 @@ import type { SelectSnapshot } from "../state/select-snapshot.ts";
 import { StorageDataSource, TagCache } from "../state/storage-data-source.ts";
 import { splitAtFieldTypeChanges, restrictDataToTimeRange } from "../state/type-spans.ts";
 import type { StableFieldTypesTimeRange } from "../state/type-spans.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 
 const limits: SelectLimits = {
   seriesMax: 0,
@@ -76,13 +77,14 @@ export class StandingSelectRunner {
   }
 
   /**
-   * Runs a SELECT over the stored points, in a snapshot taken when the first chunk is requested.
+   * Runs a SELECT over the stored points, in a snapshot taken after the first chunk is requested.
    */
   async *stored(
     statement: SelectStatement,
     defaults: DefaultDatabaseAndPolicy,
     options: Partial<Pick<SelectContext, "signal" | "wants" | "seamless">> = {},
   ): AsyncGenerator<SeriesChunk, undefined> {
+    await backgroundPacerOf(this.#options.clock).admit();
     const opening = this.#open(options.signal);
     const { data, shards, release } = opening instanceof Promise ? await opening : opening;
     try {
@@ -169,6 +171,7 @@ export class StandingSelectRunner {
     defaults: DefaultDatabaseAndPolicy,
     batches: readonly WriteBatch[],
   ): AsyncGenerator<SeriesChunk> {
+    await backgroundPacerOf(this.#options.clock).admit();
     const data = this.#dataOf(batches);
     for (const span of this.#spansOf(batches)) {
       yield* executeSelect(statement, this.#context(restrictDataToTimeRange(data, span), defaults));

@@ -60,7 +60,7 @@ test("SeriesBindingManager writes only due events, each once", async () => {
   await events.publish([event("5", '{"v":5}')]);
   await clock.advance(10_000);
   assert.match(rows().at(-1) ?? "", /^b m v=5 /);
-  assert.deepEqual([again.problemOf({ databaseId: 1, name: "b" }), warnings], [undefined, []]);
+  assert.deepEqual([again.problems()({ databaseId: 1, name: "b" }), warnings], [undefined, []]);
   again.close();
   await clock.advance(0);
   await events.close();

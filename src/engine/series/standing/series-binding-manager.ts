@@ -6,6 +6,7 @@ import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BindingGroupConsumer } from "../../events/binding-runner.ts";
@@ -16,6 +17,8 @@ import type { WriteFeedTaskOptions } from "./feed-consumer.ts";
 import { PointTimeAllocator } from "./point-times.ts";
 import type { EventTimeAndOffset } from "./point-times.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
+import { seriesTaskKey } from "../results/task-owners.ts";
+import type { SeriesTaskId } from "../results/task-owners.ts";
 
 /** The maximum number of events that are delivered but not written yet. */
 const CREDITS = 5000;
@@ -54,6 +57,7 @@ export interface SeriesBindingManagerOptions extends Omit<
 export class SeriesBindingManager {
   readonly #options: SeriesBindingManagerOptions;
   readonly #runner = new BindingRunner<BindingConsumer>();
+  #isResumePlanned = false;
   #isClosed = false;
 
   constructor(options: SeriesBindingManagerOptions) {
@@ -78,8 +82,11 @@ export class SeriesBindingManager {
    * Restarts the bindings that stopped because their topic was deleted, if the topic exists again.
    */
   readonly #resumeEnded = (): void => {
+    if (this.#isResumePlanned) return;
+    this.#isResumePlanned = true;
     // Defer the restart, so that it does not run within the operation that creates the topic.
     void Promise.resolve().then(() => {
+      this.#isResumePlanned = false;
       const { running } = this.#runner;
       const ended = [...running].filter(([, bound]) => bound.canResume);
       for (const [key] of ended) running.delete(key);
@@ -87,16 +94,13 @@ export class SeriesBindingManager {
     });
   };
 
-  /** Returns why a binding is waiting, or why its last event could not be written. */
-  problemOf({
-    databaseId,
-    name,
-  }: Omit<NamedCatalogObject<unknown>, "content">): string | undefined {
-    for (const bound of this.#runner.running.values()) {
-      const { binding } = bound;
-      if (binding.databaseId === databaseId && binding.name === name) return bound.problem;
+  /** Returns a lookup of why a binding is waiting, or why its last event could not be written. */
+  problems(): (binding: SeriesTaskId) => string | undefined {
+    const problems = new Map<string, string>();
+    for (const { binding, problem } of this.#runner.running.values()) {
+      if (problem !== undefined) problems.set(seriesTaskKey(binding), problem);
     }
-    return undefined;
+    return (binding) => problems.get(seriesTaskKey(binding));
   }
 
   close(): void {
@@ -131,14 +135,15 @@ class BindingConsumer {
   }
 
   #join(): BindingGroupConsumer {
-    const { model } = this.#options;
+    const { model, clock } = this.#options;
     const { topic } = this.#plan;
     const group = seriesBindingGroupName(this.binding.databaseId, this.binding.name);
     const warn = (message: string): void => this.#warn(message);
     // Allow as many handlers as delivered events, because each event is acknowledged or failed
     // immediately.
     const flow = { credits: CREDITS, handlers: CREDITS };
-    return new BindingGroupConsumer({ model, topic, group, warn, ...flow }, this);
+    const turn = backgroundPacerOf(clock).admit();
+    return new BindingGroupConsumer({ model, topic, group, warn, turn, ...flow }, this);
   }
 
   #warn(message: string): void {

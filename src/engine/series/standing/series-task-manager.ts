@@ -2,9 +2,8 @@
  * Owns the background tasks of time series: continuous queries, streams, subscriptions, rules and
  * bindings. All except streams are started and stopped when their definitions change.
  */
-import { getOrCreate } from "../../../base/maps.ts";
-import type { SelectStatement, StatementOf } from "../../../influxql/ast.ts";
-import { parseQuery } from "../../../influxql/parse.ts";
+import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
+import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
@@ -32,6 +31,7 @@ import { planPointCopyQuery } from "./copy-plan.ts";
 import { findIntoTargetPoints, deleteIntoTargetPoints } from "./remove-points.ts";
 import { StandingSelectRunner } from "./select-runner.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";
+import type { MeasurementInPolicy } from "../results/readers-by-measurement.ts";
 import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 import { QueryStreamManager } from "./query-stream-manager.ts";
 import { createSubscriptionFilter } from "./subscription-filter.ts";
@@ -42,13 +42,14 @@ import type {
   SeriesTaskReport,
   SeriesTaskStatus,
 } from "../results/task-report.ts";
-import { ParsedDefinitions } from "../results/parsed-definitions.ts";
-import { measurementsInSources } from "../results/statement-sources.ts";
+import type { SeriesModels } from "../state/series-models.ts";
+import type { DefinedQuery } from "../state/task-statements.ts";
 import { SeriesTaskOwnerChecker } from "../results/task-owners.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 import { WriteFeedBypassSwitch } from "./feed-bypass.ts";
 import type { RuleQueryServices } from "../rules/rule-query.ts";
 import { RuleService } from "../rules/rule-service.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 
 export interface SeriesTaskManagerOptions extends StandingSelectRunnerOptions, RuleQueryServices {
   readonly writes: SeriesWriteService;
@@ -77,22 +78,21 @@ export class SeriesTaskManager {
   readonly #copier: PointCopyQueryRunner;
   readonly #subscriptions: SubscriptionSender | undefined;
   readonly #bindings: SeriesBindingManager;
-  readonly #parsed = new ParsedDefinitions();
-  /** The cached plans of continuous queries, by database and statement text. */
-  readonly #plans = new Map<string, ContinuousQueryPlan>();
-  /** The cached SELECT statements of all continuous queries. */
-  #selects: readonly SelectStatement[] | undefined;
+  readonly #queryDependencies: ContinuousQueryDependencies;
+  readonly #plans = new WeakMap<Statement, ContinuousQueryPlan>();
   #unwatchPermissions: (() => void) | undefined;
 
   constructor(options: SeriesTaskManagerOptions) {
     this.#options = options;
     const { shard, clock, models, warn } = options;
     const isSharded = (): boolean => models.points.isSpread;
-    const feed = new SeriesWriteFeed(shard, isSharded);
+    const generation = (): number => models.catalog.namesVersion;
+    const feed = new SeriesWriteFeed(shard, { clock, isSharded, generation });
     const runner = new StandingSelectRunner(options);
     this.users = new SeriesTaskOwnerChecker(options);
     this.#feed = feed;
     this.#runner = runner;
+    this.#queryDependencies = this.#createQueryDependencies();
     const { catalog } = models;
     this.bypass = new WriteFeedBypassSwitch({
       shard,
@@ -104,11 +104,12 @@ export class SeriesTaskManager {
     this.streams = new QueryStreamManager({ shard, clock, catalog, feed, runner, onOpen, warn });
     this.#continuous = new ContinuousQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
-      plan: (databaseId, text) => this.#continuousPlan(databaseId, text),
+      plan: (text) => this.#continuousPlan(text),
+      readersOf: (places) => this.#readersOf(places),
     });
     this.#copier = new PointCopyQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
-      plan: (text) => planPointCopyQuery(text, this.#queryDependencies()),
+      plan: (text) => planPointCopyQuery(models.statements.parse(text), this.#queryDependencies),
     });
     this.#subscriptions = this.#openSubscriptions();
     options.writes.watch((lines, at) => this.#subscriptions?.written(lines, at));
@@ -118,16 +119,18 @@ export class SeriesTaskManager {
 
   /** Starts all defined tasks. */
   start(): void {
-    this.definitionsChanged();
+    const { continuousQueries, subscriptions } = this.#options.models;
+    const positions = [
+      ...continuousQueries.list().flatMap(({ content }) => (content.copies ? [content.seen] : [])),
+      ...subscriptions.list().flatMap(({ content }) => Object.values(content.positions ?? {})),
+    ];
+    this.#feed.resumeTogether(positions, () => this.definitionsChanged());
     this.rules.runner.start();
     this.#unwatchPermissions = this.#options.rights.onChange(() => this.#reconcile());
   }
 
   /** Must be called when definitions have changed. */
   definitionsChanged(): void {
-    this.#parsed.forgetUnused();
-    this.#plans.clear();
-    this.#selects = undefined;
     this.streams.definitionsChanged();
     this.rules.runner.changed();
     this.#reconcile();
@@ -145,6 +148,8 @@ export class SeriesTaskManager {
   /** Returns the status of all tasks, for SHOW STANDING QUERIES and the metrics. */
   reports(): readonly SeriesTaskReport[] {
     const { continuousQueries, subscriptions, bindings } = this.#options.models;
+    const subscriptionState = this.#subscriptions?.states();
+    const bindingProblem = this.#bindings.problems();
     const report = (
       kind: SeriesTaskKind,
       each: Pick<NamedCatalogObject<unknown>, "databaseId" | "name">,
@@ -161,10 +166,10 @@ export class SeriesTaskManager {
         return report("continuous query", each, runner.stateOf(each));
       }),
       ...subscriptions.list().map((each) => {
-        return report("subscription", each, this.#subscriptions?.stateOf(each));
+        return report("subscription", each, subscriptionState?.(each));
       }),
       ...bindings.list().map((each) => {
-        return report("binding", each, { lagMs: 0, error: this.#bindings.problemOf(each) });
+        return report("binding", each, { lagMs: 0, error: bindingProblem(each) });
       }),
       ...this.rules.runner.reports(),
       ...this.streams.reports,
@@ -218,34 +223,49 @@ export class SeriesTaskManager {
     this.#bindings.close();
     await Promise.all([this.#continuous.close(), this.rules.runner.close()]);
     await this.#copier.close();
+    // The queries that wait for their turn must begin while the shard is open.
+    await backgroundPacerOf(this.#options.clock).admit();
     this.#feed.close();
   }
 
   /** Returns true if any task reads the feed for the database that this policy belongs to. */
   #hasFeedReader(policyId: number): boolean {
     if (this.streams.needFeed) return true;
-    const { catalog, continuousQueries, subscriptions } = this.#options.models;
+    const { catalog, continuousQueries, subscriptions, statements } = this.#options.models;
     const database = catalog.databaseOfPolicy(policyId);
     if (database === undefined) return false;
     const { id, name } = database;
-    if (subscriptions.list(id).length + continuousQueries.list(id).length > 0) return true;
-    return this.#continuousSelects().some(({ sources }) => {
-      return measurementsInSources(sources).some((source) => source.database === name);
-    });
+    if (subscriptions.hasAnyIn(id) || continuousQueries.hasAnyIn(id)) return true;
+    return statements.queries().isRead(name);
+  }
+
+  /** Returns the continuous queries that may read any of these measurements. */
+  #readersOf(places: readonly MeasurementInPolicy[]): Set<DefinedQuery> {
+    const { catalog, statements } = this.#options.models;
+    const namesByDatabase = new Map<string, string[]>();
+    for (const { policyId, measurementId } of places) {
+      const database = catalog.databaseOfPolicy(policyId);
+      const measurement = catalog.measurementById(measurementId);
+      if (database && measurement) pushToMapList(namesByDatabase, database.name, measurement.name);
+    }
+    const readers = new Set<DefinedQuery>();
+    for (const [database, names] of namesByDatabase) {
+      for (const query of statements.queries().ofMeasurements(database, names)) readers.add(query);
+    }
+    return readers;
   }
 
   #now(): bigint {
     return this.#options.models.pointClock.now();
   }
 
-  #continuousPlan(databaseId: number, text: string): ContinuousQueryPlan {
-    const key = `${databaseId} ${text}`;
-    return getOrCreate(this.#plans, key, () =>
-      planContinuousQuery(this.#parsed.parse(text), this.#queryDependencies()),
-    );
+  #continuousPlan(text: string): ContinuousQueryPlan {
+    const statement = this.#options.models.statements.parse(text);
+    const plan = (): ContinuousQueryPlan => planContinuousQuery(statement, this.#queryDependencies);
+    return statement === undefined ? plan() : getOrCreate(this.#plans, statement, plan);
   }
 
-  #queryDependencies(): ContinuousQueryDependencies {
+  #createQueryDependencies(): ContinuousQueryDependencies {
     const { models, writes, checkRoom } = this.#options;
     return {
       catalog: models.catalog,
@@ -258,16 +278,8 @@ export class SeriesTaskManager {
       find: (points) => findIntoTargetPoints(points, this.#options),
       remove: (points) => deleteIntoTargetPoints(points, this.#options),
       now: () => this.#now(),
-      queries: () => this.#continuousSelects(),
+      queries: () => models.statements.queries(),
     };
-  }
-
-  #continuousSelects(): readonly SelectStatement[] {
-    this.#selects ??= this.#options.models.continuousQueries.list().flatMap(({ content }) => {
-      const statement = this.#parsed.parse(content.text);
-      return statement?.kind === "create continuous query" ? [statement.select] : [];
-    });
-    return this.#selects;
   }
 
   #optionsOf<T extends object>(
@@ -290,6 +302,7 @@ export class SeriesTaskManager {
     return new SubscriptionSender({
       ...this.#optionsOf("subscription", models.subscriptions),
       random,
+      reads: (databaseId, policyId) => catalog.databaseOfPolicy(policyId)?.id === databaseId,
       filter: (subscription) => {
         return createSubscriptionFilter(subscription, { catalog, runner: this.#runner });
       },
@@ -305,7 +318,7 @@ export class SeriesTaskManager {
     return new SeriesBindingManager({
       ...this.#optionsOf("binding", models.bindings),
       model: events,
-      plan: bindingPlan,
+      plan: (binding) => bindingPlan(binding, models),
       write: (tx, binding, lines) => this.#writeBound(tx, binding, lines),
       checkRoom: ({ databaseId }) => {
         const database = models.catalog.databaseById(databaseId);
@@ -313,7 +326,7 @@ export class SeriesTaskManager {
       },
       check: (binding) => {
         const database = models.catalog.databaseById(binding.databaseId);
-        const { policy } = bindingPlan(binding);
+        const { policy } = bindingPlan(binding, models);
         if (database === undefined) return "database not found";
         const found = models.catalog.policy(database, policy);
         return found === undefined ? `retention policy not found: ${policy}` : undefined;
@@ -326,9 +339,9 @@ export class SeriesTaskManager {
     binding: NamedCatalogObject<StoredSeriesBinding>,
     text: string,
   ): void {
-    const { writes, warn } = this.#options;
+    const { writes, warn, models } = this.#options;
     const { name: database } = this.#databaseOf(binding.databaseId);
-    const { policy } = bindingPlan(binding);
+    const { policy } = bindingPlan(binding, models);
     const lines = Buffer.from(text);
     const { message } = writes.writeIn(tx, { database, policy, lines });
     if (message !== undefined) warn(`Binding ${this.#displayName(binding)}: ${message}`);
@@ -347,10 +360,11 @@ export class SeriesTaskManager {
   }
 }
 
-function bindingPlan({
-  content,
-}: NamedCatalogObject<StoredSeriesBinding>): TopicToSeriesBinding & { policy: string } {
-  const [statement] = parseQuery(content.text);
+function bindingPlan(
+  { content }: NamedCatalogObject<StoredSeriesBinding>,
+  { statements }: SeriesModels,
+): TopicToSeriesBinding & { policy: string } {
+  const statement = statements.parse(content.text);
   if (statement?.kind !== "create binding") {
     throw new QueryError("row of a binding has no such statement");
   }

@@ -99,7 +99,8 @@ export class StaleCopiedPointCollector {
     );
     const rows = this.#rowsOf(select, span, { place, parts });
     const { message } = await writeSelectInto(results.track(rows), select, parts.write);
-    for (const other of parts.queries().filter((each) => sharesColumns(each, select))) {
+    for (const { select: other } of parts.queries().all) {
+      if (!sharesColumns(other, select)) continue;
       const theirs = this.#rowsOf(other, windowsAround(other, span, parts), { place, parts });
       for await (const chunk of theirs) results.keep(chunk, other.into);
     }

@@ -33,8 +33,9 @@ class Fixture {
       shard,
       clock,
       random: new SeededRandom(1),
-      feed: new SeriesWriteFeed(shard),
+      feed: new SeriesWriteFeed(shard, { clock }),
       definitions: this.#definitions,
+      reads: () => true,
       filter: () =>
         async function* (batches) {
           const rows = batches.flatMap(({ nanos }) => Array.from(nanos, (at) => [BigInt(at), 1]));

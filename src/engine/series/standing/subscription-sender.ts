@@ -30,6 +30,8 @@ import {
   SUBSCRIPTION_LOOP_PROBE_MS,
 } from "./loop-probes.ts";
 import type { LoopProbeLocation } from "./loop-probes.ts";
+import { seriesTaskKey } from "../results/task-owners.ts";
+import type { SeriesTaskId } from "../results/task-owners.ts";
 
 const BACKOFF = { firstMs: 100, maxMs: 30_000 };
 /** The maximum number of foreign loop probes that a sender forwards concurrently. */
@@ -50,6 +52,8 @@ export type PointSender = (
 
 export interface SubscriptionOptions extends WriteFeedTaskOptions<StoredSubscription> {
   readonly random: Random;
+  /** Returns true if a retention policy belongs to a database. */
+  readonly reads: (databaseId: number, policyId: number) => boolean;
   /** Creates the filter that selects a subscription's points and groups them by all tags. */
   readonly filter: (subscription: NamedCatalogObject<StoredSubscription>) => SubscriptionFilter;
   /** Sends lines of a subscription. Rejects if the destination does not accept them. */
@@ -65,6 +69,8 @@ export class SubscriptionSender {
   readonly #senders = new BindingRunner<DestinationSender>();
   readonly #probes: SubscriptionLoopDetector;
   #isClosed = false;
+  /** The version of the definitions that the senders reflect. */
+  #version: number | undefined;
 
   constructor(options: SubscriptionOptions) {
     this.#options = options;
@@ -84,6 +90,12 @@ export class SubscriptionSender {
   /** Starts newly defined subscriptions and stops dropped ones. */
   changed(): void {
     if (this.#isClosed) return;
+    if (this.#version !== this.#options.definitions.version) this.#update();
+    for (const sender of this.#senders.running.values()) sender.wake();
+  }
+
+  #update(): void {
+    this.#version = this.#options.definitions.version;
     const options = { ...this.#options, probes: this.#probes };
     const wanted = new Map<string, () => DestinationSender>();
     for (const each of this.#options.definitions.list()) {
@@ -95,19 +107,16 @@ export class SubscriptionSender {
       }
     }
     this.#senders.update(wanted);
-    for (const sender of this.#senders.running.values()) sender.wake();
   }
 
-  /** Returns the largest lag and the first error among a subscription's destinations. */
-  stateOf({
-    databaseId,
-    name,
-  }: Pick<NamedCatalogObject<unknown>, "databaseId" | "name">): SeriesTaskStatus {
-    const states = [...this.#senders.running.values()]
-      .filter(({ definition }) => definition.databaseId === databaseId && definition.name === name)
-      .map(({ state }) => state);
-    const lagMs = Math.max(0, ...states.map((state) => state.lagMs));
-    return { lagMs, error: states.find(({ error }) => error !== undefined)?.error };
+  /** Returns a lookup of the largest lag and the first error among a subscription's destinations. */
+  states(): (subscription: SeriesTaskId) => SeriesTaskStatus {
+    const states = new Map<string, SeriesTaskStatus>();
+    for (const { definition, state } of this.#senders.running.values()) {
+      const { lagMs = 0, error = state.error } = states.get(seriesTaskKey(definition)) ?? {};
+      states.set(seriesTaskKey(definition), { lagMs: Math.max(lagMs, state.lagMs), error });
+    }
+    return (subscription) => states.get(seriesTaskKey(subscription)) ?? { lagMs: 0 };
   }
 
   close(): void {
@@ -143,7 +152,10 @@ class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
     destinations: readonly string[],
   ) {
     const saved = subscription.content.positions?.[destinations.join(" ")];
-    super(options, subscription, { saved: saved ?? options.shard.durableIndex });
+    super(options, subscription, {
+      saved: saved ?? options.shard.durableIndex,
+      reads: (policyId) => options.reads(subscription.databaseId, policyId),
+    });
     this.#options = options;
     this.#destinations = destinations;
     if (saved === undefined) void this.savePosition();
@@ -190,7 +202,8 @@ class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
         this.saveSoon();
       }
     } catch (error) {
-      warn(`${title} ended: ${toCronosError(error).message}`);
+      this.problem = `ended: ${toCronosError(error).message}`;
+      warn(`${title} ${this.problem}`);
     }
   }
 
@@ -258,7 +271,7 @@ class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
         const content = definitions.get(databaseId, name);
         if (content === undefined) return;
         const positions = { ...content.positions, [this.#destinations.join(" ")]: position };
-        definitions.put(tx, { databaseId, name, content: { ...content, positions } });
+        definitions.saveProgress(tx, { databaseId, name, content: { ...content, positions } });
       });
       this.saved = position;
     } catch (error) {

@@ -30,6 +30,8 @@ import type {
   StoredContinuousQuery,
   StoredSubscription,
 } from "./definition-contents.ts";
+import { preloadTaskStatements, TaskStatements } from "./task-statements.ts";
+import type { StatementsByText } from "./task-statements.ts";
 import { LocalPointStore } from "../points/local-point-store.ts";
 import type { PointStore } from "../points/point-store.ts";
 
@@ -53,6 +55,7 @@ export interface SeriesModels {
   readonly bindings: CatalogObjectStore<StoredSeriesBinding>;
   readonly apiKeys: CatalogObjectStore<StoredApiKey>;
   readonly ruleFiles: CatalogObjectStore<StoredRuleFile>;
+  readonly statements: TaskStatements;
 }
 
 /** The options for the models' background work. */
@@ -63,6 +66,7 @@ export interface PreloadedSeries {
   readonly measurements: Map<number, Measurement>;
   readonly hashes: UnmergedHashes;
   readonly heads: HeadBuffer[];
+  readonly statements: StatementsByText;
 }
 
 export function* preloadSeries(snapshot: ReadView): Steps<PreloadedSeries> {
@@ -70,6 +74,7 @@ export function* preloadSeries(snapshot: ReadView): Steps<PreloadedSeries> {
     measurements: yield* readMeasurements(snapshot),
     hashes: yield* readUnmergedHashes(snapshot),
     heads: yield* readHeads(snapshot),
+    statements: yield* preloadTaskStatements(snapshot),
   };
 }
 
@@ -77,7 +82,7 @@ export function* preloadSeries(snapshot: ReadView): Steps<PreloadedSeries> {
 export function openSeriesModels(
   shard: Shard,
   background: SeriesBackgroundOptions,
-  { measurements, hashes, heads }: Partial<PreloadedSeries> = {},
+  { measurements, hashes, heads, statements }: Partial<PreloadedSeries> = {},
 ): SeriesModels {
   const { tip } = shard;
   const catalog = new Catalog(tip, measurements);
@@ -113,5 +118,6 @@ export function openSeriesModels(
       return sharded.isInUse ? sharded : own;
     },
     ...definitions,
+    statements: new TaskStatements(definitions, statements),
   };
 }

@@ -2,7 +2,6 @@
  * Warns about continuous queries that cannot run or that refer to unknown fields or tags. The check
  * runs when a query is created, and when a field or tag is renamed or dropped.
  */
-import { parseQuery } from "../../../influxql/parse.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
 import { unknownNameWarningPrefix } from "../../../influxql/select/plan/plan-warnings.ts";
 import { findLikelyMistakes } from "../../../influxql/likely-mistakes.ts";
@@ -19,7 +18,7 @@ export function mayBreakContinuousQueries(statement: DdlStatement): boolean {
 /** Returns the warnings for a statement. `context` must reflect the state after the statement. */
 export function* continuousQueryWarnings(
   statement: DdlStatement,
-  { continuousQueries }: SeriesModels,
+  { continuousQueries, statements }: SeriesModels,
   context: SelectContext,
 ): PausableSteps<readonly string[]> {
   if (statement.kind === "create continuous query") {
@@ -31,7 +30,7 @@ export function* continuousQueryWarnings(
   const warning = `${unknownNameWarningPrefix} ${from}`;
   const warnings: string[] = [];
   for (const { content } of continuousQueries.list()) {
-    const [query] = parseQuery(content.text);
+    const query = statements.parse(content.text);
     if (query?.kind !== "create continuous query") continue;
     const { name, database, select } = query;
     const missing = yield* findLikelyMistakes(select, { ...context, database, policy: "" });

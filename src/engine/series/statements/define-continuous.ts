@@ -1,6 +1,5 @@
 /** Validates CREATE CONTINUOUS QUERY and stores its definition. */
 import type { CreateContinuousQuery, SelectStatement, Source } from "../../../influxql/ast.ts";
-import { parseQuery } from "../../../influxql/parse.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { compileGroupByInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { compileSelect } from "../../../influxql/select/compile/compile.ts";
@@ -60,16 +59,12 @@ export function createContinuousQuery(
  * Checks that a query without GROUP BY time can be evaluated point by point, and does not read its
  * own results.
  */
-function checkCopy(select: SelectStatement, { continuousQueries }: SeriesModels): void {
+function checkCopy(select: SelectStatement, { statements }: SeriesModels): void {
   const needs = clauseRequiringGroupByTime(compileSelect(select, 0n));
   if (needs !== undefined) {
     throw new QueryError(`${needs} GROUP BY time(...) in a continuous query`);
   }
-  const others = continuousQueries.list().flatMap(({ content }) => {
-    const [statement] = content.copies === true ? parseQuery(content.text) : [];
-    return statement?.kind === "create continuous query" ? [statement.select] : [];
-  });
-  if (!readsOwnResults(select, others)) return;
+  if (!readsOwnResults(select, statements.queries(), ({ copies }) => copies)) return;
   throw new QueryError(
     "a continuous query without GROUP BY time(...) cannot write into what it reads",
   );

@@ -2,8 +2,7 @@
  * Rewrites the stored statements of continuous queries and bindings when a database or measurement
  * that they name is renamed.
  */
-import type { SelectStatement, Source } from "../../../influxql/ast.ts";
-import { parseQuery } from "../../../influxql/parse.ts";
+import type { SelectStatement, Source, Statement } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
@@ -18,36 +17,51 @@ export type QualifiedNameMapper = (place: QualifiedName) => QualifiedName;
 
 export function renameInQueriesAndBindings(
   tx: Transaction,
-  { continuousQueries, bindings }: SeriesModels,
+  { continuousQueries, bindings, statements }: SeriesModels,
   rename: QualifiedNameMapper,
 ): void {
   for (const query of continuousQueries.list()) {
-    const text = renamedText(query.content.text, rename);
-    if (text === query.content.text) continue;
+    const text = renamedText(statements.parse(query.content.text), rename);
+    if (text === undefined) continue;
     continuousQueries.put(tx, { ...query, content: { ...query.content, text } });
   }
   for (const binding of bindings.list()) {
-    const text = renamedText(binding.content.text, rename);
-    if (text === binding.content.text) continue;
+    const text = renamedText(statements.parse(binding.content.text), rename);
+    if (text === undefined) continue;
     bindings.put(tx, { ...binding, content: { ...binding.content, text } });
   }
 }
 
-function renamedText(text: string, rename: QualifiedNameMapper): string {
-  const [statement] = parseQuery(text);
+/** Returns undefined if no name in the statement changes. */
+function renamedText(
+  statement: Statement | undefined,
+  rename: QualifiedNameMapper,
+): string | undefined {
+  let changes = 0;
+  const renamed = renamedStatement(statement, (place) => {
+    const { database, name } = rename(place);
+    if (database !== place.database || name !== place.name) changes++;
+    return { database, name };
+  });
+  return renamed === undefined || changes === 0 ? undefined : printStatement(renamed);
+}
+
+function renamedStatement(
+  statement: Statement | undefined,
+  rename: QualifiedNameMapper,
+): Statement | undefined {
   switch (statement?.kind) {
     case "create continuous query": {
       const { database } = rename({ database: statement.database, name: "" });
-      const select = renamedSelect(statement.select, rename);
-      return printStatement({ ...statement, database, select });
+      return { ...statement, database, select: renamedSelect(statement.select, rename) };
     }
     case "create binding": {
       const { into } = statement;
       const { database, name } = rename({ database: statement.database, name: into.name });
-      return printStatement({ ...statement, database, into: { ...into, name } });
+      return { ...statement, database, into: { ...into, name } };
     }
     default:
-      return text;
+      return undefined;
   }
 }
 

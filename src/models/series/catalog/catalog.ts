@@ -90,6 +90,11 @@ export class Catalog implements DerivedState {
     return this.#generation;
   }
 
+  /** Like `generation`, but it also changes when a database or policy is created or altered. */
+  get namesVersion(): number {
+    return this.#generation + this.#databases.version;
+  }
+
   /** All databases, in creation order. */
   get databases(): readonly SeriesDatabase[] {
     return [...this.#databases.values()].toSorted((a, b) => a.id - b.id);

@@ -13,6 +13,12 @@ export class DatabaseTable<D extends Database> {
   readonly #byPolicyId = new Map<number, D>();
   /** The ids of the policies that have a finite duration. */
   readonly #expiring = new Set<number>();
+  #version = 0;
+
+  /** A counter that increases on every change. */
+  get version(): number {
+    return this.#version;
+  }
 
   get size(): number {
     return this.#byName.size;
@@ -41,6 +47,7 @@ export class DatabaseTable<D extends Database> {
   /** Replaces the database with the same name. A rename must first delete the old name. */
   set(database: D): void {
     this.delete(database.name);
+    this.#version++;
     this.#byName.set(database.name, database);
     this.#byId.set(database.id, database);
     for (const { id, duration } of database.policies) {
@@ -52,6 +59,7 @@ export class DatabaseTable<D extends Database> {
   delete(name: string): void {
     const database = this.#byName.get(name);
     if (database === undefined) return;
+    this.#version++;
     this.#byName.delete(name);
     this.#byId.delete(database.id);
     for (const { id } of database.policies) {

@@ -1,0 +1,75 @@
+/** The cost of a write, a change or a start does not grow with the number of unrelated tasks. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { measurementRows, openSeriesEngine } from "../../../../test/support/series-engine.ts";
+import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
+import { ContinuousQueryRegistry } from "./continuous-query-registry.ts";
+import { StandingSelectRunner } from "./select-runner.ts";
+
+const TENANTS = 40;
+const minuteMs = 60_000;
+
+async function forEachTenant(db: SeriesEngine, statement: (database: string) => string) {
+  const names = Array.from({ length: TENANTS }, (_, n) => `t${n}`);
+  await db.ask(names.map((name) => `CREATE DATABASE ${name}; ${statement(name)}`).join("; "));
+}
+
+const means = (database: string, from = "cpu") =>
+  `CREATE CONTINUOUS QUERY q ON ${database} BEGIN SELECT mean(v) INTO means FROM ${from} GROUP BY time(1m), * END`;
+
+test("a late point and a new database plan no unrelated continuous query", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  await forEachTenant(db, means);
+  await db.ask(means("db"));
+  await db.engine.clock.advance(2.5 * minuteMs, { patienceMs: 60_000 });
+  const plans = t.mock.method(ContinuousQueryRegistry.prototype, "plan").mock;
+  await db.ask("CREATE DATABASE other");
+  await db.write("cpu,host=a v=1 10");
+  await db.pass(2000);
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 1"]);
+  const planned = new Set(
+    plans.calls.map(({ arguments: [{ text }] }) => /ON (\w+)/.exec(text)?.[1]),
+  );
+  assert.deepEqual(planned, new Set(["db"]));
+});
+
+test("a write involves only the subscriptions of its database", async (t) => {
+  const sent: string[] = [];
+  const db = await openSeriesEngine(async (_, { database }) => void sent.push(database));
+  t.after(() => db.engine.close());
+  const subscribe = (name: string) =>
+    `CREATE SUBSCRIPTION s ON ${name}.autogen DESTINATIONS ALL 'http://sink:1'`;
+  await forEachTenant(db, subscribe);
+  await db.ask(subscribe("db"));
+  await db.pass(2000);
+  const saves = t.mock.method(db.engine.seriesModels.subscriptions, "saveProgress").mock;
+  const queries = t.mock.method(StandingSelectRunner.prototype, "batches").mock;
+  await db.write("cpu v=1 10");
+  await db.pass(2000);
+  assert.deepEqual([sent, queries.callCount(), saves.callCount()], [["db"], 1, 1]);
+});
+
+test("continuous queries read a policy again that was dropped and created", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  const create = "CREATE RETENTION POLICY raw ON db DURATION INF REPLICATION 1";
+  await db.ask(`${create}; ${means("db", "raw.cpu")}`);
+  await db.ask(
+    "CREATE CONTINUOUS QUERY c ON db BEGIN SELECT v INTO copies FROM raw.cpu GROUP BY * END",
+  );
+  await db.pass(2 * minuteMs);
+  const writeLate = async (host: string) => {
+    const lines = Buffer.from(`cpu,host=${host} v=1 ${db.at(0)}`);
+    await db.engine.seriesWrites.write({ database: "db", policy: "raw", lines });
+    await db.pass(0);
+    await db.pass(2000);
+  };
+  await writeLate("a");
+  await db.ask("DROP RETENTION POLICY raw ON db");
+  await db.write("cpu,host=x v=1 0");
+  await db.ask(create);
+  await writeLate("b");
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 1", "0 b 1"]);
+  assert.deepEqual(await measurementRows(db, "copies"), ["0 a 1", "0 b 1"]);
+});
