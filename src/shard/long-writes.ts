@@ -15,6 +15,7 @@ export const LONG_WRITE_SHUTDOWN_GRACE_MS = 3_000;
 export class LongWriteTracker {
   readonly #clock: Pick<Clock, "monotonic">;
   #running = 0;
+  #appending = 0;
   #closedAt: number | undefined;
   #onIdle: (() => void) | undefined;
 
@@ -22,8 +23,9 @@ export class LongWriteTracker {
     this.#clock = clock;
   }
 
-  get isIdle(): boolean {
-    return this.#running === 0;
+  /** Whether a running write may still change rows that a transaction has read. */
+  get mayCauseConflicts(): boolean {
+    return this.#running > this.#appending;
   }
 
   get isClosed(): boolean {
@@ -37,13 +39,21 @@ export class LongWriteTracker {
     throw new CronosError("CLOSED", "Database was closed before the operation finished");
   }
 
-  /** Runs `write`; rejects with CLOSED after close(). */
-  async run<T>(write: () => Promise<T>): Promise<T> {
+  /**
+   * Runs `write`; rejects with CLOSED after close().
+   *
+   * An *append* writes points or events, which transactions do not read. It must wait for backpressure
+   * before each operation, and must hold no lock or call gate, so that a transaction can delay it
+   * (protected-pauses.ts).
+   */
+  async run<T>(write: () => Promise<T>, kind?: "append"): Promise<T> {
     if (this.#closedAt !== undefined) throw new CronosError("CLOSED", "Database is closed");
     this.#running++;
+    if (kind === "append") this.#appending++;
     try {
       return await write();
     } finally {
+      if (kind === "append") this.#appending--;
       if (--this.#running === 0) this.#onIdle?.();
     }
   }

@@ -202,7 +202,7 @@ export class Shard {
       // The others check for an exclusive transaction themselves.
       if (priorities.exclusive !== undefined) return false;
       if (this.#delayedWriters.isPacing) return true;
-      return !this.longWrites.isIdle || this.cacheWriters?.delaysWriters === true;
+      return this.longWrites.mayCauseConflicts || this.cacheWriters?.delaysWriters === true;
     };
     return new ProtectedPauses({
       clock: this.#clock,

@@ -160,7 +160,7 @@ export class EventPublishService {
     publish: (part: Part) => Promise<AppliedPart>,
   ): Promise<BatchReceipt> {
     if (parts.length === 1) return this.#publishParts(parts, publish);
-    return this.#shard.longWrites.run(() => this.#publishParts(parts, publish));
+    return this.#shard.longWrites.run(() => this.#publishParts(parts, publish), "append");
   }
 
   /** Publishes the parts of a batch in order, yielding to the event loop between them. */

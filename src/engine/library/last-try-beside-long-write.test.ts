@@ -1,6 +1,7 @@
-/** Nothing can delay other writers beside a long write, so a last try must not pause there. */
+/** A last try delays a long write of points or events while it pauses. Beside any other, it must not pause. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { longWrites } from "../../../test/support/long-writes.ts";
 import { sliceCommits } from "../../../test/support/sliced-commits.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
 import { open } from "../open/open.ts";
@@ -28,13 +29,16 @@ const works: Readonly<Record<string, Work>> = {
   "a large set": (tx, name) => tx.keys().sets.add(`set ${name}`, ...list(20_000, String)),
 };
 
-for (const [title, work] of Object.entries(works)) {
-  test(`last tries beside a long write do not conflict with later writes: ${title}`, async (t) => {
+const cases = Object.entries(longWrites).flatMap(([data, prepare]) => {
+  return Object.entries(works).map(([title, work]) => ({ data, prepare, title, work }));
+});
+
+for (const { data, prepare, title, work } of cases) {
+  test(`last tries beside a long write of ${data} do not conflict with later writes: ${title}`, async (t) => {
     const db = await open(":memory:");
     t.after(() => db.close());
     if (title === "a sliced commit") sliceCommits(t);
-    await db.series("db").createDatabase();
-    const long = db.series("db").write("m v=1 1\n".repeat(30_000));
+    const long = (await prepare(db))();
     // It runs in the first pause.
     const write = new Promise((resolve) => setImmediate(() => resolve(db.keys.set("k", "later"))));
     const copy = (name: string) =>

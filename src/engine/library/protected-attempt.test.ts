@@ -9,6 +9,7 @@ import {
   latch,
   openLibrary,
 } from "../../../test/support/library-database.ts";
+import { longWrites } from "../../../test/support/long-writes.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { STAGED_WRITES_MIN } from "../../shard/staged-commits.ts";
@@ -96,6 +97,36 @@ for (const options of [once, exclusive]) {
     const closed = inPause(() => Promise.all([db.keys.increment("k"), db.close({ timeoutMs: 0 })]));
     await db.transact(async (tx) => work(tx), options);
     assert.equal(Number((await closed)[0]), ROUNDS + 1);
+  });
+}
+
+for (const data of ["points", "events"] as const) {
+  test(`a last try pauses beside a long write of ${data}, and other writers follow it`, async (t) => {
+    const { db, work, inPause, value } = await start(t);
+    const long = (await longWrites[data](db))();
+    let hasPaused = false;
+    const write = inPause(() => ((hasPaused = true), db.keys.increment("k")));
+    await db.transact(async (tx) => {
+      await work(tx);
+      assert.ok(hasPaused);
+    }, once);
+    await Promise.all([long, write]);
+    assert.equal(await value(), ROUNDS + 1);
+  });
+
+  test(`a last try that has delayed a long write of ${data} can await it`, async (t) => {
+    const { db, work, value } = await start(t);
+    // The wait must end without the help of a time limit.
+    t.mock.method(RealClock.prototype, "after", () => ({ cancel: () => {} }));
+    const startLong = await longWrites[data](db);
+    const long = startLong();
+    await db.transact(async (tx) => {
+      await work(tx);
+      await long;
+      await work(tx);
+      await startLong();
+    }, once);
+    assert.equal(await value(), 2 * ROUNDS);
   });
 }
 

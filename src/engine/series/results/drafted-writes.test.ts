@@ -276,7 +276,7 @@ for (const isProtected of [true, false]) {
     const db = await openLibrary(t);
     await db.series("db").createDatabase();
     const applied = watchDrafts(t);
-    if (!isProtected) t.mock.getter(LongWriteTracker.prototype, "isIdle", () => false);
+    if (!isProtected) t.mock.getter(LongWriteTracker.prototype, "mayCauseConflicts", () => true);
     const read = latch();
     const written = read.opened.then(() => waitForIdle(1)).then(() => db.keys.set("k", 1));
     const committed = db.transact(

@@ -12,6 +12,7 @@ import {
 } from "../../../../test/support/drafted-points.ts";
 import { EngineFixture, T0, waitForIdle } from "../../../../test/support/engine-fixture.ts";
 import { latch, openLibrary } from "../../../../test/support/library-database.ts";
+import { longWrites } from "../../../../test/support/long-writes.ts";
 import { SeriesShards } from "../../../../test/support/sharded-series.ts";
 import { sliceCommits } from "../../../../test/support/sliced-commits.ts";
 import { CronosError } from "../../../base/errors.ts";
@@ -186,28 +187,34 @@ for (const options of [{ exclusive: true }, { tries: 1 }]) {
   });
 }
 
-test("last tries with many points beside a long write do not conflict with later writes", async (t) => {
-  const db = await openLibrary(t);
-  const series = db.series("db");
-  await series.createDatabase();
-  const paused = latch();
-  const write = paused.opened.then(() => db.keys.set("k", "other"));
-  afterDraftSlices(t, () => (paused.open(), waitForIdle()));
-  const long = series.write("other v=1 1\n".repeat(30_000));
-  const copy = (name: string) =>
-    db.transact(
-      async (tx) => {
-        await tx.keys().set(name, String(await tx.keys().get("k")));
-        await tx.series("db").write(padding + hosts(50, name));
-      },
-      { tries: 1 },
-    );
-  await Promise.all([copy("a"), copy("b")]);
-  paused.open();
-  await Promise.all([long, write]);
-  const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
-  assert.deepEqual([count, String(await db.keys.get("k"))], [100, "other"]);
-});
+for (const [data, prepare] of Object.entries(longWrites)) {
+  test(`last tries with many points beside a long write of ${data} do not conflict with later writes`, async (t) => {
+    const db = await openLibrary(t);
+    const series = db.series("db");
+    await series.createDatabase();
+    const longSteps = countLongSteps(t);
+    const startLong = await prepare(db);
+    const paused = latch();
+    const write = paused.opened.then(() => db.keys.set("k", "other"));
+    afterDraftSlices(t, () => (paused.open(), waitForIdle()));
+    const long = startLong();
+    const copy = (name: string) =>
+      db.transact(
+        async (tx) => {
+          await tx.keys().set(name, String(await tx.keys().get("k")));
+          await tx.series("db").write(padding + hosts(50, name));
+        },
+        { tries: 1 },
+      );
+    await Promise.all([copy("a"), copy("b")]);
+    paused.open();
+    await Promise.all([long, write]);
+    const count = (await series.query("SELECT count(v) FROM m"))[0]?.rows[0]?.count;
+    assert.deepEqual([count, String(await db.keys.get("k"))], [100, "other"]);
+    // The second commit always begins beside the first, which is a large one.
+    assert.equal(longSteps(), data === "documents" ? 2 : 1);
+  });
+}
 
 test("last tries that begin during a refresh do not conflict with delayed writes", async (t) => {
   const db = await openLibrary(t);

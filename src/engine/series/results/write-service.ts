@@ -149,7 +149,7 @@ export class SeriesWriteService {
       // which they were requested.
       if (!(request instanceof Promise)) return this.#write(request);
       return request.then((made) => this.#write(made));
-    });
+    }, "append");
   }
 
   /**
