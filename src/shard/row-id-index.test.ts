@@ -224,6 +224,77 @@ for (const event of ["is lost", "has an id twice", "is followed by another"]) {
   });
 }
 
+for (const isReloaded of [false, true]) {
+  test(`RowIdIndex needs no scan after many lost writes, reloaded before: ${isReloaded}`, async (t) => {
+    const { shard, log } = await openWithThree();
+    const index = shard.idIndexes.of(table);
+    await index.load();
+    const loads = t.mock.method(index, "load", async () => {}).mock;
+    log.failNext(new CronosError("IO", "Disk broke"));
+    shard.run(swap);
+    shard.run((tx) => (putMany(tx), tx.delete("t:a")));
+    if (isReloaded) {
+      // The lookup of an unknown id completes this reload.
+      index.reload();
+      assert.equal(index.keyOf(4), undefined);
+    }
+    await assert.rejects(shard.tipDurable());
+    const scans = t.mock.method(shard.tip, "range").mock;
+    const keys = () => [1, 2, 3, 4, 10].map((id) => index.keyOf(id));
+    assert.deepEqual(keys(), ["t:a", "t:b", "t:c", undefined, undefined]);
+    assert.equal(scans.callCount(), 0);
+    loads.restore();
+    await index.load();
+    assert.deepEqual(keys(), ["t:a", "t:b", "t:c", undefined, undefined]);
+    await shard.close();
+  });
+}
+
+const unknownLosses: Readonly<Record<string, (tx: Transaction) => void>> = {
+  "a range": (tx) => tx.deleteRange("t:a", "t:b"),
+  "many rows": (tx) => (putMany(tx), tx.delete("t:a")),
+};
+
+for (const [name, write] of Object.entries(unknownLosses)) {
+  test(`RowIdIndex finds the ids of ${name}, written before it was loaded and then lost`, async () => {
+    const { shard, log } = await openWithThree();
+    const index = shard.idIndexes.of(table);
+    log.failNext(new CronosError("IO", "Disk broke"));
+    shard.run(write);
+    assert.deepEqual([index.keyOf(1), index.isLoaded], [undefined, true]);
+    await assert.rejects(shard.tipDurable());
+    assert.equal(index.keyOf(1), "t:a");
+    await shard.close();
+  });
+}
+
+test("RowIdIndex finds the ids that a lost write has removed before the index existed", async () => {
+  const { shard, log } = await openWithThree();
+  log.failNext(new CronosError("IO", "Disk broke"));
+  shard.run((tx) => (putMany(tx), tx.delete("t:a")));
+  const index = shard.idIndexes.of(table);
+  assert.deepEqual([index.keyOf(1), index.isLoaded], [undefined, true]);
+  await assert.rejects(shard.tipDurable());
+  assert.equal(index.keyOf(1), "t:a");
+  await shard.close();
+});
+
+test("RowIdIndex needs no scan however many large commits follow each other", async (t) => {
+  const { shard } = await openWithThree();
+  const index = shard.idIndexes.of(table);
+  await index.load();
+  t.mock.method(index, "load", async () => {});
+  t.mock.getter(index, "stagedRowsMax", () => 0);
+  for (let id = 10; id < 30; id++) {
+    const transaction = shard.begin({ stagedWritesMin: 1 });
+    transaction.put(`t:n${id}`, bytes(`${id}`));
+    await transaction.commit();
+    const keys = [1, 4, id].map((it) => index.keyOf(it));
+    assert.deepEqual([...keys, index.isLoaded], ["t:a", undefined, `t:n${id}`, false]);
+  }
+  await shard.close();
+});
+
 test("RowIdIndex reports a damaged row in lookups, and not when it is loaded", async () => {
   const { shard } = await openWithThree();
   const idsOf = (row: Uint8Array) =>

@@ -3,11 +3,13 @@
  * The index is only in memory, and is loaded in steps. A lookup that misses before the last step
  * continues the loading at once, unless the id is still in the row that had it before a reload. After
  * a large write no lookup does that, because the ids of its rows are known. A staged commit reads
- * them in steps beforehand.
+ * them in steps beforehand. The same holds after lost writes, because the entries that a write
+ * replaces are kept until it is durable.
  *
  * Invariant: each id that a row at the tip defines leads to that row. After lost writes, an id that
  * no row defines may still lead to the key of its lost row.
  */
+import { Fifo } from "../base/fifo.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { keyAfterPrefix } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
@@ -43,10 +45,18 @@ export interface IdTable {
 export interface IndexedShard {
   readonly tip: ReadView;
   readonly durableIndex: LogIndex;
+  readonly lastIndex: LogIndex;
+  readonly nextIndex: LogIndex;
   readonly isClosed: boolean;
 }
 
 type KeysById = ReadonlyMap<number, Key>;
+
+/** The entries that a rollback of record `index` would restore. `maps` is undefined if they are unknown. */
+interface ReplacedEntries {
+  readonly index: LogIndex;
+  readonly maps: readonly KeysById[] | undefined;
+}
 
 export class RowIdIndex implements DerivedState {
   readonly rowPrefix: Key;
@@ -62,6 +72,8 @@ export class RowIdIndex implements DerivedState {
   #former: readonly KeysById[] = [];
   /** Whether `#former` and `#keys` together have all ids, so that a miss needs no scan. */
   #isFormerComplete = false;
+  /** The limits of the log on records that are not durable also bound this queue. */
+  #replaced = new Fifo<ReplacedEntries>();
   readonly #stagedIds = new WeakMap<StagedWrites, KeysById>();
   /** The ids that were found in several rows. */
   readonly #ambiguous = new Set<number>();
@@ -79,6 +91,8 @@ export class RowIdIndex implements DerivedState {
     this.#clock = clock;
     this.rowPrefix = this.#loadFrom = table.prefix;
     this.rowsEnd = keyAfterPrefix(table.prefix) as Key;
+    // Earlier writes may not be durable yet.
+    this.#replaced.push({ index: shard.lastIndex, maps: undefined });
   }
 
   get isLoaded(): boolean {
@@ -126,8 +140,11 @@ export class RowIdIndex implements DerivedState {
    */
   prepareUpdate(keys: readonly Key[]): () => void {
     if (keys.length > UPDATED_ROWS_MAX) return () => this.#reloadAfterWriteOf(keys);
-    const before = keys.map((key) => tryOrUndefined(() => this.#idsAt(key)) ?? []);
+    const before = keys.map((key) => tryOrUndefined(() => this.#idsAt(key)));
     return () => {
+      const replaced = new Map<number, Key>();
+      const isKnown = before.every((ids, at) => ids && addIds(replaced, keys[at] as Key, ids));
+      if (!isKnown || replaced.size > 0) this.#keepUntilDurable(isKnown ? [replaced] : undefined);
       try {
         for (const [at, key] of keys.entries()) this.#update(key, before[at] ?? []);
       } catch {
@@ -138,6 +155,8 @@ export class RowIdIndex implements DerivedState {
 
   /** Reads the ids that staged writes define, for prepareLargeUpdate(). */
   *readStaged(staged: StagedWrites): Steps<void> {
+    // Otherwise a series of large commits would keep interrupting the reload.
+    if (this.#former.length >= FORMER_MAPS_MAX / 2) yield* this.#loadInSteps();
     const keys = new Map<number, Key>();
     const meter = new StepMeter();
     const cursor = staged.index.openCursor(false);
@@ -158,14 +177,18 @@ export class RowIdIndex implements DerivedState {
     const added = this.#stagedIds.get(staged);
     const update = this.prepareUpdate(keys);
     return () => {
-      this.#startAgain(added);
+      this.#startAgain(added && [added]);
       update();
       void this.load();
     };
   }
 
   reload(): void {
-    this.#startAgain();
+    this.#reload(undefined);
+  }
+
+  #reload(added: readonly KeysById[] | undefined): void {
+    this.#startAgain(added);
     void this.load();
   }
 
@@ -175,15 +198,16 @@ export class RowIdIndex implements DerivedState {
     const isUnambiguous = tryOrUndefined(() =>
       keys.every((key) => addIds(added, key, this.#idsAt(key))),
     );
-    this.#startAgain(isUnambiguous === true ? added : undefined);
-    void this.load();
+    this.#reload(isUnambiguous === true ? [added] : undefined);
   }
 
   /** `added` has the ids of all rows that have changed, if they are known. */
-  #startAgain(added?: KeysById): void {
+  #startAgain(added?: readonly KeysById[]): void {
     const hadAllIds = (this.isLoaded || this.#isFormerComplete) && this.#ambiguous.size === 0;
     const keepsAllIds = added !== undefined && hadAllIds && this.#former.length < FORMER_MAPS_MAX;
-    if (keepsAllIds) this.#former = [...this.#former, this.#keys, added];
+    const present = [...this.#former, this.#keys];
+    this.#keepUntilDurable(hadAllIds ? present : undefined);
+    if (keepsAllIds) this.#former = [...new Set([...present, ...added])];
     else if (this.#former.length === 0) this.#former = [this.#keys];
     this.#isFormerComplete = keepsAllIds;
     this.#keys = new Map();
@@ -191,13 +215,36 @@ export class RowIdIndex implements DerivedState {
     this.#loadFrom = this.rowPrefix;
   }
 
+  #keepUntilDurable(maps: ReplacedEntries["maps"]): void {
+    this.#forgetDurable();
+    this.#replaced.push({ index: this.#shard.nextIndex, maps });
+  }
+
+  #forgetDurable(): void {
+    while ((this.#replaced.peek()?.index ?? Infinity) <= this.#shard.durableIndex)
+      this.#replaced.shift();
+  }
+
+  /** Returns the entries that the lost writes have replaced, if all are known. */
+  #takeRestored(): readonly KeysById[] | undefined {
+    this.#forgetDurable();
+    const restored: KeysById[] = [];
+    for (let entry; (entry = this.#replaced.shift()) !== undefined;) {
+      if (entry.maps === undefined) return undefined;
+      for (const map of entry.maps) restored.push(map);
+    }
+    return restored;
+  }
+
   readonly onWrite = (start: Key, end: Key | undefined, index: LogIndex): void => {
+    if (start !== end) this.#keepUntilDurable(undefined);
     if (start === end && this.#outdated.size < UPDATED_ROWS_MAX) this.#outdated.set(start, index);
     else this.#overflowIndex = index;
   };
 
   rebuild(): void {
-    this.#prepareCatchUp()();
+    this.#prepareCatchUp(this.#takeRestored())();
+    this.#replaced = new Fifo();
   }
 
   /** A follower's tip still has the old rows here, which name the ids to remove. */
@@ -205,10 +252,10 @@ export class RowIdIndex implements DerivedState {
     return asOneStep(() => this.#prepareCatchUp());
   }
 
-  #prepareCatchUp(): () => void {
+  #prepareCatchUp(restored?: readonly KeysById[]): () => void {
     const hasOverflow = this.#overflowIndex !== undefined;
     const keys = [...this.#outdated.keys()];
-    const update = hasOverflow ? () => this.reload() : this.prepareUpdate(keys);
+    const update = hasOverflow ? () => this.#reload(restored) : this.prepareUpdate(keys);
     return () => {
       update();
       // A follower may have reported a part of a record that its tip does not have yet.
@@ -238,11 +285,17 @@ export class RowIdIndex implements DerivedState {
     return row === undefined ? [] : this.#table.idsOf(row);
   }
 
+  /** It stops at a damaged row. */
   *#loadInSteps(): Steps<void> {
     while (this.#loadFrom !== undefined && !this.#shard.isClosed) {
-      this.#loadStep(this.#loadFrom);
+      try {
+        this.#loadStep(this.#loadFrom);
+      } catch {
+        return;
+      }
       yield;
     }
+    this.#forgetDurable();
   }
 
   #loadStep(from: Key): void {
