@@ -20,6 +20,7 @@ import { decodeJsonRowValue, groupsPrefix, schedulesPrefix } from "./topics/rows
 import { SteppedRowReader } from "./topics/stepped-row-reader.ts";
 
 export interface PreloadedTopic {
+  readonly topicId: number;
   /** The groups by id. */
   readonly groups: ReadonlyMap<number, PreloadedGroup>;
   readonly scheduleRuns: readonly NextScheduleRun[];
@@ -32,7 +33,7 @@ export async function preloadTopic(
   check: () => void,
 ): Promise<PreloadedTopic> {
   const expired: Key[] = [];
-  const steps = readTopic(topicId, {
+  const steps = readClosedTopic(topicId, {
     reader: new SteppedRowReader(() => shard.tip),
     time: { now: clock.monotonic(), wall: clock.now() },
     onExpired: (row) => expired.push(row),
@@ -46,9 +47,12 @@ export async function preloadTopic(
   }
 }
 
-function* readTopic(topicId: number, context: GroupPreloadContext): Steps<PreloadedTopic> {
+export function* readClosedTopic(
+  topicId: number,
+  context: GroupPreloadContext,
+): Steps<PreloadedTopic> {
   const groups = yield* preloadGroups(topicId, context);
-  return { groups, scheduleRuns: yield* preloadScheduleRuns(topicId, context) };
+  return { topicId, groups, scheduleRuns: yield* preloadScheduleRuns(topicId, context) };
 }
 
 export function* preloadGroups(

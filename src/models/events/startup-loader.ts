@@ -12,14 +12,14 @@ import type { Clock } from "../../ports/clock.ts";
 import { partsOfList } from "../../ports/map-in-slices.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { GroupRegistry } from "./groups/groups.ts";
-import type { PreloadedGroup } from "./groups/preloaded-group.ts";
-import { preloadScheduleRuns } from "./preloaded-topic.ts";
+import type { GroupPreloadContext, PreloadedGroup } from "./groups/preloaded-group.ts";
+import { preloadScheduleRuns, readClosedTopic } from "./preloaded-topic.ts";
 import type { DueEventScheduler } from "./publish/firing.ts";
 import type { EventResultStore } from "./results/event-results.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { TopicLifecycle } from "./topic-lifecycle.ts";
 import type { TopicCatalog } from "./topics/catalog.ts";
-import { leasesPrefix, prefixUpperBound } from "./topics/rows.ts";
+import { groupsPrefix, leasesPrefix, prefixUpperBound } from "./topics/rows.ts";
 import { ROWS_PER_STEP, SteppedRowReader } from "./topics/stepped-row-reader.ts";
 import type { Topic } from "./topics/topic.ts";
 
@@ -56,6 +56,7 @@ export class StartupLoader {
     for (const topic of Array.from(catalog.topics())) {
       if (topic.away !== undefined) {
         if (topic.awaited !== undefined) this.#preloaded.set(topic, new Map());
+        yield* this.#preloadClosed(topic, context);
         continue;
       }
       const preloaded = yield* lifecycle.preload(topic, context);
@@ -68,6 +69,17 @@ export class StartupLoader {
       schedules.add(runs);
       yield;
     }
+  }
+
+  /** A topic that is away has rows here only if its move was interrupted. It may then open in one step. */
+  *#preloadClosed({ id }: Topic, context: GroupPreloadContext): Steps<void> {
+    try {
+      if (context.reader.hasRows(groupsPrefix(id)))
+        this.#deps.lifecycle.closedAtStart = yield* readClosedTopic(id, context);
+    } catch {
+      // A copy that is about to be removed must not prevent the start. Opening the topic reports the error.
+    }
+    yield;
   }
 
   /** Returns the topics that may be unused, or whose groups need more than loading. */

@@ -74,6 +74,8 @@ type KnownRows = KnownGroupRows & Pick<PreloadedRows, "backlog">;
 export class TopicLifecycle {
   /** Called when a topic was created or loaded, and whenever Partition.onChanged is. */
   onChanged: (topicId: number) => void = () => {};
+  /** The rows of the topic that a move had closed before the start, until the move's code takes them. */
+  closedAtStart: PreloadedTopic | undefined;
   readonly #parts: TopicLifecycleDependencies;
   readonly #fire = (partition: Partition): void => this.#parts.firing.fire(partition);
 

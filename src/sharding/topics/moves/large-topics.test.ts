@@ -11,6 +11,7 @@ import { ParkedEventQueue } from "../../../models/events/groups/parked-queue.ts"
 import { RetryQueue } from "../../../models/events/groups/retry-queue.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import { ScheduleRunner } from "../../../models/events/schedules/schedule-runner.ts";
+import { TopicLifecycle } from "../../../models/events/topic-lifecycle.ts";
 import { ROWS_PER_STEP } from "../../../models/events/topics/stepped-row-reader.ts";
 import { RetryingTaskRunner } from "../../links/retrying-task-runner.ts";
 import { RowMover } from "../../moves/row-mover.ts";
@@ -160,6 +161,30 @@ for (const [name, before, isStored] of [
     await world.all.restart(0);
     await world.move("t", 1);
     assertInSteps(added);
+    assert.equal((await world.publish("t", COUNT)).duplicates, COUNT);
+    await assertRetriedOnce(world);
+  });
+}
+
+for (const [name, before, isStored] of [
+  ["the meta shard", [0, 0], false],
+  ["the source", [2, 2], false],
+  ["the target", [2, 2], true],
+  ["the shards of a divided topic", [0, 1], false],
+] as const) {
+  test(`retries are read before their topic opens on ${name} if all shards crash in a move`, async (t) => {
+    const world = await startWithRetries(t);
+    // The meta shard tidies up after this topic too.
+    await world.publish("other", 1);
+    await world.move("other", 2);
+    await world.divide("t", before);
+    await killMetaShardInMove(t, world, isStored);
+    for (const shard of [1, 2]) world.all.kill(shard);
+    const opens = t.mock.method(TopicLifecycle.prototype, "openTopic").mock;
+    for (const shard of [0, 1, 2]) await world.all.restart(shard);
+    await world.move("t", 1);
+    const preloadedGroups = opens.calls.map((it) => it.arguments[2]?.preloaded?.groups.size);
+    assert.deepEqual(new Set(preloadedGroups), new Set([1]));
     assert.equal((await world.publish("t", COUNT)).duplicates, COUNT);
     await assertRetriedOnce(world);
   });

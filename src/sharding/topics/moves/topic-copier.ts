@@ -133,7 +133,7 @@ export class TopicCopier {
    */
   #moving: number | undefined;
   /** The state of the topic that a move has closed, read after its last change. */
-  #preloaded: (PreloadedTopic & { readonly topicId: number }) | undefined;
+  #preloaded: PreloadedTopic | undefined;
   /** Counts the calls of #discardPreloaded(), each of which also ends a preload in progress. */
   #discards = 0;
   /** The topic whose deliveries were stopped. */
@@ -142,6 +142,8 @@ export class TopicCopier {
   constructor(deps: TopicRoutingDependencies, { readers }: Pick<TopicCallGate, "readers">) {
     const { links, shard, model } = deps;
     this.#deps = deps;
+    this.#preloaded = model.lifecycle.closedAtStart;
+    model.lifecycle.closedAtStart = undefined;
     if (links.own !== META_SHARD) {
       model.catalog.firstGroupId = GROUP_IDS_FROM + links.own * GROUP_IDS_PER_SHARD;
     }
@@ -287,7 +289,7 @@ export class TopicCopier {
     check();
     const preloaded = await preloadTopic(this.#deps, topicId, check);
     check();
-    this.#preloaded = { ...preloaded, topicId };
+    this.#preloaded = preloaded;
   }
 
   async #prepareToReopen(topicId: number): Promise<void> {

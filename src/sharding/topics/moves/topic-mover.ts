@@ -88,7 +88,11 @@ export class TopicMover {
   constructor(deps: TopicMoverDependencies) {
     const { model, links, routes, places } = deps;
     this.#deps = deps;
-    for (const topic of Array.from(model.catalog.topics())) {
+    // Tidying up any topic discards what the start has read of a closed one, so that one is first.
+    const isClosed = (topic: Topic): number => Number(topic.away === META_SHARD);
+    for (const topic of Array.from(model.catalog.topics()).sort(
+      (a, b) => isClosed(b) - isClosed(a),
+    )) {
       if (isRemoteTopic(topic)) routes.remoteTopics.set(topic.id, copyTopicLocation(topic));
       if (!topic.isWhole) void this.#tidyUp(topic.id);
     }
