@@ -114,6 +114,7 @@ export class TransactionStreamPool {
   }
 
   #keep(pooled: Pooled): void {
+    pooled.stream.pins = undefined;
     const ofLane = getOrCreate(this.#idle, pooled.lane, () => new Map());
     pushToMapList(ofLane, pooled.route, pooled);
     this.#timer ??= clock.after(IDLE_MS_MAX, () => this.#closeIdle());

@@ -20,6 +20,8 @@ import type { TransactionRequest } from "./transaction-requests.ts";
 /** The fields of a response: `value`, or those of an error. */
 export type TransactResponse = Readonly<Record<string, DataValueMessage | undefined>>;
 
+type PinnedIds = Map<string, DataValueMessage>;
+
 interface Waiting {
   readonly resolve: (response: TransactResponse) => void;
   readonly reject: (error: CronosError) => void;
@@ -36,8 +38,8 @@ export class TransactionStream {
   readonly isDirect: boolean;
   /** Whether the server has asked for the transaction to be repeated on the meta shard. */
   needsMetaShard = false;
-  /** The namespaces that the transaction had used by then. An older server does not report them. */
-  pins: DataValueMessage | undefined;
+  /** The ids of the namespaces that the transaction has used. An older server does not report them. */
+  pins: PinnedIds | undefined;
   readonly #calls: RpcClient;
   readonly #stream: ClientDuplexStream<object, object>;
   readonly #waiting = new Fifo<Waiting>();
@@ -53,7 +55,11 @@ export class TransactionStream {
     });
     this.#stream.on("data", (response: DataValueMessage) => {
       this.#hasResponded = true;
-      this.#waiting.shift()?.resolve(response.fields?.values ?? {});
+      const fields: TransactResponse = response.fields?.values ?? {};
+      const pins = fields["pins"]?.fields?.values;
+      if (pins !== undefined)
+        for (const [name, id] of Object.entries(pins)) (this.pins ??= new Map()).set(name, id);
+      this.#waiting.shift()?.resolve(fields);
     });
     this.#stream.on("error", (failure: ServiceError) => this.#end(errorFromStatus(failure)));
     this.#stream.on("end", () => {
@@ -91,11 +97,10 @@ export class TransactionStream {
   }
 
   /** Returns the value in a response, or throws its error. */
-  valueOf({ code, message, value, needsMetaShard, pins }: TransactResponse): DataValueMessage {
+  valueOf({ code, message, value, needsMetaShard }: TransactResponse): DataValueMessage {
     if (code === undefined) return value ?? {};
     if (needsMetaShard?.boolean === true) {
       this.needsMetaShard = true;
-      this.pins = pins;
       throw needsOtherFormError(message?.text);
     }
     const known = isErrorCode(code.text) ? code.text : "INTERNAL";
@@ -105,9 +110,11 @@ export class TransactionStream {
   }
 
   /** Keeps the next transaction in the namespaces that it has used on another stream. */
-  pin(pins: DataValueMessage): void {
+  pin(pins: PinnedIds): void {
+    this.pins = pins;
+    const ids = { fields: { values: Object.fromEntries(pins) } };
     // The next request reports a lost stream, and an older server only refuses this one.
-    this.request({ operation: "pin", namespace: "", arguments: [pins] }).catch(() => {});
+    this.request({ operation: "pin", namespace: "", arguments: [ids] }).catch(() => {});
   }
 
   close(): void {

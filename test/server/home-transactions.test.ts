@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect, defineJob } from "../../src/index.ts";
+import type { CronosError } from "../../src/index.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { awaitWithTimeout } from "../../src/ports/sleep.ts";
 import { shardedServers } from "../support/sharded-server.ts";
@@ -103,4 +104,49 @@ test("a conflict that hides the refusal of a replaced namespace does not free it
     await assert.rejects(done, { code: "NOT_FOUND" });
     assert.equal(await db.namespace(name).bucket("invoices").count(), 0);
   }
+});
+
+test("a retry after a restart of the server stays in the namespaces that it has used", async (t) => {
+  const servers = shardedServers(t);
+  const flags = ["--processes", "2"];
+  const server = await servers.start(flags);
+  await server.logged("All keys are on their shards", "ever");
+  const address = must(server.ready.grpc);
+  const db = await connect(address);
+  t.after(() => db.close());
+  const names = ["replaced", "listed", "kept"];
+  let waiting = 0;
+  let isRestarted = false;
+  const outcomes = [];
+  for (const name of names) {
+    await db.namespaces.create(name);
+    // A long list is encoded in its own way.
+    const count = name === "listed" ? 300 : 1;
+    await db.namespace(name).keys.list.push("l", ...Array.from({ length: count }, String));
+    const done = db.namespace(name).transact(async (tx) => {
+      await tx.keys().list.range("l");
+      waiting++;
+      await until(() => isRestarted);
+      await tx.bucket("invoices").insert({});
+    });
+    outcomes.push(
+      done.then(
+        () => "stored",
+        (error: CronosError) => error.code,
+      ),
+    );
+  }
+  await until(() => waiting === names.length);
+  for (const name of ["replaced", "listed"]) {
+    await db.namespaces.move(name, `former-${name}`);
+    await db.namespaces.create(name);
+  }
+  await server.stop("SIGKILL");
+  await servers.start([...flags, "--grpc-addr", address]);
+  isRestarted = true;
+  assert.deepEqual(await Promise.all(outcomes), ["NOT_FOUND", "NOT_FOUND", "stored"]);
+  // The next transaction uses the name in its new meaning.
+  await db.namespace("replaced").transact((tx) => tx.bucket("invoices").insert({}));
+  const counts = names.map((name) => db.namespace(name).bucket("invoices").count());
+  assert.deepEqual(await Promise.all(counts), [1, 0, 1]);
 });

@@ -228,9 +228,9 @@ export class LibrarySession {
     this.#pins.clear();
   }
 
-  /** The ids of the namespaces that the attempts of the transaction have used, by name. */
-  get pinnedNamespaces(): Readonly<Record<string, number>> {
-    return this.#pins.list();
+  /** Returns the ids of the namespaces that the transaction has begun to use since the last call. */
+  takeNewPins(): Readonly<Record<string, number>> | undefined {
+    return this.#pins.takeNew();
   }
 
   /** Declares that the next transaction is a retry of one that has used these namespaces. */

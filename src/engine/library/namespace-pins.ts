@@ -4,7 +4,7 @@
  *
  * The library and connect() use a session for the attempts of one transaction until a commit succeeds,
  * and discard it after any other outcome. Other gRPC clients do not promise that, so the server clears
- * their pins at each begin.
+ * their pins at each begin. connect() also keeps a copy, which it gives to the next session if it loses one.
  *
  * The pins outlast a refusal, because the attempt may still end with a conflict and be retried.
  */
@@ -14,6 +14,7 @@ import type { NamespacesService } from "../keys/namespaces-service.ts";
 
 export class NamespacePins {
   #ids: Map<string, number> | undefined;
+  #added: [string, number][] | undefined;
 
   /** Throws NOT_FOUND if the name referred to another namespace when it was first used. */
   check(namespaces: Pick<NamespacesService, "findNewest">, name: string): void {
@@ -22,13 +23,17 @@ export class NamespacePins {
     // The call itself reports a missing namespace.
     if (id === undefined) return;
     const pinned = this.#ids?.get(name);
-    if (pinned === undefined) (this.#ids ??= new Map()).set(name, id);
-    else if (pinned !== id) throw namespaceReplacedError(name);
+    if (pinned === id) return;
+    if (pinned !== undefined) throw namespaceReplacedError(name);
+    (this.#ids ??= new Map()).set(name, id);
+    (this.#added ??= []).push([name, id]);
   }
 
-  /** The ids by name, for a transaction that continues in another session. */
-  list(): Record<string, number> {
-    return Object.fromEntries(this.#ids ?? []);
+  /** Returns the ids by name that were pinned since the last call, for a retry in another session. */
+  takeNew(): Record<string, number> | undefined {
+    const added = this.#added;
+    this.#added = undefined;
+    return added && Object.fromEntries(added);
   }
 
   replace(ids: Readonly<Record<string, number>>): void {
@@ -36,6 +41,6 @@ export class NamespacePins {
   }
 
   clear(): void {
-    this.#ids = undefined;
+    this.#ids = this.#added = undefined;
   }
 }

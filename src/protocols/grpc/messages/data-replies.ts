@@ -24,16 +24,28 @@ export function encodeCallReply(
   return isLongList(value) ? runInSlices(serializeList(value), clock) : encodeDataValue(value);
 }
 
-/** Encodes a response of Transact, which is the record { value }. */
+/** Encodes a response of Transact, which is the record { value }, or { value, pins }. */
 export function encodeTransactReply(
   value: DataValue,
   clock: SchedulerClock,
+  pins?: DataValue,
 ): DataReply | Promise<DataReply> {
-  if (!isLongList(value)) return encodeDataValue({ value });
+  if (!isLongList(value)) return encodeDataValue(pins === undefined ? { value } : { value, pins });
   return runInSlices(serializeList(value), clock).then((list) => {
-    const entry = Buffer.concat([encodeBytesField(1, "value"), encodeBytesField(2, list)]);
-    return encodeBytesField(7, encodeBytesField(1, entry));
+    const entries = [recordEntry("value", list)];
+    if (pins !== undefined)
+      entries.push(
+        recordEntry("pins", messageCodecByName("DataValue").serialize(encodeDataValue(pins))),
+      );
+    return encodeBytesField(7, Buffer.concat(entries));
   });
+}
+
+function recordEntry(name: string, value: Uint8Array): Buffer {
+  return encodeBytesField(
+    1,
+    Buffer.concat([encodeBytesField(1, name), encodeBytesField(2, value)]),
+  );
 }
 
 /** Lets the service's methods send responses that are already serialized. */

@@ -15,8 +15,10 @@
  * open transaction, a commit looks up the outcome of its token.
  *
  * With several shards, the namespace of `begin` and `atomic` says where the transaction begins.
- * An error with `needsMetaShard` asks for a retry on a stream to the meta shard. Its field `pins` is
- * the argument of `pin` there, which keeps the retry in the same namespaces.
+ * An error with `needsMetaShard` asks for a retry on a stream to the meta shard.
+ *
+ * On a stream with `onlyRetriesHeader`, a response has the field `pins` if the transaction has begun
+ * to use more namespaces. Passing all of them to `pin` keeps a retry on another stream in those.
  */
 import { status } from "@grpc/grpc-js";
 import {
@@ -43,6 +45,7 @@ import { commitWithRequests, runAtomicRequest } from "./transaction-batches.ts";
 import { TransactionCursorRegistry } from "./transaction-documents.ts";
 import {
   errorFieldsOf,
+  newPinsOf,
   runTransactionRequest,
   unlimitedOperations,
 } from "./transaction-request.ts";
@@ -141,7 +144,8 @@ async function respondTo(stream: TransactStream, request: DataRequest): Promise<
   try {
     if (operation === "atomic") return await runAtomicRequest(stream, request);
     const account = authenticateCaller(engine, call);
-    return await encodeTransactReply((await run(stream, request, account)) ?? undefined, clock);
+    const value = (await run(stream, request, account)) ?? undefined;
+    return await encodeTransactReply(value, clock, newPinsOf(stream));
   } catch (thrown) {
     return encodeDataValue(errorFieldsOf(stream, thrown));
   }

@@ -22,6 +22,7 @@ import { decodeDataValue } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { decodeArguments, isLargeDataRequest } from "../messages/large-requests.ts";
 import type { DataRequest } from "../messages/messages.ts";
+import { onlyRetriesHeader } from "../messages/transact-headers.ts";
 import { enforceRequestLimits, countPublishedEvents } from "./call-limits.ts";
 import { findOperation, namespaceOfRequest } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
@@ -111,13 +112,20 @@ function needsMetaShard(operation: string): boolean {
 }
 
 /** The fields of a response that report this error. */
-export function errorFieldsOf(
-  { conversation }: TransactStream,
-  thrown: unknown,
-): Record<string, DataValue> {
+export function errorFieldsOf(stream: TransactStream, thrown: unknown): Record<string, DataValue> {
   const { code, message, details } = toCronosError(thrown);
-  if (details["needsMetaShard"] !== true) return { code, message };
-  return { code, message, needsMetaShard: true, pins: conversation.pinnedNamespaces };
+  const pins = newPinsOf(stream);
+  const needsMeta = details["needsMetaShard"] === true;
+  return { code, message, ...(needsMeta && { needsMetaShard: true }), ...(pins && { pins }) };
+}
+
+/** Only a client that keeps its transactions in their namespaces gets the field `pins`. */
+export function newPinsOf({
+  conversation,
+  call,
+}: TransactStream): Readonly<Record<string, number>> | undefined {
+  const pins = conversation.takeNewPins();
+  return pins && call.metadata.get(onlyRetriesHeader).length > 0 ? pins : undefined;
 }
 
 /**
