@@ -128,6 +128,8 @@ export class Engine implements SliceableDatabase, StatsSource {
   /** Enforces the rate limits and quotas of users, API keys, namespaces and databases. */
   readonly limits: LimitEnforcer;
   commandItemsMax: number;
+  /** False if a write can be acknowledged before it is on disk. */
+  readonly syncsEachWrite: boolean;
   /** Routes calls to other shards. It is set only while this engine is one of several shards. */
   shards: CrossShardServices | undefined;
   /**
@@ -154,6 +156,7 @@ export class Engine implements SliceableDatabase, StatsSource {
     this.#shard = running.shard;
     this.#model = running.model;
     this.commandItemsMax = deps.settings.commandItemsMax;
+    this.syncsEachWrite = deps.settings.fsyncMode !== "periodic";
     this.clock = new SystemDatabaseClock(deps.clock, this.#shard.pauses);
     this.#transactions = new AsyncTransactionRunner(deps.clock, this);
     const services = new EngineServices(deps, running, this);

@@ -307,6 +307,8 @@ export interface RespEngine extends CommandItemLimitOptions {
   isKnownEvent(topic: string, id: string, namespaceId: number): boolean;
   /** Whether the delivery is in progress on this shard, so that eventsIn() can ack or nack it. */
   isOpenDelivery(deliveryId: string): boolean;
+  /** False if a write can be acknowledged before it is on disk. */
+  readonly syncsEachWrite?: boolean;
   /** Access to the other shards, if the database is sharded. */
   readonly shards?: Pick<CrossShardServices, "topics" | "locator"> | undefined;
   /** The document service. Its operations take a session. */

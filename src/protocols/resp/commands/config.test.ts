@@ -1,6 +1,8 @@
 import { test } from "node:test";
-import { respDatabase } from "../../../../test/support/resp-database.ts";
+import { respDatabase, serveResp } from "../../../../test/support/resp-database.ts";
 import { respScenario } from "../../../../test/support/resp-fixture.ts";
+import { open } from "../../../engine/open/open.ts";
+import { RealClock } from "../../../ports/real-clock.ts";
 
 respScenario(
   "CONFIG GET finds by patterns, CONFIG SET changes all or nothing",
@@ -78,4 +80,22 @@ test("CONFIG SET requirepass: a rejected command changes nothing", async (t) => 
   await admin.match(/^-ERR CONFIG SET failed .* - other machines could reach 0.0.0.0:5484.*\r\n$/);
   await admin.check("CONFIG GET slowlog-max-len", "*2\r\n$15\r\nslowlog-max-len\r\n$3\r\n128\r\n");
   await bob.check("AUTH secret", "+OK\r\n");
+});
+
+test("CONFIG GET appendfsync tells whether writes are acknowledged before their sync", async (t) => {
+  for (const [fsyncMode, shown] of [
+    ["batch", "always"],
+    ["periodic", "everysec"],
+  ] as const) {
+    const database = await serveResp(
+      await open(":memory:", { settings: { fsyncMode } }),
+      new RealClock(),
+    );
+    t.after(() => database.close());
+    const client = await database.connect();
+    await client.check(
+      "CONFIG GET appendfsync",
+      `*2\r\n$11\r\nappendfsync\r\n$${shown.length}\r\n${shown}\r\n`,
+    );
+  }
 });

@@ -71,7 +71,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
       accessLog.lengthMax = integerIn(value, 0, ACCESS_LOG_LENGTH_LIMIT);
     },
   },
-  appendfsync: fixed("always"),
+  appendfsync: { get: ({ engine }) => (engine.syncsEachWrite === false ? "everysec" : "always") },
   appendonly: fixed("yes"),
   bind: { get: ({ host }) => host },
   "busy-reply-threshold": slowScriptTime,
