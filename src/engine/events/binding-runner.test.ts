@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../test/support/events-shard.ts";
+import { until } from "../../../test/support/until.ts";
 import type { Delivery } from "../../models/events/groups/group.ts";
+import { BackgroundPacer } from "../../ports/background-pacer.ts";
+import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { BindingRunner, BindingGroupConsumer } from "./binding-runner.ts";
 
 test("BindingRunner stops old bindings before it starts new ones, and keeps the rest", async () => {
@@ -41,4 +44,16 @@ test("BindingGroupConsumer gets earlier events one by one, and none after it has
   await clock.advance(1000);
   assert.deepEqual(sizes, [1, 1]);
   await events.close();
+});
+
+test("BindingRunner with a pacer starts many bindings later, if they are still wanted", async () => {
+  const runner = new BindingRunner(new BackgroundPacer(new SimulatedClock()));
+  const keys = Array.from({ length: 100 }, (_, n) => `b${n}`);
+  const wanted = (some: string[]) =>
+    new Map(some.map((key) => [key, () => ({ stop: async () => {} })]));
+  runner.update(wanted(keys));
+  assert.ok(runner.running.size > 0 && runner.running.size < 10);
+  runner.update(wanted(keys.slice(50)));
+  await until(() => runner.running.size >= 50);
+  assert.deepEqual([...runner.running.keys()], keys.slice(50));
 });

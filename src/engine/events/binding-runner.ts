@@ -9,14 +9,27 @@ import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-ou
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Delivery, GroupMember, Subscriber } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { BackgroundPacer } from "../../ports/background-pacer.ts";
+
+/** Starts a binding. Returns undefined if that is no longer possible. */
+export type BindingStart<Binding> = () => Binding | undefined;
 
 /** Tracks the running bindings. A binding's key changes whenever its definition does. */
 export class BindingRunner<Binding extends { stop(): Promise<void> }> {
   readonly running = new Map<string, Binding>();
   readonly #stopping = new Set<Promise<void>>();
+  readonly #pacer: BackgroundPacer | undefined;
+  /** The wanted bindings that wait for their turn to start. */
+  readonly #waiting = new Map<string, BindingStart<Binding>>();
+  #isStarting = false;
+
+  /** With a pacer, many bindings start over several turns of the event loop. */
+  constructor(pacer?: BackgroundPacer) {
+    this.#pacer = pacer;
+  }
 
   /** Stops the bindings that are not wanted any more, and starts the missing ones. */
-  update(wanted: ReadonlyMap<string, () => Binding>): void {
+  update(wanted: ReadonlyMap<string, BindingStart<Binding>>): void {
     const { running } = this;
     for (const [key, binding] of running) {
       if (wanted.has(key)) continue;
@@ -24,7 +37,40 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
       const stopping = binding.stop().finally(() => this.#stopping.delete(stopping));
       this.#stopping.add(stopping);
     }
-    for (const [key, start] of wanted) if (!running.has(key)) running.set(key, start());
+    this.#waiting.clear();
+    this.add(wanted);
+  }
+
+  /** Starts the bindings that are missing, and stops none. */
+  add(wanted: ReadonlyMap<string, BindingStart<Binding>>): void {
+    for (const [key, start] of wanted) if (!this.running.has(key)) this.#waiting.set(key, start);
+    if (!this.#isStarting) this.#startWaiting();
+  }
+
+  #startWaiting(): void {
+    while (this.#waiting.size > 0) {
+      const turn = this.#pacer?.admit();
+      if (turn === undefined) {
+        this.#startNext();
+        continue;
+      }
+      this.#isStarting = true;
+      void turn.then(() => {
+        this.#isStarting = false;
+        this.#startNext();
+        this.#startWaiting();
+      });
+      return;
+    }
+  }
+
+  #startNext(): void {
+    for (const [key, start] of this.#waiting) {
+      this.#waiting.delete(key);
+      const binding = start();
+      if (binding !== undefined) this.running.set(key, binding);
+      return;
+    }
   }
 
   /** Resolves when the bindings that update() has stopped have ended. */
@@ -35,6 +81,7 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
   async stopAll(): Promise<void> {
     const bindings = [...this.running.values()];
     this.running.clear();
+    this.#waiting.clear();
     await Promise.all(bindings.map((binding) => binding.stop()));
   }
 }
@@ -50,8 +97,6 @@ export interface BindingGroupConsumerOptions {
    */
   readonly handlers: number;
   readonly warn: (message: string) => void;
-  /** Delays joining, because a start opens all bindings at once. */
-  readonly turn?: Promise<void> | undefined;
 }
 
 /**
@@ -60,18 +105,16 @@ export interface BindingGroupConsumerOptions {
 export class BindingGroupConsumer {
   readonly #options: BindingGroupConsumerOptions;
   readonly #member: Promise<GroupMember | void>;
-  #hasLeft = false;
 
   constructor(options: BindingGroupConsumerOptions, subscriber: Subscriber) {
     this.#options = options;
-    const { model, topic, group, credits, handlers, turn } = options;
+    const { model, topic, group, credits, handlers } = options;
     const start = { topic, group, partition: undefined, from: "earliest", replay: false } as const;
     // The events of a delivery fail together, so each event gets its own delivery.
     const flow = { credits, handlers, batchSize: 1 };
-    const request = { ...start, ...flow, subscriptionId: undefined, heldIds: undefined };
-    const join = (): Promise<GroupMember> => model.consumers.subscribe(request, subscriber);
-    const joined = turn?.then(() => (this.#hasLeft ? undefined : join())) ?? join();
-    this.#member = joined.catch((error: unknown) => subscriber.ended(toCronosError(error).message));
+    this.#member = model.consumers
+      .subscribe({ ...start, ...flow, subscriptionId: undefined, heldIds: undefined }, subscriber)
+      .catch((error: unknown) => subscriber.ended(toCronosError(error).message));
   }
 
   /**
@@ -86,7 +129,6 @@ export class BindingGroupConsumer {
   }
 
   async leave(): Promise<void> {
-    this.#hasLeft = true;
     const member = await this.#member;
     if (member) await this.#options.model.consumers.leave(member, { kind: "closed" });
   }

@@ -302,7 +302,10 @@ export class EngineServices {
       onPurge: purge,
       onVacate: (tx, path) => this.documents.endFeeds(tx, path),
       onMoved: () => tracking.allChanged(),
-      onPathsChanged: () => this.webhooks.followNamespaces(),
+      onPathsChanged: () => {
+        this.webhooks.followNamespaces();
+        this.documentBindings.reconcileSoon();
+      },
     });
   }
 
@@ -339,7 +342,9 @@ export class EngineServices {
       ...running,
       users: this.users,
       refusal: (user, resources) =>
-        backgroundWorkDenialReason(this.users, user, bindingAccessRequests(resources)),
+        user === undefined
+          ? undefined
+          : backgroundWorkDenialReason(this.users, user, bindingAccessRequests(resources)),
       documents: this.documents,
       openSession: () => this.openSession(),
       namespaceName: (id) => this.namespaces.pathOf(id),

@@ -51,6 +51,11 @@ export function listTopicBindings(
   );
 }
 
+export function countTopicBindings(view: ReadView): number {
+  const { start, end } = rowRangeOfPrefix(bindingRowPrefix);
+  return Array.from(view.range(start, end), () => 0).length;
+}
+
 export function findTopicBinding(
   view: Pick<ReadView, "get">,
   namespaceId: number,

@@ -197,3 +197,17 @@ test("mistakes in a binding are reported when it is created", async () => {
   await assert.rejects(engine.events.deleteGroup(group, "t"), /deleting the binding ends it/);
   await engine.close();
 });
+
+test("a pattern binds many topics over several turns, and a new topic rechecks no binding", async (t) => {
+  const { engine, bind, publish, written } = await fixture();
+  t.after(() => engine.close());
+  const topics = Array.from({ length: 60 }, (_, n) => `in.${n}`);
+  for (const topic of topics) await publish("a", { topic }, topic);
+  await bind({ pattern: "in.*" });
+  await written(topics.length);
+  const rechecks = t.mock.method(engine.documentBindings, "reconcile").mock;
+  await publish("a", {}, "other");
+  await publish("a", {}, "in.new");
+  assert.equal((await written(topics.length + 1)).length, topics.length + 1);
+  assert.equal(rechecks.callCount(), 0);
+});

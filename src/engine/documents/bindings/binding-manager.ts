@@ -1,14 +1,16 @@
 /**
  * Stores and runs the bindings that write a topic's events to a bucket. Bindings are started and
- * stopped when their definitions change, when their creators' permissions change, and when a new
- * topic matches their pattern.
+ * stopped when their definitions, their creators' permissions or the paths of namespaces change, and
+ * when a new topic matches their pattern.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
+import { pushToMapList } from "../../../base/maps.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import {
   listTopicBindings,
+  countTopicBindings,
   deleteTopicBinding,
   encodeTopicBinding,
   findTopicBinding,
@@ -22,11 +24,13 @@ import {
   topicRef,
 } from "../../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { UserStore } from "../../auth/user-store.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
+import type { BindingStart } from "../../events/binding-runner.ts";
 import { documentBindingGroupName } from "../../events/bound-groups.ts";
 import type { SessionCallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
@@ -37,7 +41,7 @@ import { createEventToBucketWriter } from "./write-event.ts";
 import type { WriterPlacement } from "./topic-to-bucket-writer.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 
-/** The maximum number of bindings in all namespaces. Every change rechecks all bindings. */
+/** The maximum number of bindings in all namespaces. Every change of one rechecks them all. */
 const BINDINGS_MAX = 10_000;
 const NAME_BYTES_MAX = 200;
 
@@ -96,13 +100,21 @@ export interface BindingPlacement extends WriterPlacement {
   gather(topic: Topic): void;
 }
 
+type WantedWriters = Map<string, BindingStart<TopicToBucketWriter>>;
+
 export class TopicToBucketBindingManager {
   placement: BindingPlacement | undefined;
   /** Whether this process has ever written a definition. */
   wasPut = false;
   readonly #deps: BindingManagerDependencies;
   /** The running consumers, one for each pair of binding and topic. */
-  readonly #runner = new BindingRunner<TopicToBucketWriter>();
+  readonly #runner: BindingRunner<TopicToBucketWriter>;
+  /** The bindings that the last reconcile() has allowed, by the id of their namespace. */
+  #allowed = new Map<number, TopicBucketBinding[]>();
+  /** The topics that were created in this turn of the event loop. */
+  #newTopics: TopicRef[] = [];
+  /** Whether a consumer has ended since the last reconcile(), which would start it again. */
+  #hasEnded = false;
   /** The stopped bindings that were already logged, with their reasons. */
   #stopped: ReadonlyMap<string, string> = new Map();
   /** The ids of the topics that bindings read, on any shard. */
@@ -115,6 +127,7 @@ export class TopicToBucketBindingManager {
 
   constructor(deps: BindingManagerDependencies) {
     this.#deps = deps;
+    this.#runner = new BindingRunner(backgroundPacerOf(deps.clock));
   }
 
   /** Starts the bindings. Must not be called on a follower. */
@@ -122,7 +135,7 @@ export class TopicToBucketBindingManager {
     const { shard, users, model } = this.#deps;
     this.#isStarted = true;
     this.#unwatchPermissions = users.onChange(() => this.reconcileSoon());
-    model.onTopicCreated.add(this.reconcileSoon);
+    model.onTopicCreated.add((topic) => this.#topicCreated(topic));
     shard.attach({ rebuild: () => this.reconcileSoon() });
     this.reconcile();
   }
@@ -165,7 +178,7 @@ export class TopicToBucketBindingManager {
       const { id } = context.namespaces.find(tx, target);
       const made = bindingOf(request, namespaceId, id);
       const isNew = findTopicBinding(tx, namespaceId, made.name) === undefined;
-      if (isNew && listTopicBindings(tx).length >= BINDINGS_MAX) {
+      if (isNew && countTopicBindings(tx) >= BINDINGS_MAX) {
         throw new CronosError("TOO_LARGE", `Database must have at most ${BINDINGS_MAX} bindings`);
       }
       this.wasPut = true;
@@ -239,23 +252,49 @@ export class TopicToBucketBindingManager {
   reconcile(): void {
     this.#isReconcileScheduled = false;
     if (!this.#isStarted) return;
-    const wanted = new Map<string, () => TopicToBucketWriter>();
+    const wanted: WantedWriters = new Map();
     const stopped = new Map<string, string>();
     const copies = this.placement?.copies;
     this.#boundTopicIds.clear();
+    this.#allowed = new Map();
+    this.#hasEnded = false;
     for (const binding of copies ?? listTopicBindings(this.#deps.shard.tip)) {
       const refusal = this.#refusalOf(binding);
-      const title = `"${binding.name}" of bucket "${binding.target.bucket}"`;
-      if (refusal !== undefined) stopped.set(title, refusal);
-      else this.#want(binding, wanted);
+      if (refusal === undefined) {
+        pushToMapList(this.#allowed, binding.namespaceId, binding);
+        this.#want(binding, this.#topicsOf(binding), wanted);
+      } else stopped.set(`"${binding.name}" of bucket "${binding.target.bucket}"`, refusal);
     }
     if (copies === undefined) this.#logChanges(stopped);
     this.#runner.update(wanted);
   }
 
-  #want(binding: TopicBucketBinding, wanted: Map<string, () => TopicToBucketWriter>): void {
+  #topicCreated({ ref, namespaceId }: Topic): void {
+    if (this.#hasEnded) return this.reconcileSoon();
+    if (!this.#allowed.has(namespaceId)) return;
+    if (this.#newTopics.push(ref) === 1) this.#deps.clock.soon(() => this.#bindNewTopics());
+  }
+
+  #bindNewTopics(): void {
+    const topics = this.#newTopics.splice(0).filter((ref) => this.#deps.model.catalog.find(ref));
+    if (!this.#isStarted || this.#isReconcileScheduled) return;
+    const wanted: WantedWriters = new Map();
+    for (const ref of topics) {
+      const name = topicRefName(ref);
+      for (const binding of this.#allowed.get(topicRefNamespaceId(ref)) ?? []) {
+        if (binding.isPattern ? !globMatches(binding.topic, name) : binding.topic !== name)
+          continue;
+        // A consumer that has created its topic must stop if the topic is not on this shard.
+        if (!this.#claim(ref) && !binding.isPattern) return this.reconcile();
+        this.#want(binding, [ref], wanted);
+      }
+    }
+    this.#runner.add(wanted);
+  }
+
+  #want(binding: TopicBucketBinding, topics: readonly TopicRef[], wanted: WantedWriters): void {
     const text = encodeTopicBinding(binding).toString("latin1");
-    for (const topic of this.#topicsOf(binding)) {
+    for (const topic of topics) {
       if (!this.#claim(topic)) continue;
       const key = JSON.stringify([
         topicRefNamespaceId(topic),
@@ -263,7 +302,11 @@ export class TopicToBucketBindingManager {
         binding.name,
         text,
       ]);
-      wanted.set(key, () => this.#open(binding, topic, key));
+      wanted.set(key, () => {
+        // While the start was waiting, the topic may have been deleted or moved.
+        const isGone = binding.isPattern && this.#deps.model.catalog.find(topic) === undefined;
+        return isGone || !this.#claim(topic) ? undefined : this.#open(binding, topic, key);
+      });
     }
   }
 
@@ -294,7 +337,10 @@ export class TopicToBucketBindingManager {
       targetNamespace: () => namespaceName(binding.target.namespaceId),
       write: createEventToBucketWriter({ documents, namespaceName }, binding),
       warn: (message) => warn(`Binding "${binding.name}": ${message}`),
-      onEnded: () => this.#runner.running.delete(key),
+      onEnded: () => {
+        this.#runner.running.delete(key);
+        this.#hasEnded = true;
+      },
     });
   }
 

@@ -10,6 +10,7 @@ import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BindingGroupConsumer } from "../../events/binding-runner.ts";
+import type { BindingStart } from "../../events/binding-runner.ts";
 import { seriesBindingGroupName } from "../../events/bound-groups.ts";
 import { eventToLineProtocol } from "./binding-point.ts";
 import type { EventToPointMapping } from "./binding-point.ts";
@@ -56,12 +57,13 @@ export interface SeriesBindingManagerOptions extends Omit<
 
 export class SeriesBindingManager {
   readonly #options: SeriesBindingManagerOptions;
-  readonly #runner = new BindingRunner<BindingConsumer>();
+  readonly #runner: BindingRunner<BindingConsumer>;
   #isResumePlanned = false;
   #isClosed = false;
 
   constructor(options: SeriesBindingManagerOptions) {
     this.#options = options;
+    this.#runner = new BindingRunner(backgroundPacerOf(options.clock));
     options.model.onTopicCreated.add(this.#resumeEnded);
   }
 
@@ -69,7 +71,7 @@ export class SeriesBindingManager {
   changed(): void {
     if (this.#isClosed) return;
     const { definitions, refusal } = this.#options;
-    const wanted = new Map<string, () => BindingConsumer>();
+    const wanted = new Map<string, BindingStart<BindingConsumer>>();
     for (const binding of definitions.list()) {
       if (refusal?.(binding) !== undefined) continue;
       const key = `${binding.databaseId} ${binding.name} ${binding.content.text}`;
@@ -135,15 +137,14 @@ class BindingConsumer {
   }
 
   #join(): BindingGroupConsumer {
-    const { model, clock } = this.#options;
+    const { model } = this.#options;
     const { topic } = this.#plan;
     const group = seriesBindingGroupName(this.binding.databaseId, this.binding.name);
     const warn = (message: string): void => this.#warn(message);
     // Allow as many handlers as delivered events, because each event is acknowledged or failed
     // immediately.
     const flow = { credits: CREDITS, handlers: CREDITS };
-    const turn = backgroundPacerOf(clock).admit();
-    return new BindingGroupConsumer({ model, topic, group, warn, turn, ...flow }, this);
+    return new BindingGroupConsumer({ model, topic, group, warn, ...flow }, this);
   }
 
   #warn(message: string): void {
