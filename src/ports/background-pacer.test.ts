@@ -43,5 +43,5 @@ test("BackgroundPacer gives a sequence of tasks a slice of each turn", async () 
   const turns = await tasksPerTurn(async (task) => {
     for (let count = 0; count < 200; count++) await task();
   });
-  assert.deepEqual(new Set(turns), new Set([4]));
+  assert.deepEqual([turns[0], new Set(turns.slice(1, -1))], [4, new Set([8])]);
 });

@@ -1,16 +1,21 @@
 /**
  * Paces the steps of background tasks. Each is short, but thousands can become ready together: the
  * streams that one write wakes, or the rules of all tenants at a full minute. The first few of a
- * turn of the event loop begin at once. The others begin in order, and count as one user of upkeep
- * slices, so that they do not crowd out a flush.
+ * turn of the event loop begin at once. The others begin in order, and share a part of each
+ * later turn.
  */
 import { Fifo } from "../base/fifo.ts";
 import { getOrCreate } from "../base/maps.ts";
-import { nextUpkeepSlice, TIME_SLICE_MS } from "./scheduler.ts";
+import { TIME_SLICE_MS } from "./scheduler.ts";
 import type { SchedulerClock } from "./scheduler.ts";
 
 /** Tasks that are woken together begin before any has used time, so their number is limited too. */
 const AT_ONCE_MAX = 8;
+/**
+ * The time for waiting tasks in each turn. Streams must keep up with writes, which get 10 ms. In the
+ * scheduler's queue, they would fall behind beside a few long queries.
+ */
+const SLICE_MS = 2 * TIME_SLICE_MS;
 /** This ends a slice under a clock that stands still. */
 const SLICE_TASKS_MAX = 256;
 
@@ -45,8 +50,8 @@ export class BackgroundPacer {
   async #drain(): Promise<void> {
     this.#isDraining = true;
     while (this.#waiting.size > 0) {
-      await nextUpkeepSlice(this.#clock, "standing queries and bindings");
-      const end = this.#clock.monotonic() + TIME_SLICE_MS;
+      await new Promise<void>((resolve) => this.#clock.soon(resolve));
+      const end = this.#clock.monotonic() + SLICE_MS;
       for (let count = 0; count < SLICE_TASKS_MAX && this.#waiting.size > 0; count++) {
         this.#waiting.shift()?.();
         // The task runs until it waits for something else, and only then is its time known.

@@ -356,7 +356,9 @@ class FeedReader implements SeriesFeedReader {
 
   /** Passes over the records that the shared log reader has not handed to this reader. */
   #skipTo(index: LogIndex): void {
-    if (this.#queue.length === 0 && index > this.#last) this.#last = index;
+    if (this.#queue.length > 0 || index <= this.#last) return;
+    this.#last = index;
+    if (this.#isReading) this.#done = index;
   }
 
   /** Ends the reader, with an error if `failure` is defined. */

@@ -10,6 +10,7 @@
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import { queryOwnerDeniedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -177,6 +178,7 @@ class PointCopyQuery extends WriteFeedConsumer<StoredContinuousQuery> {
   async #copyWithRetries(copy: () => Promise<string | undefined>): Promise<void> {
     while (await this.mayRun()) {
       try {
+        await backgroundPacerOf(this.#options.clock).admit();
         await this.#copies.run(async () => this.#report(await copy()));
         return;
       } catch (error) {

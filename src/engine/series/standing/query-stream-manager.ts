@@ -242,7 +242,8 @@ export class QueryStreamManager {
     const reads = createReadsMeasurementPredicate(query.statement, defaults, catalog);
     const rows: SharedRows = new WeakMap();
     const selectFromBatches = (batches: readonly WriteBatch[]): Promise<readonly SeriesChunk[]> => {
-      return getOrCreate(rows, batches, () => {
+      return getOrCreate(rows, batches, async () => {
+        await runner.turn();
         return collected(runner.batches(query.statement, defaults, batches));
       });
     };

@@ -16,6 +16,7 @@ import type { LogIndex } from "../../../base/ids.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { MILLISECOND_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { EmptyWindowFiller } from "./empty-window-filler.ts";
@@ -184,8 +185,10 @@ class WindowStream {
     if (this.#next !== undefined) await this.#filled?.begin(spanOf(this.#next));
     for (;;) {
       const result = await this.#nextOrDue(next);
-      if (result === "due") yield* this.#sendDue();
-      else if (result.done === true) return undefined;
+      if (result === "due") {
+        await backgroundPacerOf(this.#clock).admit();
+        yield* this.#sendDue();
+      } else if (result.done === true) return undefined;
       else {
         next = this.#reader.next();
         this.#last = result.value.index;

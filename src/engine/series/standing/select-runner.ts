@@ -77,14 +77,21 @@ export class StandingSelectRunner {
   }
 
   /**
-   * Runs a SELECT over the stored points, in a snapshot taken after the first chunk is requested.
+   * A task that can be woken together with many others awaits this before a query. It must look up
+   * names afterwards, because they can change meanwhile.
+   */
+  turn(): Promise<void> | undefined {
+    return backgroundPacerOf(this.#options.clock).admit();
+  }
+
+  /**
+   * Runs a SELECT over the stored points, in a snapshot taken when the first chunk is requested.
    */
   async *stored(
     statement: SelectStatement,
     defaults: DefaultDatabaseAndPolicy,
     options: Partial<Pick<SelectContext, "signal" | "wants" | "seamless">> = {},
   ): AsyncGenerator<SeriesChunk, undefined> {
-    await backgroundPacerOf(this.#options.clock).admit();
     const opening = this.#open(options.signal);
     const { data, shards, release } = opening instanceof Promise ? await opening : opening;
     try {
@@ -171,7 +178,6 @@ export class StandingSelectRunner {
     defaults: DefaultDatabaseAndPolicy,
     batches: readonly WriteBatch[],
   ): AsyncGenerator<SeriesChunk> {
-    await backgroundPacerOf(this.#options.clock).admit();
     const data = this.#dataOf(batches);
     for (const span of this.#spansOf(batches)) {
       yield* executeSelect(statement, this.#context(restrictDataToTimeRange(data, span), defaults));

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { openSeriesEngine } from "../../../../test/support/series-engine.ts";
+import { nextTick } from "../../../../test/support/test-shard.ts";
+import { until } from "../../../../test/support/until.ts";
 
 const createPolicy = "CREATE RETENTION POLICY raw ON db DURATION INF REPLICATION 1 DEFAULT";
 
@@ -44,4 +46,14 @@ test("a subscription can be dropped after its policy", async (t) => {
   assert.equal(await db.ask("DROP SUBSCRIPTION s ON db.raw"), "");
   assert.equal(await db.ask("SHOW SUBSCRIPTIONS"), "");
   assert.match(await db.ask("DROP SUBSCRIPTION s ON db.raw"), /retention policy not found: raw/);
+});
+
+test("a subscription sends all of a large write if names change while it waits for its turn", async (t) => {
+  const { db, sent } = await subscribed(t);
+  const lines = Array.from({ length: 600 }, (_, n) => `m${n} v=1 1`);
+  await db.engine.seriesWrites.write({ database: "db", lines: Buffer.from(lines.join("\n")) });
+  await nextTick();
+  await db.ask("ALTER DATABASE db RENAME TO old");
+  await until(() => sent.length > 1 || db.warnings.length > 0);
+  assert.deepEqual([sent.slice(1), db.warnings], [[`old.raw ${lines.join("\n")}`], []]);
 });

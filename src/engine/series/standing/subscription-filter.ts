@@ -2,6 +2,7 @@
  * Selects the points that a subscription sends: the points in its retention policy that match its
  * condition.
  */
+import { pushToMapList } from "../../../base/maps.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
 import { buildMeasurementSource, buildSelectAll } from "../../../influxql/select-all.ts";
@@ -14,7 +15,7 @@ import type { SubscriptionFilter } from "./subscription-sender.ts";
 
 export interface SubscriptionFilterDependencies {
   readonly catalog: Catalog;
-  readonly runner: Pick<StandingSelectRunner, "batches">;
+  readonly runner: Pick<StandingSelectRunner, "batches" | "turn">;
 }
 
 export function createSubscriptionFilter(
@@ -23,19 +24,25 @@ export function createSubscriptionFilter(
 ): SubscriptionFilter {
   const condition = content.condition === undefined ? undefined : parseCondition(content.condition);
   return async function* filter(all): AsyncGenerator<SeriesChunk, undefined> {
+    // The runner caches its work by the list of batches, so all queries must get the same one.
+    const byPolicy = new Map<number, WriteBatch[]>();
+    for (const batch of all) pushToMapList(byPolicy, batch.policyId, batch);
     for (const id of measurementsOf(all)) {
+      await runner.turn();
       // The database may be renamed at any time, and the policy may be dropped and created again.
       const database = catalog.databaseById(databaseId);
       const policy = database && catalog.policy(database, content.policy);
       if (database === undefined || policy === undefined) return undefined;
       const measurement = catalog.measurementById(id);
+      const batches = byPolicy.get(policy.id);
+      if (batches === undefined) return undefined;
       if (measurement?.databaseId !== databaseId) continue;
       // Query each measurement separately, because a field name may have different types in
       // different measurements.
       yield* runner.batches(
         { ...buildSelectAll([buildMeasurementSource(measurement.name)]), condition },
         { database: database.name, policy: policy.name },
-        all.filter(({ policyId }) => policyId === policy.id),
+        batches,
       );
     }
     return undefined;
