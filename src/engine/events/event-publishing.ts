@@ -302,7 +302,7 @@ export function publishListInTransaction(
   if (drafted !== "all") return publishList(tx, model, { ...how, drafted, unindexed: [] }).outcome;
   addTrace(model.list, options);
   const outcome = model.publish(tx, model.list, { namespaceId, knownIds: "moved" });
-  model.runs.afterReplacing(tx, { list: model.list, namespaceId }, outcome);
+  model.afterReplacing(tx, { list: model.list, namespaceId }, { outcome });
   return outcome;
 }
 

@@ -22,6 +22,7 @@ import type { DerivedState, KeepOldRows, WriteListener } from "../../shard/shard
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { moveLinks } from "./results/move-links.ts";
 import { WaitingReplacementTracker } from "./publish/waiting-replacement-tracker.ts";
 import { EventResultStore } from "./results/event-results.ts";
 import { Alarm, monotonicAlarmTimeSource } from "./timing/alarm.ts";
@@ -259,6 +260,7 @@ export class EventsModel implements DerivedState {
       ...this,
       ...parts,
       open: this.dispatcher.open,
+      handOver: (...args) => this.results.handOver(...args),
     });
     const results = (this.results = this.#openResults(options));
     this.#outcomeWriter = new DeliveryOutcomeWriter({ ...options, ...parts, history, results });
@@ -587,8 +589,18 @@ export class EventsModel implements DerivedState {
     const result = this.runs.whileReplacing(() =>
       publishReplacingSameIds(tx, this.#replacement, events),
     );
-    this.runs.afterReplacing(tx, events, result.outcome);
+    this.afterReplacing(tx, events, result);
     return result;
+  }
+
+  /** Hands the runs, batches and steps of the replaced events over to the published ones. */
+  afterReplacing(
+    tx: Transaction,
+    { list, namespaceId }: Pick<ReplacementRequest, "list" | "namespaceId">,
+    { outcome, isSpared }: Pick<ReplacementResult, "outcome" | "isSpared">,
+  ): void {
+    moveLinks(tx, this, { list, namespaceId, outcome, isSpared });
+    this.runs.afterReplacing(tx, { list, namespaceId }, outcome);
   }
 
   /**

@@ -23,7 +23,7 @@ export interface EndsToDraft {
   readonly draft: WriteDraft;
   readonly topic: Topic;
   readonly change: BlockChange;
-  /** Whether new events replace the cancelled ones, so that their runs continue. */
+  /** Whether new events replace the cancelled ones, so that their runs, batches and steps continue. */
   readonly isReplacing: boolean;
 }
 

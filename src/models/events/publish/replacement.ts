@@ -49,6 +49,8 @@ export interface ReplacementResult {
   readonly outcome: PublishOutcome;
   /** The number of replaced events in each former state. */
   readonly replaced: EventCountsByState;
+  /** It is set if running events were not cancelled, because successors wait for them. */
+  readonly isSpared?: (location: EventLocation) => boolean;
 }
 
 /** What a draft has cancelled of the events that a publish to one topic replaces. */
@@ -137,7 +139,8 @@ export function publishReplacingSameIds(
   // In offset order, each lookup can reuse the block and the span of the previous one.
   superseded.sort((a, b) => a.offset - b.offset);
   changes.cancel(tx, superseded);
-  return { outcome, replaced };
+  const isSpared = (location: EventLocation): boolean => spared.has(locationKey(location));
+  return { outcome, replaced, ...(spared.size > 0 && { isSpared }) };
 }
 
 /**

@@ -14,6 +14,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { SameIdStateReader } from "../changes/same-id-states.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
@@ -35,6 +36,8 @@ export interface ReplacementTrackerDependencies {
   readonly catalog: TopicCatalog;
   readonly changes: CancelRescheduleService;
   readonly open: Iterable<Delivery>;
+  /** See EventResultStore.handOver(). */
+  handOver(tx: Transaction, successors: readonly EventLocation[], cancel: () => void): void;
 }
 
 export class WaitingReplacementTracker implements AlarmTarget {
@@ -121,11 +124,12 @@ export class WaitingReplacementTracker implements AlarmTarget {
 
   /** Reads all ids before it writes, so that they share the blocks and the search for holders. */
   #release(tx: Transaction, topic: Topic, ids: readonly string[]): void {
-    const { changes, open } = this.#deps;
+    const { changes, open, handOver } = this.#deps;
     const locate = changes.locator(tx);
     const states = new SameIdStateReader(tx, open);
     const reader = new SameIdEventReader(tx, open);
     const replaced: UnfinishedSameIdEvent[] = [];
+    const replacing: UnfinishedSameIdEvent[] = [];
     const releasedByTime = new Map<number, UnfinishedSameIdEvent[]>();
     for (const id of ids) {
       const events = reader.readUnfinished(states.mayBeUnfinished(locate(topic, id)));
@@ -137,11 +141,12 @@ export class WaitingReplacementTracker implements AlarmTarget {
         continue;
       }
       replaced.push(...events.filter((event) => event !== successor));
+      if (events.length > 1) replacing.push(successor);
       releasedByTime.set(successor.at, [...(releasedByTime.get(successor.at) ?? []), successor]);
     }
     if (releasedByTime.size === 0) return;
     tx.useReserve();
-    changes.cancel(tx, replaced);
+    handOver(tx, replacing, () => changes.cancel(tx, replaced));
     for (const [at, successors] of releasedByTime)
       changes.changeAt(tx, successors, { kind: "reschedule", at, isRelease: true });
   }

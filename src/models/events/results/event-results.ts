@@ -34,6 +34,7 @@ import type { BatchCoordinatorDependencies } from "./batches.ts";
 import { encodeDeadLetterTopicEvent } from "./dead-letter-event.ts";
 import { describeEvent, identityOf, locateLinkedEvent } from "./linked-event.ts";
 import type { EndedEvent, LinkedEvent } from "./linked-event.ts";
+import { moveLink } from "./move-links.ts";
 import { CrossShardOutbox } from "./outbox.ts";
 import type { OutboxMessage, OutboxDependencies } from "./outbox.ts";
 import {
@@ -77,6 +78,8 @@ interface LocatedResult {
 
 /** See WorkflowRuns. */
 interface RunHooks {
+  /** Whether new events replace those that are cancelled now. See move-links.ts. */
+  readonly isReplacing: boolean;
   receive(tx: Transaction, message: RunMessage): void;
   eventEnded(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): boolean;
   eventRescheduled(tx: Transaction, event: EndedEvent): void;
@@ -239,8 +242,9 @@ export class EventResultStore {
     }
     return () => {
       const hasRuns = children.some(({ topic }) => topic.name.startsWith(WORKFLOW_TOPIC_PREFIX));
-      if (change.kind === "cancel" && !hasRuns) this.batches.countCancelled(tx, children);
-      else for (const child of children) this.changed(tx, child, change);
+      if (change.kind !== "cancel" || hasRuns)
+        for (const child of children) this.changed(tx, child, change);
+      else if (!this.#deps.runs().isReplacing) this.batches.countCancelled(tx, children);
     };
   }
 
@@ -362,13 +366,24 @@ export class EventResultStore {
     }
   }
 
+  /** Cancels the events that these successors replace. Their batches and steps keep waiting. */
+  handOver(tx: Transaction, successors: readonly EventLocation[], cancel: () => void): void {
+    for (const location of successors) {
+      const successor = this.#childAt(tx, location);
+      if (successor !== undefined) moveLink(tx, successor);
+    }
+    this.withoutReports(cancel);
+  }
+
   /** Whether a batch or a run may have to be updated when an event of the topic ends. */
   reportsEnds({ jobs }: Topic): boolean {
     return this.#isReporting && (jobs.hasBatches === true || jobs.hasRunRows === true);
   }
 
   #reportEnd(tx: Transaction, event: EndedEvent, end: BatchChildOutcome): void {
-    if (!this.#deps.runs().eventEnded(tx, event, end)) this.batches.countEvent(tx, event, end);
+    const runs = this.#deps.runs();
+    if (!runs.eventEnded(tx, event, end) && !runs.isReplacing)
+      this.batches.countEvent(tx, event, end);
   }
 
   /** Identifies the event, unless no batch or run can depend on it. */

@@ -4,7 +4,7 @@
  *
  * So a link has the event's *identity*. Rescheduling a fired event replaces it with a copy at a
  * later offset of its partition, which keeps the origin. The link is not updated then, because a
- * leader of an earlier release would not do that.
+ * leader of an earlier release would not do that. A replacing publish does update it (move-links.ts).
  *
  * A link without an identity stands for every event with its id. Those are the links of earlier
  * releases, of steps whose job has an unused id, and of runs, which replace their events.

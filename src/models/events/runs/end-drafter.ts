@@ -215,7 +215,7 @@ export class EndDrafter implements DraftedEnds {
     const row = stored && decodeJsonRowValue<RunRow>(stored);
     const isCancel = change.kind === "cancel";
     if (row === undefined) {
-      if (isCancel) this.#writeReport(end, cancelled);
+      if (isCancel && !isReplacing) this.#writeReport(end, cancelled);
       return 0;
     }
     const isChanged = isCancel ? !isReplacing : canMoveStart(row);

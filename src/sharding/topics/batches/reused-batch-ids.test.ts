@@ -51,6 +51,34 @@ test("a batch ignores a redriven event with its child's id, also after their top
   assert.equal(await stateOf("join", "j"), "ready");
 });
 
+for (const others of [undefined, 0, 1500]) {
+  const how = others === undefined ? "a publish" : `a transaction with ${others} other events`;
+  test(`a batch on another shard follows a child that ${how} replaces`, async (t) => {
+    const { world, start, finish, stateOf } = await startApart(t);
+    await world.move("child", 2);
+    await world.move("join", 0);
+    await start("b", "c", 60_000);
+    const child = { topic: "child", id: "c", payload: "new" };
+    const rest = Array.from({ length: others ?? 0 }, (_, n) => {
+      return { ...child, id: `${n}`, in: 3_600_000 };
+    });
+    if (rest.length > 0) await world.done(world.events.publishBatch(rest));
+    const replacing =
+      others === undefined
+        ? world.events.publish(child, { replace: true })
+        : world.transact(async (events) => {
+            for (const event of [...rest, child]) await events.publish(event, { replace: true });
+            await events.publish({ topic: "join", id: "other", payload: "x" });
+          });
+    await world.done<unknown>(replacing);
+    await world.rest(100);
+    assert.equal(await stateOf("join", "j"), "pending");
+    await finish("child");
+    assert.equal(await stateOf("join", "j"), "ready");
+    assert.equal((await world.done(world.events.getBatch("b")))?.done, 1);
+  });
+}
+
 test("a batch does not release another batch's join on another shard", async (t) => {
   const { world, start, finish, stateOf } = await startApart(t);
   await start("a", "a");
