@@ -319,3 +319,49 @@ test("a late retry needs no force if the run's undo has purged its job's dead le
   await db.clock.advance(1000);
   assert.deepEqual([await run.result(), charged], ["old", ["old"]]);
 });
+
+/** Leaves the failed run "old", whose job's id is free again. */
+async function withOldFailedRun(t: TestContext) {
+  const shop = await openShop(t);
+  const bill = defineWorkflow(
+    "bill",
+    (flow, text: string) => flow.job("c", charge, text, { id: "17", in: 1000 }),
+    { retentionMs: 100 * dayMs },
+  );
+  shop.db.workflows.work(bill, ignoreFailures);
+  const worker = shop.work();
+  await shop.db.workflows.start(bill, "old", "old");
+  await shop.db.clock.advance(20 * dayMs);
+  await worker.close();
+  shop.declined.clear();
+  return { ...shop, bill };
+}
+
+for (const waiter of ["step", "batch"]) {
+  for (const isRedriven of [false, true]) {
+    const own = isRedriven ? "redriven job" : "dead letter";
+    test(`a cancelled run removes its ${own} while a ${waiter} waits for a later job`, async (t) => {
+      const { db, bill, work, charged, outcomes } = await withOldFailedRun(t);
+      if (waiter === "step") await db.workflows.start(bill, "new", "new");
+      else await db.jobs.batch("b", [charge.call("new", { id: "17" })], { then: join.call(null) });
+      await db.clock.advance(0);
+      if (isRedriven) await db.events.redriveDeadLetters({ topic });
+      await db.workflows.cancel(bill, "old");
+      assert.equal(await db.events.redriveDeadLetters({ topic }), 0);
+      work();
+      await db.clock.advance(1000);
+      assert.deepEqual(charged, ["new"]);
+      if (waiter === "batch") assert.deepEqual(await outcomes(), ['"new"']);
+      else assert.equal((await db.workflows.get(bill, "new"))?.result, "new");
+    });
+  }
+}
+
+test("a retry that waits for a later job with its id purges its own dead letter", async (t) => {
+  const { db, bill, deadLetters } = await withOldFailedRun(t);
+  await db.jobs.add(charge, "new", { id: "17" });
+  await db.workflows.retry(bill, "old");
+  await db.clock.advance(0);
+  await db.workflows.cancel(bill, "old");
+  assert.equal(await deadLetters(), 0);
+});

@@ -4,7 +4,7 @@
  */
 import type { EventFields } from "../messages/event-encoder.ts";
 import { batchRowKeys, readJsonRow } from "../results/batch-rows.ts";
-import type { BatchChildOutcome } from "../results/batch-rows.ts";
+import type { BatchChildOutcome, BatchLink } from "../results/batch-rows.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
 import {
   cancelRun,
@@ -28,7 +28,7 @@ import {
   repeatChildCancellation,
 } from "./run-children.ts";
 import type { RunAction, RunMessage } from "../results/run-message.ts";
-import { NO_EVENT } from "../results/linked-event.ts";
+import { identityInLink, NO_EVENT } from "../results/linked-event.ts";
 import type { FoundEvent } from "./run-dependencies.ts";
 import { needsForceError } from "./run-errors.ts";
 import { nextEventOfRun, scheduleRun } from "./run-scheduling.ts";
@@ -206,6 +206,7 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
       error: `${fact}: retry with force to run it again`,
     });
   }
+  purgeSupersededJob(op, action, known);
   if (known?.end?.state === "dead" && isRetry)
     deps.events.purgeDeadLetter(tx, topic, known.position);
   else if (known !== undefined && (hasOwnId || isRetry)) {
@@ -230,6 +231,18 @@ function unlessIdExpired(
   return failed && events.findLinked(tx, { topic, id, identity: failed.event, hasEnded: true });
 }
 
+/** A retry that continues with a later job forgets its own, so no cancellation would purge that. */
+function purgeSupersededJob(
+  { tx, topic, deps: { events } }: RunOperation,
+  { request: { id }, failed }: Action<"startJob">,
+  known: FoundEvent | undefined,
+): void {
+  if (failed?.event === undefined) return;
+  const own = events.findLinked(tx, { topic, id, identity: failed.event, hasEnded: true });
+  if (own?.end?.state === "dead" && !isSameEvent(own, known))
+    events.purgeDeadLetter(tx, topic, own.position);
+}
+
 function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cancelChild">): void {
   const { tx, topic, deps } = op;
   if (!isCurrentLink(op, id, link)) return;
@@ -246,17 +259,9 @@ function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cance
 
 function disownChild(op: RunOperation, id: string, action: Action<"disownChild">): void {
   const { link, stop, isLate } = action;
-  const { tx, topic, deps } = op;
-  if (linkOf(op, id) !== undefined) return;
   const run = op.find(id);
-  if (run === undefined) {
-    const linked = { topic, id, identity: link.event, hasEnded: true };
-    const job = deps.events.findLinked(tx, linked);
-    if (job === undefined || (job.end !== undefined && job.end.state !== "dead")) return;
-    if (job.end === undefined) deps.events.cancelLinked(tx, linked);
-    else deps.events.purgeDeadLetter(tx, topic, job.position);
-    if (stop.isResumable === true) op.send(link, { kind: "redriveCancelled", link });
-  } else if (isChildOf(run, link)) {
+  if (run === undefined) return disownJob(op, id, action);
+  if (linkOf(op, id) === undefined && isChildOf(run, link)) {
     // The cancellation did reach this child. Its dead letter repeats only the failed undo.
     if (isLate === true && run.row.stop?.state === "cancelled") return;
     if (run.row.state === "failed") {
@@ -267,6 +272,36 @@ function disownChild(op: RunOperation, id: string, action: Action<"disownChild">
       cancelRun(run, stop);
     }
   }
+}
+
+function disownJob(op: RunOperation, id: string, { link, stop }: Action<"disownChild">): void {
+  const { tx, topic, deps } = op;
+  const waiting = readJsonRow<BatchLink | StepLink>(tx, batchRowKeys.link(topic.id, id));
+  // Without an identity, the step's job cannot be told from the awaited one.
+  if (waiting !== undefined && link.event === undefined) return;
+  const linked = { topic, id, identity: link.event, hasEnded: true };
+  const job = deps.events.findLinked(tx, linked);
+  if (job === undefined || (job.end !== undefined && job.end.state !== "dead")) return;
+  if (job.end !== undefined) deps.events.purgeDeadLetter(tx, topic, job.position);
+  else if (waiting !== undefined && isLinkTo(op, { id, link: waiting }, job)) return;
+  else deps.events.cancelLinked(tx, linked);
+  if (stop.isResumable === true) op.send(link, { kind: "redriveCancelled", link });
+}
+
+function isLinkTo(
+  { tx, topic, deps }: RunOperation,
+  { id, link }: { id: string; link: BatchLink | StepLink },
+  job: FoundEvent,
+): boolean {
+  const identity = identityInLink(link);
+  if (identity === undefined) return true;
+  return isSameEvent(job, deps.events.findLinked(tx, { topic, id, identity }));
+}
+
+function isSameEvent({ position }: FoundEvent, other: FoundEvent | undefined): boolean {
+  return (
+    position.partition === other?.position.partition && position.offset === other.position.offset
+  );
 }
 
 function linkOf({ tx, topic }: RunOperation, id: string): Partial<StepLink> | undefined {
