@@ -9,6 +9,7 @@ import { PermanentError } from "../base/permanent-error.ts";
 import type { Engine } from "../engine/engine.ts";
 import { homeBatchTable, readBatchesBefore } from "../models/events/results/batch-rows.ts";
 import { defineJob } from "./define-job.ts";
+import { defineWorkflow } from "./workflows/define-workflow.ts";
 
 const part = defineJob<string, string>("part");
 const join = defineJob<string, string[]>("join");
@@ -121,4 +122,49 @@ test("a cancelled join that is still running does not read the next batch's chil
   replaced.open();
   await ended.opened;
   assert.deepEqual(seen, []);
+});
+
+const report = defineWorkflow("report", async (flow, text: string) => {
+  await flow.sleep("pause", 1000);
+  return text;
+});
+
+for (const [how, delayMs] of [
+  ["workflows.cancel()", 1000],
+  ["workflows.cancel() after its children have ended", 0],
+  ["its handle after a signal", 1000],
+  ["workflows.cancel() in the same transaction", 1000],
+] as const) {
+  test(`a batch is replaced if its workflow join was cancelled by ${how}`, async (t) => {
+    const { db } = await openWithWorkers(t);
+    const then = report.call("old");
+    const old = await db.jobs.batch("b", [part.call("old", { in: delayMs })], { then });
+    await db.clock.advance(0);
+    if (how.endsWith("signal"))
+      await db.workflows.signal(report, "b", "early").then(() => old.cancel());
+    else if (!how.endsWith("transaction")) await db.workflows.cancel(report, "b");
+    await db.transact(async (tx) => {
+      if (how.endsWith("transaction")) await tx.workflows.cancel(report, "b");
+      await tx.jobs.batch("b", [part.call("new", { in: 5000 })], { then: report.call("new") });
+    });
+    db.workflows.work(report);
+    await db.clock.advance(5999);
+    assert.equal((await db.workflows.get(report, "b"))?.state, "waiting");
+    await db.clock.advance(1);
+    assert.equal((await db.workflows.get(report, "b"))?.result, "new");
+  });
+}
+
+test("a join does not take the id of a run that has begun, or that was no join", async (t) => {
+  const { db } = await openWithWorkers(t);
+  db.workflows.work(report);
+  await db.jobs.batch("begun", [], { then: report.call("old") });
+  await db.workflows.start(report, "plain", "old", { in: 1000 });
+  await db.clock.advance(10);
+  for (const id of ["begun", "plain"]) {
+    await db.workflows.cancel(report, id);
+    const batch = db.jobs.batch("other", [], { then: report.call("new", { id }) });
+    await assert.rejects(batch, { code: "ALREADY_EXISTS" });
+    assert.equal((await db.workflows.get(report, id))?.state, "cancelled");
+  }
 });

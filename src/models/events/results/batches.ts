@@ -151,6 +151,8 @@ export function createBatchDefinition(
 export interface BatchCoordinatorDependencies extends BatchMaintenanceDependencies {
   publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
   isRunStored(view: ReadView, topic: Topic, id: string): boolean;
+  /** See WorkflowRuns. */
+  deleteCancelledJoin(tx: Transaction, topic: Topic, id: string): void;
 }
 
 export class BatchCoordinator {
@@ -246,6 +248,8 @@ export class BatchCoordinator {
   addJoin(tx: Transaction, { event, ...how }: NewJoin): void {
     const { topic, id, payload, meta = {}, priority = 0 } = event;
     const join = { topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority };
+    const known = this.#deps.catalog.find(topicRef(how.namespaceId, topic));
+    if (known !== undefined) this.#deps.deleteCancelledJoin(tx, known, id);
     this.#publish(tx, [join], { ...how, isJoin: true });
   }
 

@@ -1,6 +1,7 @@
 /** Stops, finishes, reopens and deletes runs. */
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { INDEFINITE_DUE_TIME } from "../messages/schedule-time.ts";
+import { JOIN_JOB_BATCH_ID_TAG } from "../messages/waiting-join.ts";
 import type { OpenRun } from "./open-run.ts";
 import { resumeChildren } from "./resume-children.ts";
 import { cancelChildren } from "./run-children.ts";
@@ -189,6 +190,16 @@ export function isRedriven({ row, op, id }: OpenRun): boolean {
 export function deleteRun(run: OpenRun): void {
   purgeDeadLetter(run);
   run.op.remove(run);
+}
+
+/**
+ * Whether a new join may take the run's id, as it may that of a cancelled job. A run that has begun
+ * keeps its id, because a new one would repeat the idempotency keys of its steps.
+ */
+export function isCancelledJoin({ state, hasBegun, meta, startAt }: RunRow): boolean {
+  // A join from events.startBatch() need not have the tag.
+  const isJoin = meta?.[JOIN_JOB_BATCH_ID_TAG] !== undefined || startAt === INDEFINITE_DUE_TIME;
+  return isJoin && state === "cancelled" && hasBegun !== true;
 }
 
 export function purgeDeadLetter({ row, op }: OpenRun): void {

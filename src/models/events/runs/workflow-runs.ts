@@ -22,7 +22,7 @@ import { findStoredEvent } from "../topics/lookup.ts";
 import type { EventChange } from "../changes/pending-event-editor.ts";
 import { EndDrafter } from "./end-drafter.ts";
 import type { EndDrafterDependencies, RunEndsToDraft } from "./end-drafter.ts";
-import { cancelRun, isRepairable, retryRun } from "./end-run.ts";
+import { deleteRun, isCancelledJoin, cancelRun, isRepairable, retryRun } from "./end-run.ts";
 import { forkRun } from "./fork-run.ts";
 import type { ChildStartDependencies } from "./drafted-child-starts.ts";
 import { DraftedRunCommands } from "./drafted-commands.ts";
@@ -324,6 +324,15 @@ export class WorkflowRuns {
         if (run !== undefined && isRunUnfinished(run.row) && run.row.stop === undefined)
           cancelRun(run, stopOfCancelledEvent(run.row));
       });
+  }
+
+  /** Deletes the run if it is a join that was cancelled before it began. */
+  deleteCancelledJoin(tx: Transaction, topic: Topic, id: string): void {
+    if (topic.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return;
+    this.#operate(tx, topic, (op) => {
+      const run = op.find(id);
+      if (run !== undefined && isCancelledJoin(run.row)) deleteRun(run);
+    });
   }
 
   /** Whether the run has stopped and is undoing its steps. A cancel of its event cannot end it. */

@@ -138,10 +138,16 @@ function checkJoinNotCancelled(
   before: readonly PendingTopicChange[],
 ): void {
   for (const { change } of before) {
-    if (change.kind !== "cancel" || change.namespaceId !== namespaceId) continue;
-    if (selects(change.selector, batch.join))
+    if (change.namespaceId === namespaceId && cancels(change, batch.join))
       throw batchIdInUseError(batch.id, "with several shards, commit the cancel of its join first");
   }
+}
+
+function cancels(change: TopicChange, join: StartedBatch["batch"]["join"]): boolean {
+  if (change.kind !== "run") return change.kind === "cancel" && selects(change.selector, join);
+  const { operation, request, expected } = change.command;
+  if (operation !== "cancelRun" || expected === false) return false;
+  return request.topic === join.topic && request.id === join.id;
 }
 
 function selects(
