@@ -7,7 +7,8 @@ import { getOrCreate } from "../../../base/maps.ts";
 import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { compileCachedRegex } from "../../../influxql/select/plan/evaluate.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
-import type { Measurement, SelectStatement, Source } from "../../../influxql/ast.ts";
+import type { Measurement, SelectStatement } from "../../../influxql/ast.ts";
+import { measurementsInSources } from "../../../influxql/measurements-in-sources.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import { earliestFullyRetainedTime } from "../../../models/series/catalog/retention-policy.ts";
@@ -85,20 +86,6 @@ export function sourcesRetentionCutoff(
     if (first > kept) kept = first;
   }
   return kept;
-}
-
-/** Returns all measurements in the sources, including the sources of subqueries. */
-export function measurementsInSources(sources: readonly Source[]): Measurement[] {
-  return sources.flatMap((source) => {
-    switch (source.kind) {
-      case "measurement":
-        return [source];
-      case "subquery":
-        return measurementsInSources(source.statement.sources);
-      default:
-        return measurementsInSources(source.sources);
-    }
-  });
 }
 
 function resolveSource(

@@ -30,9 +30,9 @@ import { parseIntoWriteRejection } from "./rejection.ts";
 import type { IntoWriteRejection } from "./rejection.ts";
 import { fieldNamesReadBy } from "./statement-fields.ts";
 import { lookbackWindowCount } from "./lookback-window-count.ts";
+import { measurementsInSources } from "../../../influxql/measurements-in-sources.ts";
 import {
   sourcesRetentionCutoff,
-  measurementsInSources,
   createReadsMeasurementPredicate,
 } from "../results/statement-sources.ts";
 import type {

@@ -7,7 +7,7 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { Measurement, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { createRegexPredicate } from "../state/match-series.ts";
 import type { IndexedQuery, QueriesBySource } from "../state/queries-by-source.ts";
-import { measurementsInSources } from "../results/statement-sources.ts";
+import { measurementsInSources } from "../../../influxql/measurements-in-sources.ts";
 import { fieldNamesReadBy, fieldNamesWrittenBy, fieldNamesMayOverlap } from "./statement-fields.ts";
 
 const cycles = new WeakMap<object, Map<SelectStatement, boolean>>();

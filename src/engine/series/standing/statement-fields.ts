@@ -2,7 +2,7 @@
 import type { Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { someSubexpression, childExpressions } from "../../../influxql/walk.ts";
-import { measurementsInSources } from "../results/statement-sources.ts";
+import { measurementsInSources } from "../../../influxql/measurements-in-sources.ts";
 import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 

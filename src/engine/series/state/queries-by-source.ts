@@ -1,7 +1,7 @@
 /** An index of queries by the measurements that they read. Their sources must name a database. */
 import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
-import { measurementsInSources } from "../results/statement-sources.ts";
+import { measurementsInSources } from "../../../influxql/measurements-in-sources.ts";
 
 export interface IndexedQuery {
   readonly select: SelectStatement;

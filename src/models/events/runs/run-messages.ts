@@ -277,7 +277,7 @@ function disownChild(op: RunOperation, id: string, action: Action<"disownChild">
 function disownJob(op: RunOperation, id: string, { link, stop }: Action<"disownChild">): void {
   const { tx, topic, deps } = op;
   const waiting = readJsonRow<BatchLink | StepLink>(tx, batchRowKeys.link(topic.id, id));
-  // Without an identity, the step's job cannot be told from the awaited one.
+  // Without an identity, the step's job cannot be distinguished from the awaited one.
   if (waiting !== undefined && link.event === undefined) return;
   const linked = { topic, id, identity: link.event, hasEnded: true };
   const job = deps.events.findLinked(tx, linked);

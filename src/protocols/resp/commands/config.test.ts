@@ -82,7 +82,7 @@ test("CONFIG SET requirepass: a rejected command changes nothing", async (t) => 
   await bob.check("AUTH secret", "+OK\r\n");
 });
 
-test("CONFIG GET appendfsync tells whether writes are acknowledged before their sync", async (t) => {
+test("CONFIG GET appendfsync shows whether writes are acknowledged before their sync", async (t) => {
   for (const [fsyncMode, shown] of [
     ["batch", "always"],
     ["periodic", "everysec"],
