@@ -6,7 +6,7 @@ import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts"
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { FEED_BATCH_BYTES_MAX, BatchingFeedReader } from "./batching-feed-reader.ts";
 import { SeriesWriteFeed } from "./series-feed.ts";
-import type { SeriesFeedItem } from "./series-feed.ts";
+import type { SeriesFeedItem } from "./feed-item.ts";
 
 test("BatchingFeedReader combines queued writes, and advances its position after they are processed", async () => {
   const { shard, clock } = await openTestShard();

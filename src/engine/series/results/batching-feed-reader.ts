@@ -6,7 +6,8 @@ import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { MeasurementInPolicy } from "./readers-by-measurement.ts";
-import type { SeriesFeedItem, SeriesFeedPoints, SeriesFeedReader } from "./series-feed.ts";
+import type { SeriesFeedItem, SeriesFeedPoints } from "./feed-item.ts";
+import type { SeriesFeedReader } from "./series-feed.ts";
 
 /**
  * Queued writes are combined into one feed item until it has this many rows, or

@@ -7,7 +7,7 @@ import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { logIndex } from "../../../base/ids.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { FEED_QUEUE_BYTES_MAX, SeriesWriteFeed } from "./series-feed.ts";
-import type { SeriesFeedItem } from "./series-feed.ts";
+import type { SeriesFeedItem } from "./feed-item.ts";
 
 interface Fixture extends TestShard {
   readonly feed: SeriesWriteFeed;

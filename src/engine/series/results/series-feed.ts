@@ -15,42 +15,16 @@ import { isCronosError } from "../../../base/errors.ts";
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { LogRecord } from "../../../log/log.ts";
-import { decodeChunk } from "../../../models/series/points/chunk.ts";
-import {
-  forwardedChunkMarkerKey,
-  pointChunkRowPrefix,
-  outboxPrefix,
-  pointRemovalLogKey,
-} from "../../../models/series/catalog/rows.ts";
-import { decodePointRemoval } from "../../../models/series/points/point-removal-log.ts";
-import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import { readSealedHeadWatermark } from "../../../models/series/points/sealer.ts";
 import { readNextLoggedPointWrite } from "../../../models/series/points/logged-point-writes.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { decodeOutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { SchedulerClock } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import { feedItemOf, pointsOf } from "./feed-item.ts";
+import type { SeriesFeedItem, SeriesFeedPoints } from "./feed-item.ts";
 import { ReadersByMeasurement } from "./readers-by-measurement.ts";
-import type { MeasurementFilter, MeasurementInPolicy } from "./readers-by-measurement.ts";
-
-/**
- * An item of the feed: the points of one log record, with one batch per write, or a gap where
- * writes can no longer be read.
- */
-export type SeriesFeedItem =
-  | {
-      readonly kind: "points";
-      readonly index: LogIndex;
-      readonly batches: readonly WriteBatch[];
-      /** The points that continuous queries deleted because they were outdated results. */
-      readonly removals: readonly PointRemoval[];
-      /** The distinct pairs of retention policy and measurement that this item affects. */
-      readonly places: readonly MeasurementInPolicy[];
-      /** The approximate size of the item in memory. */
-      readonly bytes: number;
-    }
-  | { readonly kind: "gap"; readonly index: LogIndex };
+import type { MeasurementFilter } from "./readers-by-measurement.ts";
 
 /** A reader of the feed. Breaking out of the loop closes it. */
 export interface SeriesFeedReader extends AsyncIterableIterator<SeriesFeedItem> {
@@ -65,13 +39,6 @@ export interface SeriesFeedReader extends AsyncIterableIterator<SeriesFeedItem> 
  * directly.
  */
 export const FEED_QUEUE_BYTES_MAX = 8 * 1024 * 1024;
-/**
- * The estimated memory that a WriteBatch needs per row, per value, and per string in addition to
- * its characters.
- */
-const ROW_BYTES = 28;
-const VALUE_BYTES = 11;
-const TEXT_BYTES = 24;
 
 /** The number of readers that catch up by themselves after a restart, and so delay no others. */
 const SEPARATE_READERS_MAX = 4;
@@ -82,7 +49,6 @@ const WAKE_COST = 20;
 /** Returns false if the batches certainly contain nothing that a reader wants. */
 export type WriteBatchFilter = (batches: readonly WriteBatch[]) => boolean;
 
-export type SeriesFeedPoints = SeriesFeedItem & { readonly kind: "points" };
 type Source = Pick<Shard, "observe" | "visitRecord" | "durableIndex" | "durable" | "holdLog">;
 
 export interface SeriesWriteFeedOptions {
@@ -418,70 +384,4 @@ class FeedReader implements SeriesFeedReader {
       return fed !== undefined && this.#isWanted(fed) ? fed : undefined;
     }
   }
-}
-
-function bytesOf({ rows, values, texts }: WriteBatch): number {
-  const textBytes = texts.reduce((bytes, text) => bytes + TEXT_BYTES + text.length, 0);
-  return rows * ROW_BYTES + values.length * VALUE_BYTES + textBytes;
-}
-
-async function pointsOf(shard: Source, record: LogRecord): Promise<SeriesFeedPoints | undefined> {
-  const batches: WriteBatch[] = [];
-  const removals: PointRemoval[] = [];
-  let isBrought = false;
-  await shard.visitRecord(record, {
-    put: (key, value) => {
-      if (key.startsWith(pointChunkRowPrefix)) {
-        if (!isBrought) batches.push(decodeChunk(value));
-        isBrought = false;
-      } else if (key.startsWith(outboxPrefix)) {
-        const entry = decodeOutboxEntry(value);
-        if (entry.kind === "points") batches.push(entry.batch);
-        if (entry.kind === "removals") for (const each of entry.removals) removals.push(each);
-      } else if (key === pointRemovalLogKey) removals.push(decodePointRemoval(value));
-      else if (key === forwardedChunkMarkerKey) isBrought = true;
-    },
-    delete: () => {},
-    deleteRange: () => {},
-  });
-  if (batches.length + removals.length === 0) return undefined;
-  return feedItemOf(record.index, batches, removals);
-}
-
-function feedItemOf(
-  index: LogIndex,
-  batches: readonly WriteBatch[],
-  removals: readonly PointRemoval[] = [],
-): SeriesFeedPoints {
-  let bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
-  for (const { seriesIds } of removals) bytes += seriesIds.length * ROW_BYTES;
-  return {
-    kind: "points",
-    index,
-    batches,
-    removals,
-    places: affectedMeasurements(batches, removals),
-    bytes,
-  };
-}
-
-/** Returns the distinct pairs of retention policy and measurement in the batches and removals. */
-export function affectedMeasurements(
-  batches: readonly WriteBatch[],
-  removals: readonly PointRemoval[] = [],
-): MeasurementInPolicy[] {
-  const measurements = new Map<string, MeasurementInPolicy>();
-  for (const { policyId, measurementId } of removals) {
-    measurements.set(`${policyId} ${measurementId}`, { policyId, measurementId });
-  }
-  for (const { policyId, rows, measurementIds } of batches) {
-    let last = -1;
-    for (let row = 0; row < rows; row++) {
-      const measurementId = measurementIds[row] as number;
-      if (measurementId === last) continue;
-      last = measurementId;
-      measurements.set(`${policyId} ${measurementId}`, { policyId, measurementId });
-    }
-  }
-  return [...measurements.values()];
 }

@@ -17,7 +17,7 @@ import { pointRemovalToWriteBatch } from "../../../models/series/points/point-re
 import type { PointRemoval } from "../../../models/series/points/point-removal-log.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { runInSlices } from "../../../ports/run-slice.ts";
-import type { SeriesFeedPoints } from "../results/series-feed.ts";
+import type { SeriesFeedPoints } from "../results/feed-item.ts";
 import { latePointCutoff, mergeTimeSpans } from "./continuous-schedule.ts";
 import type { ContinuousQueryPlan, ContinuousRunState } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";

@@ -14,7 +14,7 @@ import { sourceFieldPredicate } from "./statement-fields.ts";
 import { restrictToTimeSpan } from "./statement-span.ts";
 import { withoutFieldConditions } from "./unfiltered-statements.ts";
 import { writeResults } from "./write-results.ts";
-import type { SeriesFeedPoints } from "../results/series-feed.ts";
+import type { SeriesFeedPoints } from "../results/feed-item.ts";
 import { createReadsMeasurementPredicate } from "../results/statement-sources.ts";
 import type { DefaultDatabaseAndPolicy } from "../results/statement-sources.ts";
 

@@ -7,11 +7,8 @@ import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type {
-  SeriesFeedPoints,
-  SeriesFeedReader,
-  SeriesWriteFeed,
-} from "../results/series-feed.ts";
+import type { SeriesFeedPoints } from "../results/feed-item.ts";
+import type { SeriesFeedReader, SeriesWriteFeed } from "../results/series-feed.ts";
 
 /**
  * The delay before the queries' positions are saved, once they are preventing the log from being

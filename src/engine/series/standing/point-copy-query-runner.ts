@@ -14,7 +14,7 @@ import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import { queryOwnerDeniedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { SeriesFeedPoints } from "../results/series-feed.ts";
+import type { SeriesFeedPoints } from "../results/feed-item.ts";
 import { TaskLagLogger } from "../results/task-report.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
 import type { ReadsMeasurementPredicate } from "../results/statement-sources.ts";

@@ -20,7 +20,8 @@ import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import type { EmptyWindowFiller } from "./empty-window-filler.ts";
-import type { SeriesFeedItem, SeriesFeedPoints, SeriesWriteFeed } from "../results/series-feed.ts";
+import type { SeriesFeedItem, SeriesFeedPoints } from "../results/feed-item.ts";
+import type { SeriesWriteFeed } from "../results/series-feed.ts";
 
 /** How long late points are collected before their window is sent again. */
 export const LATE_WINDOW_RESEND_DELAY_MS = 50;

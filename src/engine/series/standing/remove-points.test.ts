@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";
-import type { SeriesFeedItem } from "../results/series-feed.ts";
+import type { SeriesFeedItem } from "../results/feed-item.ts";
 import { findIntoTargetPoints, deleteIntoTargetPoints } from "./remove-points.ts";
 
 test("deleteIntoTargetPoints() removes only the given times, and the feed reports them", async () => {

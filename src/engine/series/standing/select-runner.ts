@@ -30,7 +30,7 @@ import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import { WriteBatchDataSource } from "../state/write-batch-data-source.ts";
-import { affectedMeasurements } from "../results/series-feed.ts";
+import { affectedMeasurements } from "../results/feed-item.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type {
   ReadsMeasurementPredicate,
