@@ -57,6 +57,23 @@ const fillKeys = ({ redis, sized }: HeavyClient) =>
 
 let dumpedSet: Buffer | undefined;
 
+/** Each query reads every point of `cpu`, but only the last one has results. */
+async function createStandingQueries(client: HeavyClient): Promise<void> {
+  const create = (name: string, condition: string): string =>
+    `CREATE CONTINUOUS QUERY ${name} ON m BEGIN SELECT v INTO ${name} FROM cpu WHERE ${condition} GROUP BY * END`;
+  await query(client, "CREATE DATABASE m");
+  for (let n = 0; n < client.sized(2000); n++) await query(client, create(`q${n}`, `v < -${n}`));
+  await query(client, create("copies", "v > 0"));
+}
+
+async function wakeStandingQueries({ http }: HeavyClient, id: string): Promise<void> {
+  await request(`http://${http}/write?db=m`, { method: "POST", body: `cpu,id=${id} v=1` });
+  const text = encodeURIComponent(`SELECT v FROM copies WHERE id = '${id}'`);
+  const isCopied = async (): Promise<boolean> =>
+    (await (await fetch(`http://${http}/query?db=m&q=${text}`)).text()).includes("values");
+  while (!(await isCopied())) await sleep(50);
+}
+
 export const heavyWork: readonly HeavyWork[] = [
   { name: "nothing", isRedis: true, run: () => sleep(100) },
   {
@@ -183,6 +200,7 @@ export const heavyWork: readonly HeavyWork[] = [
       return request(`http://${http}/prometheus/m/api/v1/query_range?query=${text}&${range}`);
     },
   },
+  { name: "standing queries", prepare: createStandingQueries, run: wakeStandingQueries },
   {
     name: "backup",
     prepare: fillKeys,
