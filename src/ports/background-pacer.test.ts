@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BackgroundPacer } from "./background-pacer.ts";
+import { nextSlice } from "./scheduler.ts";
 import { SimulatedClock } from "./simulated-clock.ts";
 
 /** Runs tasks that take 1 ms each, and returns how many of them ran in each turn. */
@@ -44,4 +45,19 @@ test("BackgroundPacer gives a sequence of tasks a slice of each turn", async () 
     for (let count = 0; count < 200; count++) await task();
   });
   assert.deepEqual([turns[0], new Set(turns.slice(1, -1))], [4, new Set([8])]);
+});
+
+test("waiting tasks get two thirds of the time beside many long queries", async () => {
+  let now = 0;
+  const clock = Object.assign(new SimulatedClock(), { monotonic: () => now });
+  const pacer = new BackgroundPacer(clock);
+  let tasksMs = 0;
+  const task = async () => {
+    for (; now < 1200; now++, tasksMs++) await pacer.admit();
+  };
+  const query = async () => {
+    for (; now < 1200; now += 4) await nextSlice(clock);
+  };
+  await Promise.all([task, query].flatMap((run) => Array.from({ length: 10 }, run)));
+  assert.ok(tasksMs / now > 0.6 && tasksMs / now < 0.8, `${tasksMs} of ${now} ms`);
 });

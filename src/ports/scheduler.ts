@@ -4,6 +4,7 @@
  *
  *   urgent    firing, commits, delivery, acknowledgements and heartbeats never wait here
  *   requests  start at once until the turn of the event loop has used REQUESTS_MS, then queue
+ *   tasks     short queries of streams, subscriptions and rules, in order, for up to TASKS.ms
  *   long      slices of queries and bulk writes, rotating among clients
  *   upkeep    slices of expiry, retention, flushes and index builds
  *
@@ -27,6 +28,16 @@ const REQUESTS_MS = 10;
  * range, requests get short turns. An older write waits for the disk or the network, not for turns.
  */
 const OVERDUE_WRITE = { fromMs: 20, toMs: 150, requestsMs: 1 };
+/**
+ * The time and the number of waiting tasks in a turn. Streams must keep up with writes, so they get
+ * almost as much as requests. The number ends a turn under a clock that stands still.
+ */
+const TASKS = { ms: 8, count: 256 };
+const taskWork: Work = {
+  client: {},
+  isUpkeep: true,
+  describe: () => ({ operation: "standing queries and bindings" }),
+};
 /** The first slices of a request go first, so that light queries overtake heavy ones. */
 const YOUNG_SLICES = 20;
 /**
@@ -77,6 +88,7 @@ export class Scheduler {
   readonly stalls: StallDetector;
   readonly #clock: SchedulerClock;
   readonly #requests = new Fifo<Waiter>();
+  readonly #tasks = new Fifo<Waiter>();
   readonly #young = new RotatingQueue<Waiter>();
   readonly #long = new RotatingQueue<Waiter>();
   readonly #upkeep = new RotatingQueue<Waiter>();
@@ -94,6 +106,7 @@ export class Scheduler {
   #requestsSince: number | undefined;
   #areRequestsHeld = false;
   #isTurnPlanned = false;
+  #wereTasksFull = false;
   #freeTurns = 0;
   #freeUntil = 0;
   /** The newest write that due events wait for, until it has settled. */
@@ -218,6 +231,18 @@ export class Scheduler {
     });
   }
 
+  get hasWaitingTasks(): boolean {
+    return this.#tasks.size > 0;
+  }
+
+  /** Resolves when a short background task may run. See background-pacer.ts. */
+  queueTask(): Promise<void> {
+    return new Promise((resume) => {
+      this.#tasks.push({ task: { work: taskWork, slices: YOUNG_SLICES }, resume });
+      this.#planTurn();
+    });
+  }
+
   /** Resolves when background work may use its next slice. */
   nextUpkeepSlice(operation: string): Promise<void> {
     const work: Work = { client: {}, isUpkeep: true, describe: () => ({ operation }) };
@@ -268,9 +293,18 @@ export class Scheduler {
   /** Resumes up to `count` requests. Those that queue again meanwhile wait for the next turn. */
   #runRequests(now: number, count: number): void {
     const next = count > 0 && !this.areRequestsOver(now) ? this.#requests.shift() : undefined;
-    if (next === undefined) return this.#runSlices(now, now);
+    if (next === undefined) return this.#runTasks(now, now, TASKS.count);
     this.#requestsSince ??= now;
     this.#resume(next, now, (later) => this.#runRequests(later, count - 1));
+  }
+
+  /** Unlike requests, tasks that queue again continue in the same turn. */
+  #runTasks(since: number, now: number, count: number): void {
+    const isFull = now - since >= Math.min(TASKS.ms, this.#requestsMs(now));
+    const next = count > 0 && !isFull ? this.#tasks.shift() : undefined;
+    this.#wereTasksFull = isFull;
+    if (next === undefined) return this.#runSlices(now, now);
+    this.#resume(next, now, (later) => this.#runTasks(since, later, count - 1));
   }
 
   #runSlices(since: number, now: number): void {
@@ -285,7 +319,8 @@ export class Scheduler {
     if (next !== undefined) return this.#resume(next, now, (end) => this.#runSlices(since, end));
     for (const [queue, waiter] of this.#deferred) enqueue(queue, waiter);
     this.#deferred = undefined;
-    this.#freeTurns = isFull || this.areRequestsOver(since) ? FREE_TURNS.count : 0;
+    const wasBusy = isFull || this.#wereTasksFull || this.areRequestsOver(since);
+    this.#freeTurns = wasBusy ? FREE_TURNS.count : 0;
     this.#freeUntil = now + FREE_TURNS.ms;
     if (now > since)
       this.#mayExpectUntil = now + EXPECTED_CALL.perSlice * Math.min(now - since, LONG_SLICE_MS);
@@ -315,7 +350,7 @@ export class Scheduler {
   #hasWaiters(): boolean {
     const requests = this.#areRequestsHeld ? 0 : this.#requests.size;
     const slices = this.#yieldTimer === undefined ? this.#longRequests() + this.#upkeep.size : 0;
-    return requests + slices > 0;
+    return requests + this.#tasks.size + slices > 0;
   }
 
   #longRequests(): number {
