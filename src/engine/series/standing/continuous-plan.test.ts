@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openSeriesEngine, measurementRows } from "../../../../test/support/series-engine.ts";
+import { StandingSelectRunner } from "./select-runner.ts";
 
 const minuteMs = 60_000;
 const means = "BEGIN SELECT mean(v) INTO means FROM cpu GROUP BY time(1m), * END";
@@ -356,4 +357,35 @@ test("difference() keeps its result when retention has removed the window before
   const [, ...later] = await measurementRows(db, "db.autogen.d");
   assert.deepEqual(later, ["3600 1", "7200 1"]);
   await db.engine.close();
+});
+
+test("points that are written before a query's first run count, but not earlier ones", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  await db.write("cpu,host=earlier v=1 -900");
+  // A slow run of another query delays the first run of the new one.
+  let finish = () => {};
+  const slow = new Promise<void>((resolve) => (finish = resolve));
+  const { stored } = StandingSelectRunner.prototype;
+  t.mock.method(
+    StandingSelectRunner.prototype,
+    "stored",
+    async function* (this: StandingSelectRunner, ...args: Parameters<typeof stored>) {
+      await slow;
+      yield* stored.apply(this, args);
+    },
+  );
+  await db.ask(
+    `CREATE CONTINUOUS QUERY slow ON db ${means.replace("means", "others").replace("cpu", "mem")}`,
+  );
+  await db.ask(`CREATE CONTINUOUS QUERY q ON db ${means}`);
+  await db.write("cpu,host=late v=2 -600", "cpu,host=current v=3 1", "cpu,host=future v=4 600");
+  await db.pass(3 * minuteMs);
+  finish();
+  await db.engine.clock.advance(minuteMs, { patienceMs: minuteMs });
+  assert.deepEqual(await measurementRows(db, "means"), ["-600 late 2", "0 current 3"]);
+  assert.equal(
+    await db.ask("SHOW STANDING QUERIES").then((text) => text.match(/"0s"/g)?.length),
+    2,
+  );
 });

@@ -11,6 +11,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { StepMeter } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
+import { POINT_TIME_NS_MAX } from "../../../models/series/catalog/series-time.ts";
 import { hasReplacementMarker } from "../../../models/series/lines/replacement-marker.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { pointRemovalToWriteBatch } from "../../../models/series/points/point-removal-log.ts";
@@ -94,9 +95,8 @@ export class ContinuousResultUpdater {
     this.#queries = queries;
     this.#watch = new LatePointWatcher({
       ...options,
-      // Skip queries that have computed nothing yet, because they cannot have late points.
       kept: () =>
-        this.#queries.list().flatMap(({ content }) => (content.done ? [content.seen] : [])),
+        this.#queries.list().flatMap(({ content }) => (hasPosition(content) ? [content.seen] : [])),
       keep: () => this.#savePositions(),
       note: (fed) => runInSlices(this.#checkForLatePoints(fed), options.clock),
     });
@@ -193,7 +193,7 @@ export class ContinuousResultUpdater {
   #savePositions(): void {
     void this.#queries.enqueueInBackground(async () => {
       for (const { databaseId, name, content } of this.#queries.list()) {
-        if (content.done !== "") await this.saveProgress({ databaseId, name }, {});
+        if (hasPosition(content)) await this.saveProgress({ databaseId, name }, {});
       }
     });
   }
@@ -223,8 +223,9 @@ export class ContinuousResultUpdater {
     const { ran, done } = content;
     const key = seriesTaskKey(query);
     const { inProgress, counted } = this.#queries.findState(key) ?? {};
-    const upTo = inProgress?.done ?? (done === "" ? undefined : BigInt(done));
-    if (upTo === undefined || first >= upTo) return 0;
+    // It is not known yet where the first run begins, so until then any new point may be late.
+    const upTo = inProgress?.done ?? (done === "" ? POINT_TIME_NS_MAX : BigInt(done));
+    if (first >= upTo || (done === "" && index <= content.seen)) return 0;
     try {
       const plan = this.#queries.plan(content);
       const isFirstReplacement = !this.#readsReplacements.has(key) && hasReplacementMarker(batch);
@@ -277,8 +278,8 @@ export class ContinuousResultUpdater {
       if (this.#late.of(seriesTaskKey(query)).length === 0) continue;
       const content = definitions.get(databaseId, name);
       // The late windows of a stopped query are kept until it may run again.
-      if (content === undefined || refusal?.(query) !== undefined) continue;
-      const spans = [...this.#late.take(seriesTaskKey(query))];
+      if (content === undefined || content.done === "" || refusal?.(query) !== undefined) continue;
+      const spans = spansBefore(this.#late.take(seriesTaskKey(query)), BigInt(content.done));
       const taken = clock.now();
       const { length: removals } = this.#removals.of(seriesTaskKey(query));
       await this.#queries.reportingFailure(query, () => this.#runSpans(query, content, spans));
@@ -369,4 +370,16 @@ export class ContinuousResultUpdater {
       readsReplacements: this.#readsReplacements.has(key),
     };
   }
+}
+
+/** An earlier release stored no position until a query's first run. */
+function hasPosition({ done, seen }: StoredContinuousQuery): boolean {
+  return done !== "" || seen > 0;
+}
+
+/** Leaves out the windows from `done` on, because scheduled runs will compute them. */
+function spansBefore(spans: readonly TimeSpan[], done: bigint): TimeSpan[] {
+  return spans
+    .filter(({ from }) => from < done)
+    .map(({ from, to }) => ({ from, to: minBigInt(to, done) }));
 }

@@ -20,7 +20,7 @@ export interface LatePointWatcherOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly feed: SeriesWriteFeed;
-  /** Returns the saved positions (`seen`) of all queries that have computed results. */
+  /** Returns the saved positions (`seen`) of all queries. */
   readonly kept: () => readonly number[];
   /** Saves the current position in the queries' rows. */
   readonly keep: () => void;

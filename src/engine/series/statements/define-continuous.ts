@@ -48,9 +48,8 @@ export function createContinuousQuery(
     throw seriesError("ALREADY_EXISTS", "continuous query already exists");
   }
   if (copies) checkCopy(select, models);
-  // A query without GROUP BY time starts copying rows at the log record that creates it. Other
-  // queries need no position yet, because they check for late points only after their first run.
-  const begin = copies ? { seen: record - 1, copies } : { seen: 0 };
+  // A query starts copying rows, or checking for late points, at the log record that creates it.
+  const begin = { seen: record - 1, ...(copies && { copies }) };
   const content = { text, ran: "", done: "", ...begin, user };
   models.continuousQueries.put(tx, { databaseId: database.id, name, content });
 }
