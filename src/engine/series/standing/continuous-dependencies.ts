@@ -1,7 +1,8 @@
 /** Declares the database services that continuous queries depend on. */
-import type { IntoTarget } from "../../../influxql/ast.ts";
+import type { IntoTarget, SelectStatement } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
+import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { IndexedQuery, QueriesBySource } from "../state/queries-by-source.ts";
 import type { StandingSelectRunner } from "./select-runner.ts";
@@ -39,4 +40,23 @@ export interface ContinuousQueryDependencies {
   readonly now: () => bigint;
   /** Returns all continuous queries. It is the same object until one of them changes. */
   readonly queries: () => QueriesBySource<IndexedQuery>;
+}
+
+/**
+ * Returns services for one run that refuse to change its target once that name belongs to another
+ * database. The run would otherwise finish in a database that was created after a rename.
+ */
+export function boundToTarget(
+  deps: ContinuousQueryDependencies,
+  { into }: SelectStatement,
+): ContinuousQueryDependencies {
+  const name = into?.database ?? "";
+  const id = deps.catalog.database(name)?.id;
+  const checked =
+    <Request, Result>(change: (request: Request) => Promise<Result>) =>
+    async (request: Request): Promise<Result> => {
+      if (deps.catalog.database(name)?.id !== id) throw databaseNotFoundError(name);
+      return change(request);
+    };
+  return { ...deps, write: checked(deps.write), remove: checked(deps.remove) };
 }

@@ -389,3 +389,31 @@ test("points that are written before a query's first run count, but not earlier 
     2,
   );
 });
+
+for (const select of ["mean(v) AS v INTO out FROM cpu GROUP BY time(1m)", "v INTO out FROM cpu"]) {
+  test(`a run of SELECT ${select} writes nothing into a database that takes the name`, async (t) => {
+    const db = await openSeriesEngine();
+    t.after(() => db.engine.close());
+    await db.write("cpu v=1 -60");
+    const { stored } = StandingSelectRunner.prototype;
+    let isRenamed = false;
+    t.mock.method(
+      StandingSelectRunner.prototype,
+      "stored",
+      async function* (this: StandingSelectRunner, ...args: Parameters<typeof stored>) {
+        for await (const chunk of stored.apply(this, args)) {
+          if (!isRenamed && chunk.columns.includes("v") && args[0].into !== undefined) {
+            isRenamed = true;
+            await db.ask("ALTER DATABASE db RENAME TO old; CREATE DATABASE db");
+          }
+          yield chunk;
+        }
+      },
+    );
+    await db.ask(`CREATE CONTINUOUS QUERY q ON db BACKFILL BEGIN SELECT ${select} END`);
+    await db.engine.clock.advance(2 * minuteMs, { patienceMs: minuteMs });
+    assert.ok(isRenamed);
+    assert.deepEqual(await measurementRows(db, "out"), []);
+    assert.deepEqual((await measurementRows(db, "old..out")).slice(0, 1), ["-60 1"]);
+  });
+}

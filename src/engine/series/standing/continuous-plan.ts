@@ -24,6 +24,7 @@ import type { PointRemoval } from "../../../models/series/points/point-removal-l
 import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { isInCycle } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
+import { boundToTarget } from "./continuous-dependencies.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { LatePointFilter } from "./late-windows.ts";
 import { parseIntoWriteRejection } from "./rejection.ts";
@@ -117,7 +118,7 @@ export function planContinuousQuery(
     const message = await computeContinuousWindows(select, request, {
       place: defaults,
       interval,
-      parts: deps,
+      parts: boundToTarget(deps, select),
     });
     if (message === undefined) return undefined;
     const rejection = parseIntoWriteRejection(message, select.into);

@@ -6,6 +6,7 @@ import { POINT_TIME_NS_MAX } from "../../../models/series/catalog/series-time.ts
 import { hasReplacementMarker } from "../../../models/series/lines/replacement-marker.ts";
 import type { PointCopyQueryPlan } from "./point-copy-query-runner.ts";
 import { oldestSourceTime } from "./continuous-plan.ts";
+import { boundToTarget } from "./continuous-dependencies.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { parseIntoWriteRejection } from "./rejection.ts";
@@ -42,12 +43,16 @@ export function planPointCopyQuery(
     copy: async ({ batches, removals }) => {
       const read = removals.filter(({ policyId, measurementId }) => reads(policyId, measurementId));
       return withHint(
-        await copyWrites(select, { batches, removals: read }, { place: defaults, parts: deps }),
+        await copyWrites(
+          select,
+          { batches, removals: read },
+          { place: defaults, parts: boundToTarget(deps, select) },
+        ),
       );
     },
     copySpan: async (span) => {
       const rows = deps.runner.stored(restrictToTimeSpan(select, span), defaults);
-      return withHint(await writeResults(rows, select, deps));
+      return withHint(await writeResults(rows, select, boundToTarget(deps, select)));
     },
     async *past() {
       if (backfill === undefined) return;

@@ -179,6 +179,7 @@ class PointCopyQuery extends WriteFeedConsumer<StoredContinuousQuery> {
     while (await this.mayRun()) {
       try {
         await backgroundPacerOf(this.#options.clock).admit();
+        if (this.isStopped) return;
         await this.#copies.run(async () => this.#report(await copy()));
         return;
       } catch (error) {
