@@ -202,6 +202,20 @@ test("requests get short turns while an urgent write is overdue, but not for lon
   assert.deepEqual([await hasShortTurnAfter(30), await hasShortTurnAfter(200)], [true, false]);
 });
 
+test("requests get shorter turns for ten seconds after a delivery", async () => {
+  const { scheduler, spend, now } = setUp();
+  const hasShortTurnAfter = async (ms: number): Promise<boolean> => {
+    await nextTurn();
+    spend("waiting", ms);
+    assert.equal(scheduler.admit(workOf("SET")), undefined);
+    spend("SET", 5);
+    return scheduler.areRequestsOver(now());
+  };
+  assert.equal(await hasShortTurnAfter(0), false);
+  scheduler.noteDelivery();
+  assert.deepEqual([await hasShortTurnAfter(9000), await hasShortTurnAfter(1000)], [true, false]);
+});
+
 test("work that continues after I/O can be named, and a request keeps its name", async () => {
   const { scheduler, spend } = setUp();
   const names: string[] = [];

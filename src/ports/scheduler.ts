@@ -24,6 +24,11 @@ import type { StallClock, Work } from "./stall-detector.ts";
 export const TIME_SLICE_MS = 4;
 const REQUESTS_MS = 10;
 /**
+ * A due event needs three turns to reach its worker. So for `forMs` after a delivery, requests and
+ * tasks get shorter turns. That costs some throughput, because fewer writes share a commit.
+ */
+const DELIVERING = { forMs: 10_000, requestsMs: 4 };
+/**
  * A write that begins a log file needs a dozen turns. So while an urgent write has an age in this
  * range, requests get short turns. An older write waits for the disk or the network, not for turns.
  */
@@ -117,6 +122,7 @@ export class Scheduler {
   #yieldsUntil = 0;
   /** It is set while slices wait for an urgent write. */
   #yieldTimer: Timer | undefined;
+  #deliveringUntil = Number.NEGATIVE_INFINITY;
   /** Until when a call is expected, and until when slices may wait for such calls. */
   #expectsUntil = 0;
   #mayExpectUntil = 0;
@@ -144,7 +150,18 @@ export class Scheduler {
   #requestsMs(now: number): number {
     const age = now - (this.#urgentSince ?? now);
     const isOverdue = age >= OVERDUE_WRITE.fromMs && age < OVERDUE_WRITE.toMs;
-    return isOverdue ? OVERDUE_WRITE.requestsMs : REQUESTS_MS;
+    if (isOverdue) return OVERDUE_WRITE.requestsMs;
+    return this.isDelivering(now) ? DELIVERING.requestsMs : REQUESTS_MS;
+  }
+
+  /** Records that an event was sent to a consumer. */
+  noteDelivery(): void {
+    this.#deliveringUntil = this.#clock.monotonic() + DELIVERING.forMs;
+  }
+
+  /** Whether events were delivered recently, so that their latency matters more than throughput. */
+  isDelivering(now = this.#clock.monotonic()): boolean {
+    return now < this.#deliveringUntil;
   }
 
   /** While requests are held, none begins. Urgent work and running requests continue. */

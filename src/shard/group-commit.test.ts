@@ -14,6 +14,7 @@ import { logIndex } from "../base/ids.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import type { LogRecordToAppend } from "../log/log.ts";
 import { MemoryLog } from "../log/memory/memory-log.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 
 const MiB = 1024 * 1024;
 
@@ -112,6 +113,25 @@ test("GroupCommit stops bulk writers first, then requests, then due work", async
   assert.deepEqual(stopped, [1, 2, 2, 2, 2, 2, 2, 3]);
   log.release();
   await shard.execute(() => {}, "bulk");
+});
+
+test("bulk writers leave less in the log while events are being delivered", async () => {
+  const parts = await openTestShard({ memtableBytesMax: 256 * MiB });
+  const { shard, log, clock } = parts;
+  const stoppedAfter = async (byteLength: number) => {
+    log.hold();
+    put(parts, "a", byteLength);
+    const stopped = (["bulk", "request"] as const).filter((kind) => shard.backpressure(kind));
+    log.release();
+    await shard.execute(() => {}, "bulk");
+    await nextTick();
+    return stopped;
+  };
+  assert.deepEqual(await stoppedAfter(MiB), []);
+  schedulerOf(clock).noteDelivery();
+  assert.deepEqual([await stoppedAfter(MiB / 4), await stoppedAfter(MiB)], [[], ["bulk"]]);
+  await clock.advance(10_000);
+  assert.deepEqual(await stoppedAfter(MiB), []);
 });
 
 test("a bulk writer does not wait for requests that keep the log above its limit", async () => {

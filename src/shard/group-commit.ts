@@ -20,6 +20,7 @@ import type { Epoch, LogIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
 import type { Clock } from "../ports/clock.ts";
+import { schedulerOf } from "../ports/scheduler.ts";
 import { detachFromTrace } from "../ports/tracing.ts";
 import { BatchTraceSpans } from "./batch-spans.ts";
 import type { RequestTraceSpan } from "./batch-spans.ts";
@@ -45,6 +46,11 @@ const pendingBytesMax: Readonly<Record<WriterKind, number>> = {
   request: 16 * 1024 * 1024,
   due: 64 * 1024 * 1024,
 };
+/**
+ * The limit of bulk writers while events are being delivered. It is not the usual one, because it
+ * leaves a log with slow syncs partly idle.
+ */
+const BULK_BYTES_BESIDE_EVENTS_MAX = 512 * 1024;
 
 /** Callbacks for the life cycle of a batch, in the order in which they are called. */
 export interface BatchEvents {
@@ -216,7 +222,10 @@ export class GroupCommit {
 
   #hasCapacity(writer: WriterKind): boolean {
     const pendingBytes = this.#sealedBytes + this.#open.arena.byteLength;
-    return this.#sealed.length < SEALED_SOFT_MAX && pendingBytes < pendingBytesMax[writer];
+    if (this.#sealed.length >= SEALED_SOFT_MAX || pendingBytes >= pendingBytesMax[writer])
+      return false;
+    if (writer !== "bulk" || pendingBytes < BULK_BYTES_BESIDE_EVENTS_MAX) return true;
+    return !schedulerOf(this.#options.clock).isDelivering();
   }
 
   async #waitForCapacity(writer: WriterKind): Promise<void> {

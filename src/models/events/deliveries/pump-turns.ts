@@ -7,7 +7,8 @@
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { getOrCreate } from "../../../base/maps.ts";
-import type { Clock } from "../../../ports/clock.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
+import type { Scheduler, SchedulerClock } from "../../../ports/scheduler.ts";
 
 /** About 8 ms of work. */
 export const DELIVERIES_PER_TURN = 1024;
@@ -15,14 +16,16 @@ export const DELIVERIES_PER_TURN = 1024;
 const EVENTS_PER_DELIVERY = 16;
 
 export class PumpTurns {
-  readonly #clock: Pick<Clock, "soon">;
+  readonly #clock: SchedulerClock;
+  readonly #scheduler: Scheduler;
   /** The waiting runs by topic id, in the order of the topics' turns. */
   readonly #waiting = new Map<number, Fifo<() => void>>();
   #deliveries = 0;
   #isEndScheduled = false;
 
-  constructor(clock: Pick<Clock, "soon">) {
+  constructor(clock: SchedulerClock) {
     this.#clock = clock;
+    this.#scheduler = schedulerOf(clock);
   }
 
   get isFull(): boolean {
@@ -31,6 +34,7 @@ export class PumpTurns {
 
   /** Skipped ranges and parked events count like the events of a batch. */
   countDelivery(events: number): void {
+    this.#scheduler.noteDelivery();
     this.#deliveries += 1 + Math.floor(events / EVENTS_PER_DELIVERY);
     // A few deliveries stay in the count, so that a single job does not pay for another callback.
     if (this.#isEndScheduled || this.#deliveries < DELIVERIES_PER_TURN / 4) return;

@@ -16,6 +16,15 @@ test("the pump continues in later ticks, and serves the highest priority first",
   assert.deepEqual(ids, ["urgent", ...Array.from({ length: 200 }, (_, n) => `e${n}`)]);
 });
 
+test("the scheduler favours latency after a delivery, and not after a mere publish", async (t) => {
+  const db = await EngineFixture.start(t);
+  const scheduler = schedulerOf(db.engine.shardParts.clock);
+  await db.publish("a", db.now);
+  assert.equal(scheduler.isDelivering(), false);
+  await db.subscribe();
+  assert.equal(scheduler.isDelivering(), true);
+});
+
 test("the pump skips many cancelled events in several deliveries", async (t) => {
   const db = await EngineFixture.start(t, { topic: { partitions: 1 } });
   // Events with different due times are separate ranges.
