@@ -29,6 +29,8 @@ export class SimulatedSchedules {
   readonly errors: unknown[] = [];
   /** If set, every publish throws this error. */
   failure: Error | undefined;
+  /** If set, the runner's operations wait for it. */
+  backpressure: Promise<void> | undefined;
   /** The number of runs reported as durable. `repeated` counts duplicate publishes of a run. */
   runs = 0;
   repeated = 0;
@@ -70,13 +72,18 @@ export class SimulatedSchedules {
       isUnfinished: () => false,
       clock: {
         now: () => wallTimeMs(this.now),
+        monotonic: () => 0,
+        soon: (run) => void setImmediate(run),
         onSetBack: (notice) => {
           const watch = (): void => notice();
           this.#watches.add(watch);
           return { cancel: () => this.#watches.delete(watch) };
         },
       },
-      execute: (operation) => this.#shard.execute(operation),
+      execute: (operation) => {
+        const execute = () => this.#shard.execute(operation);
+        return this.backpressure?.then(execute) ?? execute();
+      },
       publish: (tx, events) => this.#publish(tx, events),
       onPublished: (runs) => {
         this.runs += runs;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedSchedules } from "../../../../test/support/simulated-schedules.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { RUNS_PER_TURN } from "./schedule-runner.ts";
 
 const minute = 60_000;
 const input = { topic: "t", name: "n", cron: "* * * * *", payload: "hello" };
@@ -152,18 +153,36 @@ test("ScheduleRunner neither fires early nor loses a run when the clock is set b
   assert.equal(simulated.published().length, 2);
 });
 
-test("ScheduleRunner runs many schedules that are due together, a few at once", async () => {
+test("ScheduleRunner runs many schedules that are due together in turns, without waiting for the disk", async () => {
   const simulated = new SimulatedSchedules();
-  const count = 200;
+  const count = 2.5 * RUNS_PER_TURN.count;
   for (let each = 0; each < count; each++) {
     await simulated.put({ ...input, name: `n${each}`, missed: "skip" });
   }
   simulated.now += minute;
   simulated.fireTimers();
-  assert.equal(simulated.published("tip").length, 32);
+  for (const turns of [1, 2, 2.5]) {
+    assert.equal(simulated.published("tip").length, turns * RUNS_PER_TURN.count);
+    await new Promise(setImmediate);
+  }
+  assert.equal(simulated.published().length, 0);
   simulated.now += 5000;
   await simulated.settle();
   assert.equal(simulated.published().length, count);
+});
+
+test("ScheduleRunner lets only a few runs wait for storage, since they continue at once", async () => {
+  const simulated = new SimulatedSchedules();
+  for (let each = 0; each < 100; each++) await simulated.put({ ...input, name: `n${each}` });
+  let resume = () => {};
+  simulated.backpressure = new Promise((resolve) => (resume = resolve));
+  await simulated.advance(minute);
+  simulated.backpressure = undefined;
+  resume();
+  await new Promise(process.nextTick);
+  assert.equal(simulated.published("tip").length, 32);
+  await simulated.settle();
+  assert.equal(simulated.published().length, 100);
 });
 
 test("ScheduleRunner.close() stops all further runs", async () => {

@@ -7,7 +7,7 @@
  * rows decide what to publish, so a spurious wake-up is harmless. A schedule goes through these
  * states:
  *
- *   sleeping ──it is due──> waiting ──below RUNNING_MAX──> running
+ *   sleeping ──it is due──> waiting ──the turn has room──> running
  *      ^                                                      │
  *      └──────── durable, or failed and retried later ────────┘
  *
@@ -18,6 +18,7 @@ import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
+import { TIME_SLICE_MS } from "../../../ports/scheduler.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { AlarmTarget } from "../timing/alarm.ts";
@@ -52,9 +53,12 @@ import type {
 /** The maximum number of schedules on a shard. */
 export const SCHEDULES_MAX = 100_000;
 /**
- * The maximum number of concurrent runs, so that a burst at midnight does not block the event loop.
+ * The runs that begin in one turn of the event loop, so that a burst at midnight does not block it.
+ * They do not wait until earlier runs are durable, or the burst would take hundreds of syncs.
  */
-const RUNNING_MAX = 32;
+export const RUNS_PER_TURN = { ms: 2 * TIME_SLICE_MS, count: 256 };
+/** The maximum number of runs that wait for a lock or for storage. They may all continue at once. */
+const DELAYED_MAX = 32;
 /** The retry delays after a temporary error and after any other error. */
 const RETRY_MS = 1000;
 const FAULT_RETRY_MS = 60_000;
@@ -70,7 +74,7 @@ export interface ScheduleRunnerOptions {
     set(sleeper: AlarmTarget, at: number): void;
     cancel(sleeper: AlarmTarget): void;
   };
-  readonly clock: Pick<Clock, "now" | "onSetBack">;
+  readonly clock: Pick<Clock, "now" | "onSetBack" | "monotonic" | "soon">;
   /** Runs an operation; resolves when it is durable. */
   readonly execute: (operation: (tx: Transaction) => void) => Promise<void>;
   /** See Shard.useSpareReserve(). */
@@ -140,7 +144,9 @@ export class ScheduleRunner {
   readonly #keysByTopic = new Map<number, Set<Key>>();
   /** The queue of due schedules. It is a set, so that a deleted schedule can be removed from it. */
   readonly #waiting = new Set<ScheduleAlarmEntry>();
-  #running = 0;
+  /** The runs that have begun, and whose operation has not been applied or failed yet. */
+  readonly #delayed = new Set<ScheduleAlarmEntry>();
+  #turn: { readonly end: number; begun: number } | undefined;
   readonly #corrector: ScheduleClockCorrector;
   /**
    * The listener that is told when the wall clock is set back. It exists only while there are
@@ -303,7 +309,7 @@ export class ScheduleRunner {
 
   #runWaiting(): void {
     for (const entry of this.#waiting) {
-      if (this.#running >= RUNNING_MAX) return;
+      if (this.#delayed.size >= DELAYED_MAX || !this.#takeRoomInTurn()) return;
       this.#waiting.delete(entry);
       // It would occupy the place of a schedule that can run.
       const held = this.#options.whenFree?.(topicIdFromScheduleKey(entry.key), entry.nextAt ?? 0);
@@ -311,24 +317,37 @@ export class ScheduleRunner {
         void held.then(() => this.#entries.get(entry.key) === entry && this.#onWake(entry));
         continue;
       }
-      this.#running++;
       void this.#run(entry);
     }
+  }
+
+  #takeRoomInTurn(): boolean {
+    const { clock } = this.#options;
+    if (this.#turn === undefined) {
+      this.#turn = { end: clock.monotonic() + RUNS_PER_TURN.ms, begun: 0 };
+      clock.soon(() => {
+        this.#turn = undefined;
+        this.#runWaiting();
+      });
+    }
+    return this.#turn.begun++ < RUNS_PER_TURN.count && clock.monotonic() < this.#turn.end;
   }
 
   async #run(entry: ScheduleAlarmEntry): Promise<void> {
     const { clock, execute, onPublished: onRuns } = this.#options;
     let retryAt: number | undefined;
+    this.#delayed.add(entry);
     try {
       let runs = 0;
       await execute((tx) => {
+        tx.onApplied(() => this.#delayed.delete(entry));
         runs = this.#step(tx, entry);
       });
       if (runs > 0) onRuns(runs);
     } catch (error) {
       retryAt = clock.now() + this.#retryMs(error);
     }
-    this.#running--;
+    this.#delayed.delete(entry);
     entry.isAwake = false;
     this.#sleep(entry, retryAt ?? entry.nextAt);
     this.#runWaiting();
