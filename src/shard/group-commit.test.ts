@@ -15,6 +15,7 @@ import { decodeMutations } from "../log/mutation-codec.ts";
 import type { LogRecordToAppend } from "../log/log.ts";
 import { MemoryLog } from "../log/memory/memory-log.ts";
 import { schedulerOf } from "../ports/scheduler.ts";
+import type { Transaction } from "./transaction.ts";
 
 const MiB = 1024 * 1024;
 
@@ -147,6 +148,30 @@ test("a bulk writer does not wait for requests that keep the log above its limit
   await parts.shard.roomForBulk();
   assert.ok(refills < 6, `It has waited for ${refills} writes`);
   await until(() => refills === 6);
+});
+
+test("bulk writers share commits while events are delivered and requests fill the log", async () => {
+  const { shard, clock, log } = await openTestShard({ memtableBytesMax: 256 * MiB });
+  schedulerOf(clock).noteDelivery();
+  let [refills, written] = [0, 0];
+  const refill = (): void => {
+    log.hold();
+    shard.run((tx) => {
+      tx.put("key", Buffer.alloc(MiB));
+      if (++refills < 30) tx.onDurable(refill);
+    });
+  };
+  refill();
+  const put = (tx: Transaction) => tx.put(`bulk${written++}`, Buffer.alloc(MiB / 16));
+  const all = Promise.all(Array.from({ length: 24 }, () => shard.execute(put, "bulk")));
+  const totals = new Set<number>();
+  for (let syncs = 0; syncs < 40; syncs++) {
+    totals.add(written);
+    log.release();
+    await nextTick();
+  }
+  await all;
+  assert.deepEqual([...totals], [0, 8, 16, 24]);
 });
 
 test("writers that have waited for the log continue in order, and do not overfill it", async () => {

@@ -104,6 +104,11 @@ export class GroupCommit {
   #tipIndex: LogIndex;
   #sealScheduled = false;
   #written = 0;
+  /**
+   * Bulk writers may fill the open batch up to this size, because they have waited and other writers
+   * have refilled the log. Otherwise they would get only one write for each commit.
+   */
+  #bulkShareEnd = 0;
 
   constructor(options: GroupCommitOptions, events: BatchEvents) {
     this.#options = options;
@@ -208,6 +213,7 @@ export class GroupCommit {
     const batch = this.#open;
     if (batch.empty) return;
     this.#open = new GroupCommitBatch(batch.arena.next());
+    this.#bulkShareEnd = 0;
     this.#tipIndex = logIndex(this.#tipIndex + 1);
     batch.seal = this.#events.seal(this.#tipIndex, batch);
     this.#sealed.push(batch);
@@ -225,6 +231,7 @@ export class GroupCommit {
     if (this.#sealed.length >= SEALED_SOFT_MAX || pendingBytes >= pendingBytesMax[writer])
       return false;
     if (writer !== "bulk" || pendingBytes < BULK_BYTES_BESIDE_EVENTS_MAX) return true;
+    if (this.#open.arena.byteLength < this.#bulkShareEnd) return true;
     return !schedulerOf(this.#options.clock).isDelivering();
   }
 
@@ -238,6 +245,8 @@ export class GroupCommit {
       const middle = this.#sealed[(this.#sealed.length - 1) >>> 1] ?? this.#open;
       await middle.settled.catch(() => {});
     }
+    if (writer === "bulk" && !this.#hasCapacity(writer) && this.#bulkShareEnd === 0)
+      this.#bulkShareEnd = this.#open.arena.byteLength + BULK_BYTES_BESIDE_EVENTS_MAX;
   }
 
   #isWorthSealing(): boolean {
