@@ -4,6 +4,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
+import { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
@@ -18,6 +19,8 @@ import type { Shard } from "../../shard/shard.ts";
 
 /** The default credits of an in-process subscription, which prefetches only as much as it needs. */
 const CREDITS_DEFAULT = 1000;
+/** The number of idle runners that end in one slice. Their work follows in promises, so it is counted. */
+export const WAKE_UPS_PER_SLICE = 1024;
 
 interface ConsumerManagerDependencies {
   readonly model: EventsModel;
@@ -29,14 +32,19 @@ interface ConsumerManagerDependencies {
 export class InProcessConsumerManager {
   readonly #parts: ConsumerManagerDependencies;
   readonly #startQueue: HandlerStartQueue;
+  readonly #endings: CleanupQueue;
   readonly #subscriptions = new Set<LocalSubscription>();
   readonly #workers = new Set<Worker>();
   /** While closing, running handlers may still use the database, but no new handlers start. */
-  #isClosing = false;
+  #closing: Promise<unknown> | undefined;
 
   constructor(parts: ConsumerManagerDependencies) {
     this.#parts = parts;
     this.#startQueue = new HandlerStartQueue(parts.clock);
+    this.#endings = new CleanupQueue(parts.clock, {
+      operation: "closing workers",
+      costMax: WAKE_UPS_PER_SLICE,
+    });
   }
 
   /** Starts a worker, which opens its subscriptions with `subscribe`. */
@@ -45,7 +53,7 @@ export class InProcessConsumerManager {
     handler: WorkHandler,
     subscribe: WorkerDependencies["subscribe"],
   ): EventWorker {
-    if (this.#isClosing) throw new CronosError("CLOSED", "Database is closed");
+    if (this.#closing !== undefined) throw new CronosError("CLOSED", "Database is closed");
     const { clock, shard } = this.#parts;
     const worker = new Worker(options, handler, {
       clock,
@@ -69,6 +77,7 @@ export class InProcessConsumerManager {
       clock: this.#parts.clock,
       shard: this.#parts.shard,
       turns: this.#startQueue,
+      endings: this.#endings,
       request,
       gate,
       checkNamespace,
@@ -78,10 +87,13 @@ export class InProcessConsumerManager {
     return subscription;
   }
 
-  /** Starts no further handlers, and waits up to `timeoutMs` for the running ones. */
+  /**
+   * Starts no further handlers, and waits up to `timeoutMs` for the running ones. Later calls wait
+   * for the same end, which includes the removal of unused topics in slices.
+   */
   closeWorkers(timeoutMs: number): Promise<unknown> {
-    this.#isClosing = true;
-    return Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs })));
+    this.#closing ??= Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs })));
+    return this.#closing;
   }
 
   /** Works like closeWorkers(), but returns a promise only if handlers are still running. */
@@ -94,5 +106,6 @@ export class InProcessConsumerManager {
   /** Ends all subscriptions without an error. */
   finishSubscriptions(): void {
     for (const subscription of this.#subscriptions) subscription.finish();
+    this.#endings.close();
   }
 }

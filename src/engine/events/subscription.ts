@@ -23,6 +23,7 @@ import type { HandlerStartQueue } from "./handler-start-queue.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
 import { findInvalidOutcomeError } from "../../models/events/deliveries/delivery-outcome-writer.ts";
+import type { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
 
@@ -40,6 +41,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   readonly #clock: Clock;
   readonly #shard: Pick<Shard, "isCurrent">;
   readonly #startQueue: HandlerStartQueue;
+  readonly #endings: CleanupQueue;
   readonly #joined: Promise<GroupMember>;
   #member: GroupMember | undefined;
   readonly #queue = new Fifo<Delivery>();
@@ -67,6 +69,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
       readonly clock: Clock;
       readonly shard: Pick<Shard, "isCurrent">;
       readonly turns: HandlerStartQueue;
+      readonly endings: CleanupQueue;
       readonly request: SubscribeRequest;
       readonly gate?: CallGate | undefined;
       readonly checkNamespace?: ReplacementCheck | undefined;
@@ -77,6 +80,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     this.#clock = options.clock;
     this.#shard = options.shard;
     this.#startQueue = options.turns;
+    this.#endings = options.endings;
     this.#onClosed = options.onClosed;
     this.#checkNamespace = options.checkNamespace;
     this.#alive = options.clock.keepAlive();
@@ -117,7 +121,10 @@ export class LocalSubscription implements PullSubscription, Subscriber {
     this.#queue.clear();
     this.#alive.cancel();
     this.#onClosed();
-    this.#wakeAll();
+    // The waiting callers get no more events, and thousands of subscriptions can end together.
+    const waiting = this.#waiting.splice(0);
+    if (waiting.length > 0)
+      this.#endings.add(() => waiting.forEach((wake) => wake()), waiting.length);
   }
 
   async close(): Promise<void> {

@@ -4,7 +4,10 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import type { FixtureOptions } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
+import { REMOVALS_PER_SLICE } from "../../models/events/deliveries/consumers.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import type { WorkFailure, WorkHandler, WorkOptions } from "./events-api.ts";
+import { WAKE_UPS_PER_SLICE } from "./in-process-consumer-manager.ts";
 
 const options = { topic: "t", group: "g" };
 
@@ -321,4 +324,34 @@ test("a worker whose topic is deleted during a handler subscribes again", async 
   await db.publishRange(1, 2);
   await db.advance(200);
   assert.equal(seen.length, 2);
+});
+
+test("closing the database removes the unused topics of its workers in slices", async (t) => {
+  const { db, work } = await opened(t);
+  for (let n = 0; n < 4 * REMOVALS_PER_SLICE; n++) work({ topic: `${n}` }, () => {});
+  await db.waitForIdle();
+  const slices = t.mock.method(schedulerOf(db.clock), "nextUpkeepSlice").mock;
+  await db.stop();
+  const removals = slices.calls.filter(({ arguments: [name] }) => name.startsWith("removing"));
+  assert.equal(removals.length, 3);
+});
+
+test("workers that close together take no more events, and end in slices", async (t) => {
+  const { db, work } = await opened(t);
+  const handler = t.mock.fn(() => {});
+  const workers = [1, 2, 3].map(() => work({ concurrency: WAKE_UPS_PER_SLICE }, handler));
+  await db.waitForIdle();
+  const resumes: (() => void)[] = [];
+  const slices = t.mock.method(schedulerOf(db.clock), "nextUpkeepSlice", () => {
+    return new Promise<void>((resolve) => resumes.push(resolve));
+  });
+  let ended = 0;
+  const closed = workers.map((worker) => worker.close().then(() => ended++));
+  await db.publishRange(0, 5);
+  await db.waitForIdle();
+  assert.equal(ended, 1);
+  slices.mock.restore();
+  for (const resume of resumes) resume();
+  await Promise.all(closed);
+  assert.equal(handler.mock.callCount(), 0);
 });
