@@ -7,14 +7,22 @@ import { missingFileError } from "../base/missing-file-error.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
+import { nextSlice, TIME_SLICE_MS } from "../ports/scheduler.ts";
+import type { SchedulerClock } from "../ports/scheduler.ts";
 import type { Replica } from "./replica.ts";
+
+export interface ReplayOptions {
+  /** With a clock, the replay pauses between records, because one read of the log returns many. */
+  readonly clock?: SchedulerClock;
+  /** Returns whether the base tree has space for this many bytes of rows. */
+  readonly hasDiskSpace: (rowBytes: number) => Promise<boolean>;
+}
 
 /** Throws CORRUPTION if the log and the base tree do not match, or if a record is damaged. */
 export async function replayLogIntoReplica(
   log: Log,
   replica: Replica,
-  /** Returns whether the base tree has space for this many bytes of rows. */
-  hasDiskSpace: (rowBytes: number) => Promise<boolean>,
+  { clock, hasDiskSpace }: ReplayOptions,
 ): Promise<void> {
   const { store, freezeRule } = replica;
   const from = logIndex(replica.index + 1);
@@ -28,11 +36,16 @@ export async function replayLogIntoReplica(
     const state = `the base tree needs records from ${from}`;
     throw missingFileError(`Log starts at record ${log.first}, but ${state}`, "the base tree");
   }
+  let sliceStart = clock?.monotonic() ?? 0;
   for await (const record of log.read(from)) {
     // Copy the record's body, because the decoded rows point into it and its buffer is reused for
     // the next record.
     decodeMutations(Buffer.from(record.body), store);
     replica.index = record.index;
+    if (clock !== undefined && clock.monotonic() - sliceStart >= TIME_SLICE_MS) {
+      await nextSlice(clock);
+      sliceStart = clock.monotonic();
+    }
     if (!freezeRule.isDue(store, record.body.length)) continue;
     if (!(await hasDiskSpace(store.activeRowBytes))) continue;
     store.freeze(record.index);

@@ -243,9 +243,10 @@ export class Shard {
    */
   static async open(options: ShardOptions): Promise<Shard> {
     const replica = options.replica ?? openReplica(options.base, options.memtableBytesMax);
-    await replayLogIntoReplica(options.log, replica, (rowBytes) =>
-      hasDiskSpaceForRows(options, rowBytes),
-    );
+    await replayLogIntoReplica(options.log, replica, {
+      clock: options.clock,
+      hasDiskSpace: (rowBytes) => hasDiskSpaceForRows(options, rowBytes),
+    });
     const shard = new Shard(options, replica);
     await shard.#storage.disk?.check();
     return shard;

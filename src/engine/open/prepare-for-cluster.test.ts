@@ -52,7 +52,7 @@ class Cluster {
     const replica = openReplica(openMemoryTree(node.storage), memtableBytesMax);
     await untilSettled(
       clock,
-      replayLogIntoReplica(log, replica, async () => true),
+      replayLogIntoReplica(log, replica, { hasDiskSpace: async () => true }),
     );
     const connection = { log: stream, logMadeAt: "today" };
     await untilSettled(

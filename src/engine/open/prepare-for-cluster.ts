@@ -140,7 +140,7 @@ async function moveOwnLog(path: string, options: PrepareForClusterOptions): Prom
   const own = await openSegmentLog(directory, options);
   try {
     const replica = openReplica(base, memtableBytesMax);
-    await replayLogIntoReplica(own, replica, async () => true);
+    await replayLogIntoReplica(own, replica, { hasDiskSpace: async () => true });
     replica.store.freeze(replica.index);
     await replica.store.flush(replica.index);
     info(`Moving the log of ${path} to stream ${stream.name} of the cluster`);
