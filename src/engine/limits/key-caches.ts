@@ -97,6 +97,7 @@ export class KeyCaches implements NamespaceCaches {
     if (!this.#load(view)) return;
     this.#watchUse();
     this.#onChange();
+    this.checkAll();
   }
 
   /** Works like reload(), if only the rows at `keys` can have changed. */
@@ -107,6 +108,10 @@ export class KeyCaches implements NamespaceCaches {
     if (changed.length === 0) return;
     this.#watchUse();
     this.#onChange();
+    for (const key of changed) {
+      const cache = this.active.get(namespaceIdIn(key));
+      if (cache !== undefined) this.grown(cache, 0);
+    }
   }
 
   statusOf(namespaceId: number): CacheStatus {
@@ -185,7 +190,7 @@ export class KeyCaches implements NamespaceCaches {
 
   /** Returns whether the setting has changed. */
   #loadRow(key: Key, row: Uint8Array | undefined): boolean {
-    const id = Number(key.slice(prefix.length));
+    const id = namespaceIdIn(key);
     const text = row && Buffer.from(row).toString();
     if (text === this.#stored.get(id)) return false;
     if (text === undefined) this.#stored.delete(id);
@@ -279,6 +284,10 @@ function evictUnlessLocked(cache: KeyCache): number {
     if (error instanceof RowsLockedError) return 0;
     throw error;
   }
+}
+
+function namespaceIdIn(key: Key): number {
+  return Number(key.slice(prefix.length));
 }
 
 function parseSettings(text: string | undefined): CacheSettings {

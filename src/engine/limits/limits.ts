@@ -89,6 +89,8 @@ const BATCH_REQUESTS_MAX = 100_000;
 const SUBJECTS_PER_STEP = 4;
 const newline = 10;
 
+/** Gets the subjects that were changed or removed: none for a cache, and undefined if unknown. */
+type LimitListener = (subjects?: readonly LimitSubject[]) => void;
 type SubjectFilter = (name: LimitSubjectName) => boolean;
 
 export class LimitEnforcer {
@@ -98,7 +100,7 @@ export class LimitEnforcer {
   readonly #deps: LimitEnforcerDependencies;
   readonly #subjects: LimitSubjectStore;
   readonly #quotas: QuotaEnforcer;
-  readonly #listeners = new Set<(subject?: LimitSubject) => void>();
+  readonly #listeners = new Set<LimitListener>();
   /** The number of requests that each transaction has charged to each rate limit. */
   readonly #batches = new WeakMap<object, Map<TokenBucketRateLimiter, number>>();
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
@@ -108,12 +110,12 @@ export class LimitEnforcer {
     this.#deps = deps;
     this.#subjects = new LimitSubjectStore({
       ...deps,
-      onChange: (subject) => this.#changed(subject),
+      onChange: (subject) => this.#changed(subject && [subject]),
       onRefused: (kind, limit, count) => {
         this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
       },
     });
-    this.caches = new KeyCaches(deps, () => this.#changed());
+    this.caches = new KeyCaches(deps, () => this.#changed([]));
     deps.namespaces.caches = this.caches;
     this.#quotas = new QuotaEnforcer(deps, this.#subjects, this.caches);
     this.isOn = this.#subjects.size > 0;
@@ -178,8 +180,8 @@ export class LimitEnforcer {
     this.#quotas.measureAgain();
   }
 
-  /** Calls `listener` whenever limits are set or removed, with their subject if there is only one. */
-  onChange(listener: (subject?: LimitSubject) => void): void {
+  /** Calls `listener` whenever limits or caches are set or removed. */
+  onChange(listener: LimitListener): void {
     this.#listeners.add(listener);
   }
 
@@ -301,10 +303,10 @@ export class LimitEnforcer {
     return reports;
   }
 
-  #changed(subject?: LimitSubject): void {
+  #changed(subjects?: readonly LimitSubject[]): void {
     this.isOn = this.#subjects.size > 0;
-    this.#quotas.changed(subject);
-    for (const listener of this.#listeners) listener(subject);
+    this.#quotas.changed(subjects);
+    for (const listener of this.#listeners) listener(subjects);
   }
 
   #subjectsOf({

@@ -8,7 +8,9 @@ import { finishSteps } from "../../base/steps.ts";
 import { Scheduler } from "../../ports/scheduler.ts";
 import type { Engine } from "../engine.ts";
 import { UNCHANGED_PER_REPORT_MAX } from "./changed-entries.ts";
+import { KeyCache } from "./key-cache.ts";
 import { meteredRangesOf } from "./metered-ranges.ts";
+import { LimitSubjectStore } from "./limit-subject-store.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
 import { TopicUsageMeter } from "./topic-usage-meter.ts";
 
@@ -40,6 +42,21 @@ test("changing a limit counts only its own namespace, and listing all of them pa
   const listed = engine.limits.listInSlices();
   assert.ok(pauses.callCount() > 0 && counts.callCount() < COUNT, `${counts.callCount()} counts`);
   assert.deepEqual(await listed, engine.limits.list());
+});
+
+test("changing a cache or a limit visits no other cache or limit", async (t) => {
+  const { engine } = await openTree(t);
+  const cache = { maxBytes: 1e6, policy: "allkeys-lru" } as const;
+  await limitTenants(engine);
+  await Promise.all(tenants.map((name) => engine.namespaces.setCache(name, cache)));
+  // The background measurement visits all caches after each round.
+  t.mock.method(engine.shardParts.clock, "after", () => ({ cancel() {} }));
+  const caches = t.mock.method(KeyCache.prototype, "addDebt").mock;
+  const limits = t.mock.method(LimitSubjectStore.prototype, "of").mock;
+  await engine.namespaces.setCache("other", cache);
+  await engine.limits.set({ kind: "namespaces", name: "other" }, quota);
+  assert.equal(caches.callCount(), 1);
+  assert.ok(limits.callCount() < 20, `${limits.callCount()} lookups`);
 });
 
 test("a quota on a large tree counts its events without reading the tree", async (t) => {

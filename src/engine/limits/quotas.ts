@@ -146,15 +146,13 @@ export class QuotaEnforcer {
     this.#timer?.cancel();
   }
 
-  /** Updates the hooks and measurements after the limits of one subject, or of any, have changed. */
-  changed(subject?: LimitSubject): void {
+  /** Updates the hooks and measurements after a cache, or the limits of these or any subjects, have changed. */
+  changed(changed?: readonly LimitSubject[]): void {
     if (!this.#isRunning) return;
     const { shard, model } = this.#deps;
-    const subjects = subject
-      ? [subject]
-      : [...this.#uses.keys(), ...this.#limited("namespaces").values()];
+    const subjects = changed ?? [...this.#uses.keys(), ...this.#limited("namespaces").values()];
     for (const each of subjects) this.#updateUse(each);
-    this.hasStorageQuotas = [...this.#uses.values()].some(({ rows }) => rows !== undefined);
+    this.hasStorageQuotas = hasMeteredRows(this.#uses.values());
     const hasOwners = this.#uses.size + this.#caches.active.size > 0;
     this.#owners = hasOwners ? this.#newOwners() : undefined;
     // Install the write check even without storage quotas, because it also detects new namespaces.
@@ -168,7 +166,7 @@ export class QuotaEnforcer {
     this.#measuresPoints = databases.some(({ max }) => max.storageBytes !== undefined);
     this.#round = [];
     this.#wait(0);
-    this.#caches.checkAll();
+    if (changed === undefined) this.#caches.checkAll();
   }
 
   #limited(kind: "namespaces" | "databases"): ReadonlyMap<string, LimitSubject> {
@@ -472,6 +470,11 @@ export class QuotaEnforcer {
       return false;
     }
   }
+}
+
+function hasMeteredRows(uses: Iterable<NamespaceUse>): boolean {
+  for (const { rows } of uses) if (rows !== undefined) return true;
+  return false;
 }
 
 function isDue(measure: Owner | Measure): boolean {

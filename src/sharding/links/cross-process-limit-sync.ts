@@ -96,11 +96,11 @@ export class CrossProcessLimitSync {
       limits.caches.recount();
     });
     limits.onChange((changed) => {
-      for (const subject of changed === undefined ? limits.subjects : [changed]) {
+      for (const subject of changed ?? limits.subjects) {
         this.#subjects.add(subject);
         if (!this.#known.has(subject)) this.#sumElsewhere(subject);
       }
-      this.#withdrawRemoved(changed === undefined ? [...this.#subjects] : [changed]);
+      this.#withdrawRemoved(changed ?? [...this.#subjects]);
       // A process of an earlier release adds up the reports only when it receives one.
       this.#reported = new WeakMap();
       this.#reportedCaches = new WeakMap();
