@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { OrderedTree } from "../store/ordered-tree.ts";
 import { RowWatchRegistry } from "./row-watch-registry.ts";
 
 const row = (key: string) => ({ start: key, end: `${key}\0` });
@@ -58,4 +59,16 @@ test("RowWatchRegistry: a write touches exactly the watches of its rows", () => 
     },
   );
   fc.assert(property, { numRuns: 300 });
+});
+
+test("RowWatchRegistry ends its last watch without visiting the ranges", (t) => {
+  const rows = new RowWatchRegistry();
+  const first = rows.watch([row("a"), row("b")]);
+  const deletions = t.mock.method(OrderedTree.prototype, "deleteRange").mock;
+  first.close();
+  assert.deepEqual([deletions.callCount(), rows.active], [0, false]);
+  const second = rows.watch([row("a")]);
+  first.close();
+  rows.delete("a");
+  assert.deepEqual([first.isTouched, second.isTouched], [false, true]);
 });

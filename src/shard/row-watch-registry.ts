@@ -34,6 +34,7 @@ interface Watch {
 }
 
 interface Entry {
+  readonly start: Key;
   readonly end: Key;
   /** Maps each watch to whether the range was empty when the watch began. */
   readonly watches: Map<Watch, boolean>;
@@ -44,7 +45,8 @@ export class RowWatchRegistry implements WriteObserver {
    * Receives writes before they are applied. A rollback is reported as a deletion of all rows.
    */
   listener: WriteObserver | undefined;
-  readonly #entries = new OrderedTree<Entry>();
+  #entries = new OrderedTree<Entry>();
+  #watchCount = 0;
 
   /** Whether there are watches or a listener, in which case writes must be sent to this sink. */
   get active(): boolean {
@@ -53,13 +55,22 @@ export class RowWatchRegistry implements WriteObserver {
 
   watch(ranges: readonly WatchedRange[]): RowWatchHandle {
     const watch: Watch = { isTouched: false };
-    for (const range of ranges) this.#entryOf(range).watches.set(watch, range.isEmpty === true);
+    const entries = ranges.map((range) => {
+      const entry = this.#entryOf(range);
+      entry.watches.set(watch, range.isEmpty === true);
+      return entry;
+    });
+    let isOpen = true;
+    this.#watchCount++;
     return {
       get isTouched() {
         return watch.isTouched;
       },
       close: () => {
-        for (const range of ranges) this.#remove(range, watch);
+        if (!isOpen) return;
+        isOpen = false;
+        if (--this.#watchCount === 0) this.#entries = new OrderedTree();
+        else for (const entry of entries) this.#remove(entry, watch);
       },
     };
   }
@@ -99,20 +110,18 @@ export class RowWatchRegistry implements WriteObserver {
 
   #entryOf({ start, end }: WatchedRange): Entry {
     const before = this.#entries.floor(start);
-    const known = this.#entries.get(start);
-    if (known !== undefined) {
-      assert(known.end === end, "Watched ranges that begin alike must end alike");
-      return known;
+    if (before?.start === start) {
+      assert(before.end === end, "Watched ranges that begin alike must end alike");
+      return before;
     }
     assert(before === undefined || before.end <= start, "Watched ranges must not overlap");
-    const entry: Entry = { end, watches: new Map() };
+    const entry: Entry = { start, end, watches: new Map() };
     this.#entries.set(start, entry);
     return entry;
   }
 
-  #remove({ start }: WatchedRange, watch: Watch): void {
-    const entry = this.#entries.get(start);
-    if (entry?.watches.delete(watch) !== true || entry.watches.size > 0) return;
+  #remove({ start, watches }: Entry, watch: Watch): void {
+    if (!watches.delete(watch) || watches.size > 0) return;
     this.#entries.deleteRange(start, `${start}\0`, ignore);
   }
 }

@@ -259,7 +259,7 @@ export class OrderedTree<V> {
     if (node.children === undefined) {
       const from = lowerBound(node.keys, start);
       const to = end === undefined ? node.keys.length : lowerBound(node.keys, end);
-      this.#reportRemoved(node, { ...range, from, to });
+      this.#reportRemoved(node, { from, to, onRemoved: range.onRemoved });
       node.keys.splice(from, to - from);
       node.values.splice(from, to - from);
       return;

@@ -93,9 +93,8 @@ export class SessionWatchedKeys {
       // Do not watch the rows of an already expired key, because its removal must not count as a
       // change.
       if (wasThere || tip.get(space.header(key)) === undefined) {
-        ranges.push(
-          ...watchedRowsOfKey(keys.space, key).map((range) => ({ ...range, isEmpty: !wasThere })),
-        );
+        for (const { start, end } of watchedRowsOfKey(space, key))
+          ranges.push({ start, end, isEmpty: !wasThere });
       }
     }
     this.#rows.push(this.#shard.watched.watch(ranges));
