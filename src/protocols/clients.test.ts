@@ -27,3 +27,21 @@ test("ClientRegistry notifies only the clients of the user that was changed", as
   assert.deepEqual([clients.size, clients.countOf("http"), clients.countOf("grpc")], [2, 2, 0]);
   await shard.close();
 });
+
+test("ClientRegistry visits each client once when many users are deleted together", async () => {
+  const { shard } = await openTestShard();
+  const users = new UserStore(shard, new SeededRandom(1));
+  const clients = new ClientRegistry(new RealClock(), users);
+  const names = ["ann", "bob", "eve"];
+  const catalog = { isCommand: () => true, isCategory: () => true };
+  for (const name of names) await users.change(name, ["on"], catalog);
+  const told: string[] = [];
+  let visits = 0;
+  for (const name of names) {
+    const client = fakeClient(clients, { userChanged: ({ account }) => told.push(account.name) });
+    Object.defineProperty(client, "userName", { get: () => (visits++, name) });
+  }
+  await users.delete(names);
+  assert.deepEqual([told, visits], [names, 3]);
+  await shard.close();
+});

@@ -130,7 +130,7 @@ export class ClientRegistry {
   /** If `users` and `limits` are given, the clients are notified of changes to them. */
   constructor(
     clock: Clock,
-    users?: Pick<UserStore, "onChange">,
+    users?: Pick<UserStore, "onChanges">,
     limits?: Pick<LimitEnforcer, "onChange">,
   ) {
     this.pause = new ClientPauseGate(clock);
@@ -140,9 +140,10 @@ export class ClientRegistry {
     this.slowLog = new SlowLog(clock);
     this.monitors = new MonitorBroadcaster(clock);
     this.latency = new LatencyMonitor(clock);
-    users?.onChange((change) => {
+    users?.onChanges((changes) => {
       for (const client of this.#clients.values()) {
-        if (client.userName === change.account.name) client.userChanged(change);
+        const change = changes.get(client.userName);
+        if (change !== undefined) client.userChanged(change);
       }
     });
     limits?.onChange(() => {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../test/support/test-shard.ts";
 import { until } from "../../test/support/until.ts";
+import { UserPermissions } from "../engine/auth/access.ts";
 import { UserStore } from "../engine/auth/user-store.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
@@ -143,4 +144,18 @@ test("applyPasswordSettings(): a stored password persists, unless the settings o
   await (await start(password)).users.setDefaultPassword("new");
   assert.equal(await (await start(password)).users.hasOnlyPassword("default", "pw"), true);
   assert.equal(await (await start()).users.hasOnlyPassword("default", "new"), true);
+});
+
+test("the warning of a lockout checks other users only when its administrator is gone", async (t) => {
+  const { users, warnings } = await (await setUp()).start();
+  for (let n = 0; n < 50; n++) await users.change(`u${n}`, ["on", "nopass"], names);
+  for (const name of ["y", "z"]) await users.change(name, ["on", "nopass", "+@all"], names);
+  await users.change("default", ["off"], names);
+  const checks = t.mock.method(UserPermissions.prototype, "denial").mock;
+  await users.change("u0", ["+get"], names);
+  assert.equal(checks.callCount(), 1);
+  await users.delete(["y"]);
+  assert.deepEqual(warnings, []);
+  await users.delete(["z"]);
+  assert.match(String(warnings), /No user can log in/);
 });

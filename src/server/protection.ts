@@ -148,9 +148,13 @@ function warnOfChangedPassword(users: UserStore, password: string, warn: Warn): 
 /** Warns if no user can manage users any more. The check runs now and after each change. */
 function warnOfLockout(users: UserStore, warn: Warn): void {
   let isLocked = false;
+  let administrator: Account | undefined;
   const check = (): void => {
+    // A deleted account has no permissions.
+    if (administrator !== undefined && mayChangeUsers(administrator)) return;
     const wasLocked = isLocked;
-    isLocked = !users.some(mayChangeUsers);
+    administrator = users.all.find(mayChangeUsers);
+    isLocked = administrator === undefined;
     if (!isLocked || wasLocked) return;
     warn(
       "No user can log in and change users any more. To regain access, stop the server and run " +
@@ -158,7 +162,7 @@ function warnOfLockout(users: UserStore, warn: Warn): void {
     );
   };
   check();
-  users.onChange(check);
+  users.onChanges(check);
 }
 
 function mayChangeUsers({ access }: Account): boolean {

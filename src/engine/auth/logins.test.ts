@@ -11,7 +11,7 @@ const names = { isCommand: () => true, isCategory: () => true };
 
 async function open() {
   const { shard, clock, log } = await openTestShard();
-  const start = (): UserStore => new UserStore(shard, new RealRandom(), clock);
+  const start = (): UserStore => new UserStore(shard, new RealRandom(), { clock });
   const users = start();
   await users.change("ann", ["on", "nopass"], names);
   const rows = () => [

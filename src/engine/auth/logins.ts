@@ -97,7 +97,8 @@ export class LoginSessionStore {
 
   /** Revokes all logins of the users. Enabling a user again does not restore them. */
   endAllOf(...users: readonly string[]): Promise<void> {
-    const own = this.#all().filter(([, row]) => users.includes(row.user));
+    const names = new Set(users);
+    const own = this.#all().filter(([, row]) => names.has(row.user));
     return this.#write(own.map(([key]) => [key, undefined]));
   }
 

@@ -8,10 +8,13 @@
  * all permissions. A change becomes visible once it is durable. Changes to one user are serialized.
  * Changes to different users run concurrently, because hashing a new password is slow.
  */
+import { asBuffer } from "../../base/as-buffer.ts";
 import { CronosError } from "../../base/errors.ts";
 import { wallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
+import { finishSteps, mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -69,6 +72,9 @@ export interface UserChange {
   readonly before: StoredUserState;
 }
 
+/** The changes that have taken effect together, by user name. */
+export type UserChanges = ReadonlyMap<string, UserChange>;
+
 /** The data needed to verify a SCRAM-SHA-256 login. An unknown user gets a plausible fake salt. */
 export interface ScramCredentials {
   readonly salt: string;
@@ -77,6 +83,13 @@ export interface ScramCredentials {
    * password with SCRAM keys.
    */
   readonly keys: readonly ScramKeys[];
+}
+
+export type PreloadedUsers = readonly (readonly [name: string, access: UserPermissions])[];
+
+interface UserStoreOptions {
+  readonly clock?: Pick<Clock, "now">;
+  readonly preloaded?: PreloadedUsers | undefined;
 }
 
 interface KnownAccount extends Account {
@@ -99,7 +112,7 @@ export class UserStore {
   readonly #random: Random;
   readonly #passwords: PasswordVerifier;
   readonly #accounts = new Map<string, KnownAccount>();
-  readonly #listeners = new Set<(change: UserChange) => void>();
+  readonly #listeners = new Set<(changes: UserChanges) => void>();
   /** The most recently queued change of each user that has changes in progress. */
   readonly #changing = new Map<string, Promise<void>>();
   /** The number of users that are being created. */
@@ -121,8 +134,8 @@ export class UserStore {
   #secret: string | undefined;
   #isReplica = false;
 
-  /** Loads all users from the shard. */
-  constructor(shard: Shard, random: Random, clock?: Pick<Clock, "now">) {
+  /** Loads all users from the shard, unless they are preloaded. */
+  constructor(shard: Shard, random: Random, { clock, preloaded }: UserStoreOptions = {}) {
     this.#shard = shard;
     this.#random = random;
     this.#passwords = new PasswordVerifier(random);
@@ -131,32 +144,46 @@ export class UserStore {
     this.logins = new LoginSessionStore({ shard, random, clock: time, passwordsOf });
     this.changes = new AuditLog(shard, time);
     this.#set(defaultUserName, unrestrictedUserState);
-    for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
+    for (const [name, access] of preloaded ?? finishSteps(preloadUsers(shard.tip)))
+      this.#setAccess(name, access);
     shard.attach({ rowPrefix: prefix, rebuild: (view) => this.reload(view) });
-  }
-
-  *#stored(view: ReadView): Iterable<[name: string, state: StoredUserState]> {
-    for (const [key, value] of view.range(prefix, keyAfterPrefix(prefix))) {
-      const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("utf8");
-      yield [key.slice(prefix.length), JSON.parse(text) as StoredUserState];
-    }
   }
 
   /** Reloads the users from `view`, after another process has changed their rows. */
   reload(view: ReadView): void {
-    const stored = new Map(this.#stored(view));
-    for (const [name, found] of stored) {
-      const before = this.#accounts.get(name)?.access.state;
-      const { noPassword, passwords, scram = {} } = before ?? found;
-      const isGiven = this.#hasConfiguredPassword && name === defaultUserName;
-      const state = isGiven ? { ...found, noPassword, passwords, scram } : found;
-      if (JSON.stringify(before) === JSON.stringify(state)) continue;
-      const account = this.#set(name, state);
-      this.#notify({ account, isDeleted: false, before: before ?? initialUserState });
+    const removed = new Set(this.#accounts.keys());
+    const changes: (UserChange | undefined)[] = [];
+    for (const [key, value] of view.range(prefix, keyAfterPrefix(prefix))) {
+      removed.delete(key.slice(prefix.length));
+      changes.push(this.#loadRow(key, value));
     }
-    for (const name of this.#accounts.keys()) {
-      if (!stored.has(name) && name !== defaultUserName) this.#remove(name);
-    }
+    for (const name of removed) changes.push(this.#loadRow(prefix + name, undefined));
+    this.#notify(changes.filter((change) => change !== undefined));
+  }
+
+  /** Works like reload(), if only the rows at `keys` can have changed. */
+  reloadRows(view: ReadView, keys: readonly Key[]): void {
+    this.#notify(keys.flatMap((key) => this.#loadRow(key, view.get(key)) ?? []));
+  }
+
+  #loadRow(key: Key, value: Uint8Array | undefined): UserChange | undefined {
+    const name = key.slice(prefix.length);
+    const before = this.#accounts.get(name)?.access.state;
+    if (value === undefined)
+      return before === undefined || name === defaultUserName ? undefined : this.#remove(name);
+    const text = asBuffer(value).toString();
+    const known = JSON.stringify(before);
+    if (text === known) return undefined;
+    const found = JSON.parse(text) as StoredUserState;
+    const { noPassword, passwords, scram = {} } = before ?? found;
+    const isGiven = this.#hasConfiguredPassword && name === defaultUserName;
+    const state = isGiven ? { ...found, noPassword, passwords, scram } : found;
+    if (isGiven && JSON.stringify(state) === known) return undefined;
+    return {
+      account: this.#set(name, state),
+      isDeleted: false,
+      before: before ?? initialUserState,
+    };
   }
 
   /** The default user's state if its password comes from requirePassword(), otherwise undefined. */
@@ -173,7 +200,7 @@ export class UserStore {
     this.#isReplica = true;
     this.#hasConfiguredPassword = given !== undefined;
     if (given === undefined || JSON.stringify(given) === JSON.stringify(before)) return;
-    this.#notify({ account: this.#set(defaultUserName, given), isDeleted: false, before });
+    this.#notify([{ account: this.#set(defaultUserName, given), isDeleted: false, before }]);
   }
 
   #passwordsOf(name: string): string | undefined {
@@ -183,12 +210,12 @@ export class UserStore {
     return given ?? (state.noPassword ? "nopass" : String(state.passwords));
   }
 
-  #remove(name: string): void {
+  #remove(name: string): UserChange {
     const before = this.#accounts.get(name)?.access.state ?? initialUserState;
     // Remove all permissions before deleting, because other code may still hold the Account object.
     const account = this.#set(name, initialUserState);
     this.#accounts.delete(name);
-    this.#notify({ account, isDeleted: true, before });
+    return { account, isDeleted: true, before };
   }
 
   /** The user of clients that have not logged in. */
@@ -287,7 +314,7 @@ export class UserStore {
       passwords: [passwordHash(password)],
     });
     // Notify listeners, so that clients that connected without a password lose their permissions.
-    this.#notify({ account: this.default, isDeleted: false, before: state });
+    this.#notify([{ account: this.default, isDeleted: false, before: state }]);
   }
 
   /**
@@ -374,7 +401,7 @@ export class UserStore {
       const account = await (before ? this.#store(name, state) : this.#create(name, state));
       const isOther = shown !== undefined && passwordsDiffer(shown, changed);
       if (isOther && name === defaultUserName) this.#configuredHash = undefined;
-      this.#notify({ account, isDeleted: false, before: before ?? initialUserState });
+      this.#notify([{ account, isDeleted: false, before: before ?? initialUserState }]);
       if (isOther || (before?.isOn === true && !state.isOn)) await this.logins.endAllOf(name);
     });
   }
@@ -451,7 +478,7 @@ export class UserStore {
       await this.#shard.execute((tx) => {
         for (const name of found) tx.delete(prefix + name);
       });
-      for (const name of found) this.#remove(name);
+      this.#notify(found.map((name) => this.#remove(name)));
       await this.logins.endAllOf(...found);
       return found.length;
     });
@@ -469,12 +496,19 @@ export class UserStore {
 
   /** Calls `listener` when a user is changed or deleted. Returns a function that unsubscribes. */
   onChange(listener: (change: UserChange) => void): () => void {
+    return this.onChanges((changes) => changes.forEach((change) => listener(change)));
+  }
+
+  /** Works like onChange(), with one call for all users that change together, which may be thousands. */
+  onChanges(listener: (changes: UserChanges) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  #notify(change: UserChange): void {
-    for (const listener of this.#listeners) listener(change);
+  #notify(changes: readonly UserChange[]): void {
+    if (changes.length === 0) return;
+    const byName = new Map(changes.map((change) => [change.account.name, change]));
+    for (const listener of this.#listeners) listener(byName);
   }
 
   async #create(name: string, state: StoredUserState): Promise<Account> {
@@ -500,10 +534,13 @@ export class UserStore {
   }
 
   #set(name: string, state: StoredUserState): Account {
-    const access = new UserPermissions(state);
+    return this.#setAccess(name, new UserPermissions(state));
+  }
+
+  #setAccess(name: string, access: UserPermissions): Account {
     const known = this.#accounts.get(name);
     const stored = known?.access.state.passwords ?? [];
-    this.#passwords.forget(stored.filter((each) => !state.passwords.includes(each)));
+    this.#passwords.forget(stored.filter((each) => !access.state.passwords.includes(each)));
     if (known === undefined) {
       const account = {
         name,
@@ -534,6 +571,14 @@ export class UserStore {
     for (const name of names) this.#changing.set(name, ended);
     return done;
   }
+}
+
+/** Reads all stored users and compiles their rules. */
+export function preloadUsers(view: ReadView): Steps<PreloadedUsers> {
+  return mapInSteps(view.range(prefix, keyAfterPrefix(prefix)), ([key, value]) => {
+    const state = JSON.parse(asBuffer(value).toString()) as StoredUserState;
+    return [key.slice(prefix.length), new UserPermissions(state)] as const;
+  });
 }
 
 function hasMoreKeys({ scram: after = {} }: StoredUserState, before: StoredUserState): boolean {

@@ -12,12 +12,14 @@ export interface RevocablePermission {
 
 /** Returns the permission that `check` tests, which depends only on the account's rules. */
 export function permissionOfAccount(
-  users: Pick<UserStore, "onChange"> | undefined,
+  users: Pick<UserStore, "onChanges"> | undefined,
   account: Account | undefined,
   check: () => void,
 ): RevocablePermission {
   const onChange: RevocablePermission["onChange"] = (listener) =>
-    users?.onChange((change) => change.account === account && listener()) ?? (() => {});
+    users?.onChanges((changes) => {
+      if (account !== undefined && changes.get(account.name)?.account === account) listener();
+    }) ?? (() => {});
   return { check, onChange };
 }
 

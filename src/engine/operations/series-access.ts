@@ -158,7 +158,7 @@ export class SeriesAccessControl {
    */
   onChange(listener: () => void): () => void {
     const { users, keys } = this.#options;
-    const ends = [users.onChange(listener), keys.onDropped(listener)];
+    const ends = [users.onChanges(listener), keys.onDropped(listener)];
     return () => ends.forEach((end) => end());
   }
 

@@ -48,7 +48,7 @@ export class SeriesTaskAuthorizer implements SeriesTaskPermissions {
   }
 
   onChange(listener: () => void): () => void {
-    return this.#users.onChange(listener);
+    return this.#users.onChanges(listener);
   }
 }
 

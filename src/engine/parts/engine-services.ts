@@ -137,7 +137,11 @@ export class EngineServices {
       capabilities: deps.leading?.capabilities,
     });
     this.zmapWatches = new ZMapWatchRegistry(this.keysShard);
-    this.users = new UserStore(this.keysShard, deps.random, deps.queryClock ?? deps.clock);
+    this.users = new UserStore(this.keysShard, deps.random, {
+      clock: deps.queryClock ?? deps.clock,
+      // A follower has preloaded nothing.
+      preloaded: this.keysShard === running.shard ? running.preloaded.takeUsers() : undefined,
+    });
     this.scripts = new LuaScriptService(this.keysShard, deps);
     this.#keys = new SharedKeyspaceServices({
       ...deps,

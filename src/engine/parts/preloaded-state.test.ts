@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runCountingSteps } from "../../../test/support/count-steps.ts";
+import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { finishSteps } from "../../base/steps.ts";
 import { PreloadedState } from "./preloaded-state.ts";
@@ -17,4 +19,28 @@ test("PreloadedState keeps only the buckets that need work at the start", async 
     state.takeBuckets().map(({ name }) => name),
     ["collated", "collatedIndex"],
   );
+});
+
+test("PreloadedState reads buckets with many indexes in more steps", async (t) => {
+  const db = await BucketShards.start(t, { count: 1 });
+  const steps = () =>
+    runCountingSteps(PreloadedState.read(db.all.engine(0).shardParts.shard.tip)).steps;
+  const before = steps();
+  const indexes = Array.from({ length: 63 }, (_, n) => ({ key: { [`k${n}`]: 1 }, name: `k${n}` }));
+  for (let n = 0; n < 10; n++) await db.run({ createIndexes: `b${n}`, indexes });
+  assert.equal(steps() - before, 2);
+});
+
+test("a start reads the users in steps, before the engine is built", async (t) => {
+  const db = await EngineFixture.start(t);
+  const steps = () => runCountingSteps(PreloadedState.read(db.engine.shardParts.shard.tip)).steps;
+  const before = steps();
+  const catalog = { isCommand: () => true, isCategory: () => true };
+  const names = Array.from({ length: 600 }, (_, n) => `u${n}`);
+  await Promise.all(names.map((name) => db.engine.users.change(name, ["on"], catalog)));
+  assert.equal(steps() - before, 2);
+  const taken = t.mock.method(PreloadedState.prototype, "takeUsers").mock;
+  await db.restart();
+  assert.equal(db.engine.users.find("u7")?.access, new Map(taken.calls[0]?.result).get("u7"));
+  assert.equal(db.engine.users.all.length, 601);
 });

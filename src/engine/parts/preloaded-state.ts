@@ -1,5 +1,5 @@
 /**
- * The large state of time series and documents, which is read in steps before the engine is built.
+ * The large state of time series, documents and users, which is read in steps before the engine is built.
  * Each part is handed out once, so that this object does not keep it in memory.
  */
 import { must } from "../../base/assert.ts";
@@ -8,13 +8,19 @@ import type { Steps } from "../../base/steps.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
 import type { ReadView } from "../../store/base-tree.ts";
+import { preloadUsers } from "../auth/user-store.ts";
+import type { PreloadedUsers } from "../auth/user-store.ts";
 import { needsStartupWork } from "../documents/needs-startup-work.ts";
 import { preloadSeries } from "../series/state/series-models.ts";
 import type { PreloadedSeries } from "../series/state/series-models.ts";
 
+/** Decoding an index costs about as much as reading this many bytes of rows. */
+const INDEX_BYTES = 256;
+
 export class PreloadedState {
   #series: PreloadedSeries | undefined;
   #buckets: readonly Bucket[] | undefined;
+  #users: PreloadedUsers | undefined;
 
   /** The rows that it reads must not change until the engine is built. */
   static *read(snapshot: ReadView): Steps<PreloadedState> {
@@ -23,9 +29,10 @@ export class PreloadedState {
     const buckets: Bucket[] = [];
     yield* forEachInSteps(new BucketCatalog().list(snapshot), (bucket) => {
       if (needsStartupWork(bucket)) buckets.push(bucket);
-      return 0;
+      return bucket.indexes.length * INDEX_BYTES;
     });
     state.#buckets = buckets;
+    state.#users = yield* preloadUsers(snapshot);
     return state;
   }
 
@@ -39,5 +46,11 @@ export class PreloadedState {
     const buckets = must(this.#buckets);
     this.#buckets = undefined;
     return buckets;
+  }
+
+  takeUsers(): PreloadedUsers {
+    const users = must(this.#users);
+    this.#users = undefined;
+    return users;
   }
 }

@@ -22,7 +22,7 @@ import { FailPointRegistry } from "./fail-points.ts";
 import type { CommandRelayChannel } from "./command-relay-channel.ts";
 import { ClientSessionRegistry } from "./sessions/client-session-registry.ts";
 import type { MongoIsolation } from "./sessions/isolation.ts";
-import { sessionIdPrefix } from "./sessions/session-id.ts";
+import { userOfSessionId } from "./sessions/session-id.ts";
 import type { SessionSelection } from "./sessions/session-id.ts";
 import { SnapshotRegistry } from "./sessions/snapshots.ts";
 import { TopologyTracker } from "./topology-tracker.ts";
@@ -128,8 +128,11 @@ export class MongoServer {
     this.cursors = new MongoCursorRegistry(clock, random, options.relayLink?.links.own);
     this.sessions = new ClientSessionRegistry(clock, () => engine.openSession());
     // A transaction belongs to a session, which outlives the connections that the registry notifies.
-    this.#unwatchUsers = engine.users.onChange((change) => {
-      for (const session of this.sessions.all(sessionIdPrefix(change))) session.userChanged(change);
+    this.#unwatchUsers = engine.users.onChanges((changes) => {
+      for (const session of this.sessions.all("")) {
+        const change = changes.get(userOfSessionId(session.id));
+        if (change !== undefined) session.userChanged(change);
+      }
     });
     this.snapshots = new SnapshotRegistry(this.time, () => engine.openSession());
     this.failPoints = hasFailPoints ? new FailPointRegistry(clock) : undefined;

@@ -27,6 +27,17 @@ test("all processes have a change to users or namespaces when it is acknowledged
   assert.ok(ann.isClosed);
 });
 
+test("a change to a user does not make the other processes read all users", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  const admin = all.connect(0);
+  await admin.pipeline("ACL SETUSER ann on", "ACL SETUSER bob on");
+  const { users } = all.engine(1);
+  const reloads = t.mock.method(users, "reload").mock;
+  await admin.pipeline("ACL SETUSER ann off", "ACL DELUSER bob");
+  assert.deepEqual([users.find("ann")?.access.state.isOn, users.find("bob")], [false, undefined]);
+  assert.equal(reloads.callCount(), 0);
+});
+
 test("a process that was down catches up, and purges namespaces", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const admin = all.connect(0);

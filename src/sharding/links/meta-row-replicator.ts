@@ -278,6 +278,7 @@ export class MetaRowReplicator {
     this.outdatedError = undefined;
     this.#receive([...changes]);
     // An earlier message may have failed after some of its rows were stored.
+    this.#deps.users.reload(shard.tip);
     this.#deps.limits.reload();
     this.#purgeSoon();
     this.#settle(this.outdatedError);
@@ -312,7 +313,8 @@ export class MetaRowReplicator {
       return this.#fallBehind(error);
     }
     const of = (prefix: Key): Change[] => changes.filter(([key]) => key.startsWith(prefix));
-    if (of(usersPrefix).length > 0) this.#deps.users.reload(shard.tip);
+    const userKeys = of(usersPrefix).map(([key]) => key);
+    this.#deps.users.reloadRows(shard.tip, userKeys);
     const limitKeys = of(limitsPrefix).map(([key]) => key);
     if (limitKeys.length > 0) this.#deps.limits.reload(limitKeys);
     for (const [, value] of of(slotMapKey)) routes.adopt(decodePlacement(value));

@@ -30,6 +30,10 @@ export function sessionIdPrefix({ account }: SessionOwner): string {
   return `${account.name}\0`;
 }
 
+export function userOfSessionId(id: string): string {
+  return id.slice(0, id.indexOf("\0"));
+}
+
 /** Returns the command's session id, or undefined if it has no lsid. */
 export function sessionIdOf(client: SessionOwner, args: FieldReader): string | undefined {
   const lsid = args.document("lsid");
