@@ -16,6 +16,8 @@ import {
 } from "../../../test/support/webhook-fixture.ts";
 import { CronosError } from "../../base/errors.ts";
 import { buildSignatureHeaders } from "./signature.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
+import { STARTS_PER_SLICE } from "./webhook-manager.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
@@ -215,4 +217,32 @@ test("a webhook follows its namespace to a new path, and stops when it is remove
   await db.advance(2000);
   const posted = receiver.posts.map(({ body }) => JSON.parse(body.toString()).namespace);
   assert.deepEqual(posted, ["b"]);
+});
+
+test("many webhooks start in slices, except those that are stopped meanwhile", async (t) => {
+  const { db, receiver } = await startWebhookFixture(t);
+  const { webhooks, users } = db.engine;
+  const catalog = { isCommand: () => true, isCategory: () => true };
+  await users.change("bob", ["on", "+@all", "~*", "&*"], catalog);
+  const groups = Array.from({ length: 2 * STARTS_PER_SLICE }, (_, n) => `g${n}`);
+  for (const group of [...groups, "x"])
+    await webhooks.put(unrestrictedCaller, { topic: "t", group }, { url });
+  const bob = { namespace: "global", account: users.find("bob") };
+  await webhooks.put(bob, { topic: "t", group: "y" }, { url });
+  await db.waitForIdle();
+  const resumes: (() => void)[] = [];
+  const slices = t.mock.method(schedulerOf(db.clock), "nextUpkeepSlice", () => {
+    return new Promise<void>((resolve) => resumes.push(resolve));
+  });
+
+  webhooks.start(receiver);
+  await webhooks.delete(unrestrictedCaller, { topic: "t", group: "x" });
+  await users.delete(["bob"]);
+  await db.publish("a");
+  await db.advance(100);
+  assert.equal(receiver.take().length, STARTS_PER_SLICE);
+  slices.mock.restore();
+  for (const resume of resumes) resume();
+  await db.advance(100);
+  assert.equal(receiver.take().length, STARTS_PER_SLICE);
 });

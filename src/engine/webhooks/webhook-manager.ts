@@ -3,7 +3,7 @@
  * allows its host and its creator has the necessary permissions. While it is stopped, its events
  * wait in their group.
  */
-import { CronosError } from "../../base/errors.ts";
+import { CronosError, isCronosError } from "../../base/errors.ts";
 import { redactUrlSecrets } from "../../base/redact-url.ts";
 import { checkWellFormedUnicode } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -17,6 +17,7 @@ import {
   webhookRowKey,
   webhookPrefix,
 } from "../../models/events/topics/rows.ts";
+import { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -42,6 +43,8 @@ const OLD_SECRET_MS = 86_400_000;
  * same attempt.
  */
 const CLOSE_MS = 5000;
+/** Most of a start follows in promises, so a slice is limited by count. */
+export const STARTS_PER_SLICE = 32;
 
 export interface WebhookManagerDependencies {
   readonly shard: Shard;
@@ -109,6 +112,10 @@ export class WebhookManager {
    * The running workers, keyed by group id and definition, so that a change restarts the worker.
    */
   readonly #running = new Map<string, EventWorker>();
+  /** The webhooks that the last #reconcile() has allowed, and the keys of those in `#starts`. */
+  #wanted = new Map<string, Stored>();
+  readonly #queued = new Set<string>();
+  readonly #starts: CleanupQueue;
   readonly #ending = new Set<Promise<void>>();
   /** The warnings already logged for stopped webhooks, so that each is logged only once. */
   #loggedStopped = new Set<string>();
@@ -122,7 +129,11 @@ export class WebhookManager {
 
   constructor(deps: WebhookManagerDependencies) {
     this.#deps = deps;
-    deps.users.onChange(() => this.#reconcileSoon());
+    this.#starts = new CleanupQueue(deps.clock, {
+      operation: "starting webhooks",
+      costMax: STARTS_PER_SLICE,
+    });
+    deps.users.onChanges(() => this.#reconcileSoon());
     deps.model.consumers.onGroupEnded = () => this.#reconcileSoon();
     deps.shard.attach({ rebuild: () => this.#reconcileSoon() });
   }
@@ -144,6 +155,7 @@ export class WebhookManager {
 
   async close(): Promise<void> {
     this.#outbound = undefined;
+    this.#starts.close();
     for (const key of this.#running.keys()) this.#end(key);
     await Promise.all(this.#ending);
   }
@@ -319,9 +331,8 @@ export class WebhookManager {
   /** Starts and stops workers to match the stored webhooks that are currently allowed to run. */
   #reconcile(): void {
     this.#isReconcileScheduled = this.#hasNewRows = false;
-    const outbound = this.#outbound;
-    if (outbound === undefined) return;
-    const wanted = new Map<string, Stored>();
+    if (this.#outbound === undefined) return;
+    const wanted = (this.#wanted = new Map<string, Stored>());
     const stopped = new Set<string>();
     for (const stored of this.#stored()) {
       const { group, namespace, row } = stored;
@@ -333,8 +344,24 @@ export class WebhookManager {
     for (const text of stopped) if (!this.#loggedStopped.has(text)) this.#deps.warn(text);
     this.#loggedStopped = stopped;
     for (const key of this.#running.keys()) if (!wanted.has(key)) this.#end(key);
-    for (const [key, stored] of wanted) {
-      if (!this.#running.has(key)) this.#running.set(key, this.#work(stored, outbound));
+    for (const key of wanted.keys()) {
+      if (this.#running.has(key) || this.#queued.has(key)) continue;
+      this.#queued.add(key);
+      this.#starts.add(() => this.#startIfWanted(key));
+    }
+  }
+
+  #startIfWanted(key: string): void {
+    this.#queued.delete(key);
+    const stored = this.#wanted.get(key);
+    const outbound = this.#outbound;
+    // A scheduled #reconcile() may refuse the webhook, and otherwise queues it again.
+    if (stored === undefined || outbound === undefined || this.#isReconcileScheduled) return;
+    try {
+      this.#running.set(key, this.#work(stored, outbound));
+    } catch (error) {
+      if (!isCronosError(error, "CLOSED"))
+        this.#warn(stored.group, `cannot start: ${String(error)}`);
     }
   }
 
