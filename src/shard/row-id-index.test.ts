@@ -340,3 +340,16 @@ test("RowIdIndex loads the rows behind many deleted ones in several steps", asyn
   );
   await shard.close();
 });
+
+test("RowIdIndex loads large rows in more steps", async (t) => {
+  const { shard } = await openTestShard();
+  await shard.execute((tx) => {
+    for (let id = 0; id < 20; id++) tx.put(`t:${id}`, bytes(`${id}`.padEnd(20_000)));
+  });
+  const ranges = t.mock.method(shard.tip, "range").mock;
+  const index = shard.idIndexes.of(table);
+  await index.load();
+  assert.ok(ranges.callCount() >= 10, `${ranges.callCount()} scans`);
+  for (let id = 0; id < 20; id++) assert.equal(index.keyOf(id), `t:${id}`);
+  await shard.close();
+});

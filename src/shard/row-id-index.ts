@@ -24,6 +24,8 @@ import type { DerivedState, Rebuild } from "./shard-options.ts";
 import type { StagedWrites } from "./staged-writes.ts";
 
 const LOADED_ROWS_PER_STEP = 128;
+/** The definition of a bucket with many indexes has several kilobytes to decode. */
+const LOADED_BYTES_PER_STEP = 32 * 1024;
 /** If more rows change at once, the index is loaded again in steps. */
 export const UPDATED_ROWS_MAX = 10_000;
 /** A staged commit causes a reload from this size on, if it changes RELOADED_SHARE of the index. */
@@ -301,12 +303,15 @@ export class RowIdIndex implements DerivedState {
   #loadStep(from: Key): void {
     const limit = LOADED_ROWS_PER_STEP;
     let count = 0;
+    let bytes = 0;
     // A reload usually follows a large change, which may have deleted all rows.
     const scan = new TombstoneLimitedScan(from, this.rowsEnd);
     for (const [key, row] of scan.rows(this.#shard.tip, limit)) {
       for (const id of this.#table.idsOf(row)) this.#set(id, key);
       this.#loadFrom = `${key}\0`;
       count++;
+      bytes += row.length;
+      if (bytes >= LOADED_BYTES_PER_STEP) return;
     }
     if (count < limit) this.#loadFrom = scan.next;
     if (this.#loadFrom === undefined) this.#former = [];
