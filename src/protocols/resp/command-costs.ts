@@ -56,7 +56,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     cluster|countkeysinslot cluster|getkeysinslot
     zgetkey zgetrangesize
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list
-    acl|dryrun info command|info command|docs config|get script|exists pubsub|numsub
+    acl|dryrun acl|list info command|info command|docs config|get script|exists pubsub|numsub
     pubsub|shardnumsub command|getkeysandflags
     event.cancel event.reschedule workflow.save workflow.retry schedule.list
     bucket.insert bucket.divide bucket.query bucket.update bucket.delete bucket.advance

@@ -14,6 +14,7 @@ import { toSuppliedPassword } from "../../../engine/auth/rules.ts";
 import type { SuppliedPassword } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/user-store.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
+import { mapInSlices } from "../../../ports/map-in-slices.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
 import {
   describeRole,
@@ -184,6 +185,21 @@ function describe({ name, access: { state } }: Account, database: string): BsonD
   });
 }
 
+async function usersInfo(call: CommandCall): Promise<BsonDocument> {
+  const { args, client } = call;
+  const names = namesIn(args.value(args.name))?.map(toBinaryString);
+  const { users } = client.server.engine;
+  const named = names && [...new Set(names)].toSorted().flatMap((name) => users.find(name) ?? []);
+  // The copies keep the permissions of this moment.
+  const accounts = (named ?? users.all).map((account) => ({ ...account }));
+  const described = await mapInSlices(client.server, accounts, (account) => {
+    const isOwn = account.name === client.account.name;
+    const isShown = isOwn || mayRun(call, account.access.state, "acl|list");
+    return isShown ? describe(account, args.database) : undefined;
+  });
+  return bsonDocumentFromFields({ users: described.filter((user) => user !== undefined) });
+}
+
 function requestsOwnUser({ args, client }: CommandCall): boolean {
   const names = namesIn(args.value(args.name)) ?? [];
   return names.length > 0 && names.every((name) => toBinaryString(name) === client.account.name);
@@ -224,17 +240,6 @@ export const userCommands: CommandDefinitions = {
     takes: [...shown, "filter"],
     operations: (call) =>
       requestsOwnUser(call) ? [] : userAdminAccessRequirement("acl|list")(call),
-    run(call) {
-      const { args, client } = call;
-      const names = namesIn(args.value(args.name))?.map(toBinaryString);
-      const { users } = client.server.engine;
-      const found = users.all.filter(({ name, access }) => {
-        if (names !== undefined && !names.includes(name)) return false;
-        return name === client.account.name || mayRun(call, access.state, "acl|list");
-      });
-      return bsonDocumentFromFields({
-        users: found.map((account) => describe(account, args.database)),
-      });
-    },
+    run: usersInfo,
   },
 };

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import type { RespConnection } from "../../../../test/support/resp-connection.ts";
+import { TickingClock } from "../../../../test/support/ticking-clock.ts";
+import { schedulerOf } from "../../../ports/scheduler.ts";
 
 type Connect = () => Promise<RespConnection>;
 
@@ -322,4 +324,19 @@ scenario("ACL SETUSER: a rule for a command or its alias covers both", async (ad
     await bob.check(`${start}INC.I64 n 1`, notRun("zinc.i64"));
   }
   await admin.check("COMMAND LIST FILTERBY PATTERN map.w*", "*1\r\n$9\r\nmap.watch\r\n");
+});
+
+test("ACL LIST pauses, except in MULTI", async (t) => {
+  const clock = new TickingClock(undefined, 10);
+  const database = await respDatabase(clock);
+  t.after(() => database.close());
+  const catalog = { isCommand: () => true, isCategory: () => true };
+  const names = Array.from({ length: 600 }, (_, n) => `u${n}`);
+  await Promise.all(names.map((name) => database.engine.users.change(name, ["on"], catalog)));
+  const client = database.pipe();
+  const pauses = t.mock.method(schedulerOf(clock), "join").mock;
+  const listed = await client.call("ACL LIST");
+  assert.equal(pauses.callCount(), 1);
+  assert.ok(Array.isArray(listed) && listed.length === 601);
+  assert.deepEqual(await client.pipeline("MULTI", "ACL LIST", "EXEC"), ["OK", "QUEUED", [listed]]);
 });

@@ -4,6 +4,7 @@
  */
 import { andThen } from "../../../engine/documents/maybe-promise.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
+import { mapInSteps } from "../../../base/steps.ts";
 import { isNoOpRule } from "../../../engine/auth/unimplemented-commands.ts";
 import type { AccessDenial } from "../../../engine/auth/access-request.ts";
 import { beginExclusiveAccessRequest } from "../../../engine/auth/exclusive-request.ts";
@@ -34,6 +35,7 @@ import { formatMinimalClientInfo } from "../client-line.ts";
 import type { CommandLookup, RespClient } from "../command.ts";
 import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
+import { computeInSlices } from "../sliced-commands.ts";
 import {
   buildSubcommandSpec,
   checkSubcommand,
@@ -71,11 +73,12 @@ const subcommands: SubcommandDefinitions = {
   list: {
     arity: 2,
     summary: "Lists the users with their rules",
-    run: ({ server }, _args, reply) => {
-      const { all } = server.engine.users;
-      reply.binaries(
-        all.map(({ name, access }) => `user ${name} ${formatUserAsAclRules(access.state)}`),
-      );
+    run: (client, _args, reply) => {
+      const users = client.server.engine.users.all.map(({ name, access }) => ({ name, access }));
+      const lines = mapInSteps(users, ({ name, access }) => {
+        return `user ${name} ${formatUserAsAclRules(access.state)}`;
+      });
+      return andThen(computeInSlices(client, lines), (all) => reply.binaries(all));
     },
   },
   getuser: { arity: 3, summary: "Returns the rules of a user", run: getUser },
