@@ -138,6 +138,11 @@ export class SegmentAppender {
     return this.#writer.size;
   }
 
+  /** The offset at which the writes of the current segment end. */
+  get writtenBytes(): number {
+    return this.#writer.offset;
+  }
+
   async append(record: LogRecordToAppend): Promise<void> {
     if (this.#closing !== undefined) throw closedError();
     if (this.#broken !== undefined) throw this.#broken;

@@ -151,3 +151,22 @@ test("SegmentLog does not let a write wait for a whole step of preallocation", a
   await log.close();
   assert.equal((await openOn(disk)).head, log.head);
 });
+
+test("SegmentLog.read() finds a recent record without searching the preallocated space", async (t) => {
+  const disk = new SimulatedDisk(new SeededRandom(1));
+  const log = await openOn(disk);
+  await append(log, 270, MiB / 64);
+  const open = disk.open.bind(disk);
+  let end = 0;
+  t.mock.method(disk, "open", async (...args: Parameters<typeof open>) => {
+    const file = await open(...args);
+    const read = file.read.bind(file);
+    file.read = (buffer, position) => {
+      end = Math.max(end, position);
+      return read(buffer, position);
+    };
+    return file;
+  });
+  for await (const { index } of log.read(logIndex(270))) assert.equal(index, 270);
+  assert.ok(end > 0 && end < (271 * MiB) / 64, `a read began at ${end}`);
+});

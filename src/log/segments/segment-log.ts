@@ -195,6 +195,7 @@ export class SegmentLog implements Log {
       bodyBytesMax: RECORD_BODY_BYTES_MAX,
       indexIntervalBytes,
       chainBefore,
+      writtenBytes: segment === this.#segments.at(-1) ? this.#appender.writtenBytes : undefined,
     };
     return readSegment(this.#disk, segment, read);
   }

@@ -28,6 +28,8 @@ export interface SegmentReadOptions {
   readonly indexIntervalBytes: number;
   /** Crc32 of the record before the segment, when the caller has just read that. */
   readonly chainBefore: number | undefined;
+  /** Where the writes end in the newest segment. A search must not scan the unused space after it. */
+  readonly writtenBytes?: number | undefined;
 }
 
 /**
@@ -90,7 +92,7 @@ async function seek(
     salt,
     index: at.read.from,
     low: nearest.offset,
-    high: around.after?.offset ?? (await file.size()),
+    high: around.after?.offset ?? at.read.writtenBytes ?? (await file.size()),
     distanceMax: at.read.indexIntervalBytes,
   });
   if (found === undefined) return nearest;
