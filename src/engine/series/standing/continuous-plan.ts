@@ -71,6 +71,8 @@ export interface ContinuousRunState {
   readonly removals: readonly PointRemoval[];
   /** Whether source points may have lost fields, because later points replaced them. */
   readonly readsReplacements?: boolean;
+  /** Is called whenever a SELECT has produced all its results, before the last ones are written. */
+  readonly onRead?: () => void;
 }
 
 /**
@@ -98,7 +100,7 @@ export function planContinuousQuery(
   };
   const run: ContinuousQueryPlan["run"] = async (
     wanted,
-    { known, removals, readsReplacements = false },
+    { known, removals, readsReplacements = false, onRead },
   ) => {
     const span = alignToQueryWindows(interval, wanted, deps.now());
     if (span === undefined) return undefined;
@@ -119,6 +121,7 @@ export function planContinuousQuery(
       place: defaults,
       interval,
       parts: boundToTarget(deps, select),
+      onRead,
     });
     if (message === undefined) return undefined;
     const rejection = parseIntoWriteRejection(message, select.into);

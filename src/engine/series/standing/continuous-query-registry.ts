@@ -8,6 +8,8 @@ import type { LogIndex } from "../../../base/ids.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
+import { runOverlapping } from "./run-overlapping.ts";
 import type { ContinuousQueryPlan } from "./continuous-plan.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { MeasurementInPolicy } from "../results/readers-by-measurement.ts";
@@ -18,6 +20,8 @@ import { seriesTaskKey } from "../results/task-owners.ts";
 export interface ContinuousRunnerOptions extends WriteFeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
   readonly plan: (text: string) => ContinuousQueryPlan;
+  /** Returns true if the query with the text `to` may read the results of `from`. */
+  readonly feeds: (from: string, to: string) => boolean;
   /** Returns the queries that may read any of these measurements. */
   readonly readersOf: (places: readonly MeasurementInPolicy[]) => Iterable<ContinuousQueryId>;
 }
@@ -28,6 +32,13 @@ export interface ContinuousQueryId {
 }
 
 type Row = NamedCatalogObject<StoredContinuousQuery>;
+
+export interface ContinuousQueryTurn {
+  readonly query: ContinuousQueryId;
+  readonly content: StoredContinuousQuery;
+  /** Lets the next query begin. It may be called several times. */
+  readonly onRead: () => void;
+}
 
 /** The in-memory state of one query. */
 export interface ContinuousQueryState {
@@ -61,7 +72,7 @@ export class ContinuousQueryRegistry {
   readonly #states = new Map<string, ContinuousQueryState>();
   /** The background error that was logged last. It is cleared when a row is saved. */
   #backgroundError: string | undefined;
-  /** Serializes all runs. */
+  /** Serializes the rounds, each of which runs a query at most once. */
   readonly #queue = new SerialQueue();
   #isClosed = false;
 
@@ -135,6 +146,31 @@ export class ContinuousQueryRegistry {
       if (kind === "closed" || message === this.#backgroundError) return;
       this.#backgroundError = message;
       this.#options.warn(`Continuous queries: ${message}`);
+    }
+  }
+
+  /**
+   * Runs the queries of a round that still exist at their turn, with their current rows. If one may
+   * read the results of another, they run one after the other, in the given order.
+   */
+  runEach(rows: Iterable<Row>, run: (turn: ContinuousQueryTurn) => Promise<void>): Promise<void> {
+    const { clock, definitions, feeds } = this.#options;
+    return runOverlapping(this.#untilClosed(rows), {
+      pacer: backgroundPacerOf(clock),
+      mustFollow: ({ content: a }, { content: b }) =>
+        feeds(a.text, b.text) || feeds(b.text, a.text),
+      run: async ({ databaseId, name }, onRead) => {
+        const content = definitions.get(databaseId, name);
+        if (content === undefined || content.copies === true || this.#isClosed) return;
+        await run({ query: { databaseId, name }, content, onRead });
+      },
+    });
+  }
+
+  *#untilClosed(rows: Iterable<Row>): Iterable<Row> {
+    for (const row of rows) {
+      if (this.#isClosed) return;
+      yield row;
     }
   }
 

@@ -37,6 +37,7 @@ import { RejectedWindowRetryQueue } from "./rejected-windows.ts";
 import type {
   ContinuousQueryId,
   ContinuousQueryRegistry,
+  ContinuousQueryTurn,
   ContinuousRunnerOptions,
 } from "./continuous-query-registry.ts";
 import { seriesTaskKey } from "../results/task-owners.ts";
@@ -74,6 +75,11 @@ interface CheckedWrite {
   readonly removal: PointRemoval | undefined;
   /** The earliest time in the batch, rounded down. */
   readonly first: bigint;
+}
+
+interface ComputeRequest extends Pick<ContinuousQueryTurn, "onRead"> {
+  readonly span: TimeSpan;
+  readonly known: bigint;
 }
 
 export class ContinuousResultUpdater {
@@ -137,10 +143,10 @@ export class ContinuousResultUpdater {
   async compute(
     query: ContinuousQueryId,
     plan: ContinuousQueryPlan,
-    { span, known }: { readonly span: TimeSpan; readonly known: bigint },
+    { span, known, onRead }: ComputeRequest,
   ): Promise<boolean> {
     const part = plan.wholePart(span, known);
-    const rejection = await plan.run(span, this.#runState(query, known));
+    const rejection = await plan.run(span, { ...this.#runState(query, known), onRead });
     this.#recordRejection(query, span, rejection);
     const kept = part?.from === span.from ? undefined : `dropped points: ${PARTLY_EXPIRED_MESSAGE}`;
     if (rejection !== undefined)
@@ -191,10 +197,11 @@ export class ContinuousResultUpdater {
   }
 
   #savePositions(): void {
-    void this.#queries.enqueueInBackground(async () => {
-      for (const { databaseId, name, content } of this.#queries.list()) {
-        if (hasPosition(content)) await this.saveProgress({ databaseId, name }, {});
-      }
+    void this.#queries.enqueueInBackground(() => {
+      return this.#queries.runEach(this.#queries.list(), async ({ query, content, onRead }) => {
+        onRead();
+        if (hasPosition(content)) await this.saveProgress(query, {});
+      });
     });
   }
 
@@ -270,19 +277,19 @@ export class ContinuousResultUpdater {
   }
 
   async #runLate(): Promise<void> {
-    const { clock, definitions, refusal } = this.#options;
+    const { clock, refusal } = this.#options;
     const started = clock.monotonic();
     let hasFailed = false;
-    for (const { databaseId, name } of this.#queries.list()) {
-      const query = { databaseId, name };
-      if (this.#late.of(seriesTaskKey(query)).length === 0) continue;
-      const content = definitions.get(databaseId, name);
+    const late = this.#queries.list().filter((row) => this.#late.of(seriesTaskKey(row)).length > 0);
+    await this.#queries.runEach(late, async (turn) => {
+      const { query, content } = turn;
       // The late windows of a stopped query are kept until it may run again.
-      if (content === undefined || content.done === "" || refusal?.(query) !== undefined) continue;
+      if (content.done === "" || refusal?.(query) !== undefined) return;
       const spans = spansBefore(this.#late.take(seriesTaskKey(query)), BigInt(content.done));
       const taken = clock.now();
       const { length: removals } = this.#removals.of(seriesTaskKey(query));
-      await this.#queries.reportingFailure(query, () => this.#runSpans(query, content, spans));
+      await this.#queries.reportingFailure(query, () => this.#runSpans(turn, spans));
+      turn.onRead();
       if (spans.length === 0) this.#removals.settle(seriesTaskKey(query), removals);
       hasFailed ||= spans.length > 0;
       const runs = this.#queries.stateOf(query);
@@ -290,7 +297,7 @@ export class ContinuousResultUpdater {
       else runs.lateSince = this.#late.of(seriesTaskKey(query)).length > 0 ? taken : undefined;
       this.#late.add(seriesTaskKey(query), spans);
       await this.saveProgress(query, { text: content.text });
-    }
+    });
     const ended = clock.monotonic();
     this.#pausedUntil =
       ended + Math.min((ended - started) * RECOMPUTE_PAUSE_FACTOR, RECOMPUTE_PAUSE_MS_MAX);
@@ -300,15 +307,14 @@ export class ContinuousResultUpdater {
 
   /** Recomputes time spans, and removes each from `spans` once it is written. */
   async #runSpans(
-    query: ContinuousQueryId,
-    content: StoredContinuousQuery,
+    { query, content, onRead }: ContinuousQueryTurn,
     spans: TimeSpan[],
   ): Promise<void> {
     const plan = this.#queries.plan(content);
     for (let [span] = spans; span !== undefined && !this.#queries.isClosed; [span] = spans) {
       const most = span.from + WINDOWS_PER_RUN_MAX * plan.intervals.interval;
       const to = most < span.to ? most : span.to;
-      await this.compute(query, plan, { span: { from: span.from, to }, known: to });
+      await this.compute(query, plan, { span: { from: span.from, to }, known: to, onRead });
       if (to < span.to) spans[0] = { from: to, to: span.to };
       else spans.shift();
     }
@@ -327,24 +333,22 @@ export class ContinuousResultUpdater {
   }
 
   async #runRejected(): Promise<void> {
-    const { definitions, refusal } = this.#options;
-    for (const { databaseId, name } of this.#queries.list()) {
-      const query = { databaseId, name };
+    const rows = this.#queries.list();
+    const rejected = rows.filter((row) => this.#rejected.of(seriesTaskKey(row)).length > 0);
+    await this.#queries.runEach(rejected, async ({ query, content, onRead }) => {
+      if (this.#options.refusal?.(query) !== undefined) return;
       const key = seriesTaskKey(query);
-      if (this.#rejected.of(key).length === 0) continue;
-      const content = definitions.get(databaseId, name);
-      if (content === undefined || refusal?.(query) !== undefined) continue;
       await this.#queries.reportingFailure(query, () => {
         const plan = this.#queries.plan(content);
         const most = { interval: plan.intervals.interval, groupsMax: WINDOWS_PER_RUN_MAX };
         return this.#rejected.retry(key, most, async (span) => {
-          return (
-            !this.#queries.isClosed && (await this.compute(query, plan, { span, known: span.to }))
-          );
+          if (this.#queries.isClosed) return false;
+          return this.compute(query, plan, { span, known: span.to, onRead });
         });
       });
+      onRead();
       await this.saveProgress(query, { text: content.text });
-    }
+    });
   }
 
   #recordRejection(

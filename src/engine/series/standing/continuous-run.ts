@@ -52,10 +52,10 @@ export interface ContinuousRunRequest {
 export async function computeContinuousWindows(
   select: SelectStatement,
   request: ContinuousRunRequest,
-  { place, interval, parts }: ContinuousRunDependencies,
+  { place, interval, parts, onRead }: ContinuousRunDependencies,
 ): Promise<string | undefined> {
   const { span, open, known, removals } = request;
-  const write = createWindowResultWriter(select, { place, interval, parts });
+  const write = createWindowResultWriter(select, { place, interval, parts, onRead });
   const { groups, canLose } = withoutFieldConditions(
     select,
     sourceFieldPredicate(select, { place, parts }),

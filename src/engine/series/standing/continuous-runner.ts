@@ -28,7 +28,11 @@ import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { TaskLagLogger } from "../results/task-report.ts";
 import type { SeriesTaskStatus } from "../results/task-report.ts";
 import { ContinuousQueryRegistry } from "./continuous-query-registry.ts";
-import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-registry.ts";
+import type {
+  ContinuousQueryId,
+  ContinuousQueryTurn,
+  ContinuousRunnerOptions,
+} from "./continuous-query-registry.ts";
 import {
   ContinuousResultUpdater,
   FAILED_RUN_RETRY_MS,
@@ -168,16 +172,13 @@ export class ContinuousQueryRunner {
     const isDue = (query: ContinuousQueryId, content: StoredContinuousQuery): boolean =>
       this.#dueAt(query, content) <= this.#options.clock.now() && this.#mayRun(query);
     const due = this.#queries.list().filter((query) => isDue(query, query.content));
-    for (const { databaseId, name } of due) {
-      const query = { databaseId, name };
-      // Read the definition again, because it may have changed while other queries ran.
-      const content = this.#options.definitions.get(databaseId, name);
-      if (content === undefined || content.copies === true || this.#queries.isClosed) continue;
-      if (isDue(query, content)) await this.#runOne(query, content);
-    }
+    await this.#queries.runEach(due, async (turn) => {
+      // The definition may have changed while other queries ran.
+      if (isDue(turn.query, turn.content)) await this.#runOne(turn);
+    });
   }
 
-  async #runOne(query: ContinuousQueryId, content: StoredContinuousQuery): Promise<void> {
+  async #runOne({ query, content, onRead }: ContinuousQueryTurn): Promise<void> {
     const runs = this.#queries.stateOf(query);
     const now = this.#now();
     const { shown, warn } = this.#options;
@@ -205,11 +206,13 @@ export class ContinuousQueryRunner {
       const doneThen = to > known ? to : known;
       runs.inProgress = { ran: now, done: doneThen };
       runs.counted = { index: this.#options.shard.durableIndex, from };
-      if (to > from) await this.#results.compute(query, plan, { span: { from, to }, known });
+      if (to > from)
+        await this.#results.compute(query, plan, { span: { from, to }, known, onRead });
       done = String(doneThen);
       if (to < span.to) runs.reached = to;
       else ran = String(now);
     });
+    onRead();
     if (failure === "retry") retryMs = Math.min(retryMs, FAILED_RUN_RETRY_MS);
     // The query stays due until its row is saved. Set the retry time first, so that a failed save
     // does not cause a busy loop.

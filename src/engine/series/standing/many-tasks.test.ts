@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { measurementRows, openSeriesEngine } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
+import { until } from "../../../../test/support/until.ts";
 import { ContinuousQueryRegistry } from "./continuous-query-registry.ts";
 import { StandingSelectRunner } from "./select-runner.ts";
 
@@ -72,4 +73,25 @@ test("continuous queries read a policy again that was dropped and created", asyn
   await writeLate("b");
   assert.deepEqual(await measurementRows(db, "means"), ["0 a 1", "0 b 1"]);
   assert.deepEqual(await measurementRows(db, "copies"), ["0 a 1", "0 b 1"]);
+});
+
+test("continuous queries share their commits, and follow the queries that they read", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  const sums = (database: string) =>
+    `CREATE CONTINUOUS QUERY s ON ${database} BEGIN SELECT sum(mean) INTO db.autogen.sums FROM means GROUP BY time(1m), * END`;
+  await forEachTenant(db, (name) => `${means(name)}; ${sums(name)}`);
+  await db.engine.clock.advance(1000, { patienceMs: 60_000 });
+  for (let n = 0; n < TENANTS; n++) {
+    const lines = Buffer.from(`cpu,host=t${n} v=1 ${db.at(1)}`);
+    await db.engine.seriesWrites.write({ database: `t${n}`, lines });
+  }
+  const before = db.engine.durableRows.index;
+  // The clock stops before late points would be included.
+  await db.engine.clock.advance(minuteMs - 1000, { patienceMs: 60_000 });
+  const queries = db.engine.seriesModels.continuousQueries;
+  await until(() => queries.list().every(({ content }) => content.done === db.at(60)));
+  const commits = db.engine.durableRows.index - before;
+  assert.ok(commits < TENANTS, `${commits} commits`);
+  assert.equal((await measurementRows(db, "sums")).length, TENANTS);
 });

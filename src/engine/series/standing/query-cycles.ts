@@ -55,7 +55,7 @@ function possibleReaders<Query extends IndexedQuery>(
  * Returns true if `to` may read the results of `from`. Both statements must name their databases
  * and policies explicitly.
  */
-function feeds(from: SelectStatement, to: SelectStatement): boolean {
+export function feeds(from: SelectStatement, to: SelectStatement): boolean {
   const { into, sources } = from;
   if (into === undefined) return false;
   const written = into.isSameName ? measurementsInSources(sources) : [writtenName(into)];

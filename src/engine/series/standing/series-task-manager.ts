@@ -3,6 +3,7 @@
  * bindings. All except streams are started and stopped when their definitions change.
  */
 import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { extractTimeRange } from "../../../influxql/select/compile/time-condition.ts";
@@ -28,6 +29,7 @@ import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { planPointCopyQuery } from "./copy-plan.ts";
+import { feeds } from "./query-cycles.ts";
 import { findIntoTargetPoints, deleteIntoTargetPoints } from "./remove-points.ts";
 import { StandingSelectRunner } from "./select-runner.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";
@@ -105,6 +107,7 @@ export class SeriesTaskManager {
     this.#continuous = new ContinuousQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
       plan: (text) => this.#continuousPlan(text),
+      feeds: (from, to) => this.#feeds(from, to),
       readersOf: (places) => this.#readersOf(places),
     });
     this.#copier = new PointCopyQueryRunner({
@@ -253,6 +256,15 @@ export class SeriesTaskManager {
       for (const query of statements.queries().ofMeasurements(database, names)) readers.add(query);
     }
     return readers;
+  }
+
+  #feeds(from: string, to: string): boolean {
+    const { statements } = this.#options.models;
+    // A statement that cannot be parsed is reported when it runs.
+    const writer = tryOrUndefined(() => statements.parse(from));
+    const reader = tryOrUndefined(() => statements.parse(to));
+    if (writer?.kind !== "create continuous query" || reader?.kind !== writer.kind) return false;
+    return feeds(writer.select, reader.select);
   }
 
   #now(): bigint {
