@@ -315,6 +315,10 @@ export class SeriesTaskManager {
       ...this.#optionsOf("subscription", models.subscriptions),
       random,
       reads: (databaseId, policyId) => catalog.databaseOfPolicy(policyId)?.id === databaseId,
+      policyIdOf: ({ databaseId, content }) => {
+        const database = catalog.databaseById(databaseId);
+        return database && catalog.policy(database, content.policy)?.id;
+      },
       filter: (subscription) => {
         return createSubscriptionFilter(subscription, { catalog, runner: this.#runner });
       },

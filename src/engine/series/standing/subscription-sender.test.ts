@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
+import { openSeriesEngine } from "../../../../test/support/series-engine.ts";
 import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import {
@@ -36,6 +37,7 @@ class Fixture {
       feed: new SeriesWriteFeed(shard, { clock }),
       definitions: this.#definitions,
       reads: () => true,
+      policyIdOf: () => 1,
       filter: () =>
         async function* (batches) {
           const rows = batches.flatMap(({ nanos }) => Array.from(nanos, (at) => [BigInt(at), 1]));
@@ -155,4 +157,22 @@ test("a send error names the destination, without its password", async () => {
   });
   assert.deepEqual(each.warnings, told);
   each.sender.close();
+});
+
+test("dropping a policy warns about the subscriptions that have unsent points", async (t) => {
+  const db = await openSeriesEngine(async (destination) => {
+    if (destination.includes("down")) throw new Error("refused");
+  });
+  t.after(() => db.engine.close());
+  for (const name of ["up", "down"])
+    await db.ask(`CREATE SUBSCRIPTION ${name} ON db.autogen DESTINATIONS ALL 'http://${name}:1'`);
+  await db.write("cpu v=1 1");
+  await db.write("cpu v=2 2");
+  await db.ask("CREATE DATABASE other; DROP RETENTION POLICY autogen ON db; DROP DATABASE other");
+  assert.deepEqual(
+    db.warnings.filter((warning) => warning.includes("discards")),
+    [
+      'Subscription "down" on db discards the points that were not sent to http://down:1 yet: retention policy "autogen" was dropped',
+    ],
+  );
 });

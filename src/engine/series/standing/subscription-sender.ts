@@ -54,6 +54,8 @@ export interface SubscriptionOptions extends WriteFeedTaskOptions<StoredSubscrip
   readonly random: Random;
   /** Returns true if a retention policy belongs to a database. */
   readonly reads: (databaseId: number, policyId: number) => boolean;
+  /** Returns the id of the retention policy that a subscription names, if that exists. */
+  readonly policyIdOf: (subscription: NamedCatalogObject<StoredSubscription>) => number | undefined;
   /** Creates the filter that selects a subscription's points and groups them by all tags. */
   readonly filter: (subscription: NamedCatalogObject<StoredSubscription>) => SubscriptionFilter;
   /** Sends lines of a subscription. Rejects if the destination does not accept them. */
@@ -91,7 +93,10 @@ export class SubscriptionSender {
   changed(): void {
     if (this.#isClosed) return;
     if (this.#version !== this.#options.definitions.version) this.#update();
-    for (const sender of this.#senders.running.values()) sender.wake();
+    for (const sender of this.#senders.running.values()) {
+      sender.checkPolicy();
+      sender.wake();
+    }
   }
 
   #update(): void {
@@ -145,6 +150,7 @@ class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
   /** The probe times of each destination. */
   readonly #probed = new Map<string, ProbeTimes>();
   #forwarding = 0;
+  #policyId: number | undefined;
 
   constructor(
     options: SenderOptions,
@@ -160,6 +166,17 @@ class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
     this.#destinations = destinations;
     if (saved === undefined) void this.savePosition();
     void this.#run();
+  }
+
+  /** Warns if the policy was dropped while writes were waiting, because they cannot be read then. */
+  checkPolicy(): void {
+    const { policyIdOf, shown, warn } = this.#options;
+    const before = this.#policyId;
+    this.#policyId = policyIdOf(this.definition);
+    if (before === undefined || before === this.#policyId || this.reader.isUpToDate) return;
+    const lost = `discards the points that were not sent to ${this.#displayName} yet`;
+    const cause = `retention policy "${this.definition.content.policy}" was dropped`;
+    warn(`Subscription ${shown(this.definition)} ${lost}: ${cause}`);
   }
 
   /**
