@@ -75,8 +75,8 @@ export class ShardedBindings implements BindingPlacement {
     bindings.reconcileSoon();
   }
 
-  get copies(): Iterable<TopicBucketBinding> | undefined {
-    return this.#host.feed.isSource ? undefined : this.#definitions.values();
+  get copies(): ReadonlyMap<Key, TopicBucketBinding> | undefined {
+    return this.#host.feed.isSource ? undefined : this.#definitions;
   }
 
   get mayWrite(): boolean {

@@ -30,15 +30,17 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
 
   /** Stops the bindings that are not wanted any more, and starts the missing ones. */
   update(wanted: ReadonlyMap<string, BindingStart<Binding>>): void {
-    const { running } = this;
-    for (const [key, binding] of running) {
-      if (wanted.has(key)) continue;
-      running.delete(key);
-      const stopping = binding.stop().finally(() => this.#stopping.delete(stopping));
-      this.#stopping.add(stopping);
-    }
+    for (const key of this.running.keys()) if (!wanted.has(key)) this.stop(key);
     this.#waiting.clear();
     this.add(wanted);
+  }
+
+  stop(key: string): void {
+    const binding = this.running.get(key);
+    if (binding === undefined) return;
+    this.running.delete(key);
+    const stopping = binding.stop().finally(() => this.#stopping.delete(stopping));
+    this.#stopping.add(stopping);
   }
 
   /** Starts the bindings that are missing, and stops none. */
@@ -73,7 +75,7 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
     }
   }
 
-  /** Resolves when the bindings that update() has stopped have ended. */
+  /** Resolves when the bindings that were stopped have ended. */
   async stopped(): Promise<void> {
     await Promise.all(this.#stopping);
   }

@@ -15,6 +15,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { bindingRowPrefix, rowRangeOfPrefix } from "./rows.ts";
 
+const PAGE_ROWS = 64;
+
 /** The update that each event applies to the documents that match a filter. */
 export interface BindingUpdateSpec {
   readonly filter: BsonDocument;
@@ -49,6 +51,24 @@ export function listTopicBindings(
   return Array.from(view.range(start, end), ([row, value]) =>
     decodeTopicBinding(row, asBuffer(value)),
   );
+}
+
+/** Yields all bindings. No view is open at a yield, so the caller may pause there. */
+export function* eachTopicBinding(view: () => ReadView): Iterable<TopicBucketBinding> {
+  const { start, end } = rowRangeOfPrefix(bindingRowPrefix);
+  for (let from: Key | undefined = start; from !== undefined;) {
+    const page: TopicBucketBinding[] = [];
+    const rows = view().range(from, end);
+    from = undefined;
+    for (const [row, value] of rows) {
+      if (page.length === PAGE_ROWS) {
+        from = row;
+        break;
+      }
+      page.push(decodeTopicBinding(row, asBuffer(value)));
+    }
+    yield* page;
+  }
 }
 
 export function countTopicBindings(view: ReadView): number {
@@ -95,7 +115,7 @@ export function deleteTopicBinding(tx: Transaction, namespaceId: number, name: s
   return isThere;
 }
 
-function bindingKey(namespaceId: number, name: string): Key {
+export function bindingKey(namespaceId: number, name: string): Key {
   return bindingRowPrefix + encodeKeyU32(namespaceId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 

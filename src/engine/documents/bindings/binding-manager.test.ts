@@ -9,7 +9,9 @@ import {
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { until, untilEqual } from "../../../../test/support/until.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { SlicedPass } from "../../../ports/sliced-pass.ts";
 import { InteractiveTransaction } from "../../../shard/interactive.ts";
+import { NamespacesService } from "../../keys/namespaces-service.ts";
 import { SlicedEntryWriter } from "../sliced-entry-writer.ts";
 import type { TopicToBucketBindingSpec } from "./binding-manager.ts";
 
@@ -210,4 +212,37 @@ test("a pattern binds many topics over several turns, and a new topic rechecks n
   await publish("a", {}, "in.new");
   assert.equal((await written(topics.length + 1)).length, topics.length + 1);
   assert.equal(rechecks.callCount(), 0);
+});
+
+test("many bindings are rechecked in slices, and a revoked or deleted one writes nothing meanwhile", async (t) => {
+  const { engine, session, bind, publish, written, found } = await fixture();
+  t.after(() => engine.close());
+  const { documentBindings: bindings } = engine;
+  const names = { isCommand: () => true, isCategory: () => true };
+  const setAnn = (...rules: string[]) => engine.users.change("ann", rules, names);
+  await setAnn("on", "nopass", "~*", "&*", "+@all");
+  for (let n = 0; n < 2500; n++)
+    bindings.put(session.context, { name: `a${n}`, pattern: "none.*", bucket: "b" });
+  await bind({ topic: "t", user: "ann" }, "revoked");
+  await bind({ topic: "u" }, "deleted");
+  await bind({ topic: "v" }, "kept");
+  for (const topic of "tuv") await publish("before", {}, topic);
+  await written(3);
+  const paths = t.mock.method(NamespacesService.prototype, "pathOf").mock;
+  const passes = t.mock.method(SlicedPass.prototype, "request").mock;
+  bindings.reconcile();
+  assert.ok(paths.callCount() < 2 * 2500, `${paths.callCount()} lookups in one step`);
+  await until(() => passes.calls.every((call) => !(call.this as SlicedPass).isRunning));
+  // Without further passes, the bindings must notice the changes by themselves.
+  passes.mockImplementation(() => {});
+  await setAnn("off");
+  bindings.delete(session.context, "deleted");
+  for (const topic of "tuv") await publish("after", { _id: topic }, topic);
+  await written(4);
+  await publish("last", { _id: "w" }, "v");
+  await until(async () => (await engine.bucket("b").count({ _id: "w" })) === 1);
+  assert.equal((await found()).length, 5);
+  t.mock.restoreAll();
+  await setAnn("on");
+  await untilEqual(() => engine.bucket("b").count({ _id: "t" }), 1);
 });

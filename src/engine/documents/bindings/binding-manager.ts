@@ -2,13 +2,21 @@
  * Stores and runs the bindings that write a topic's events to a bucket. Bindings are started and
  * stopped when their definitions, their creators' permissions or the paths of namespaces change, and
  * when a new topic matches their pattern.
+ *
+ * After a change, all bindings are rechecked in slices. A binding that is about to start or to write
+ * rechecks itself first, so a revoked permission or a deleted definition takes effect at once.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { invalidFieldError } from "../../../base/invalid-argument.ts";
-import { pushToMapList } from "../../../base/maps.ts";
+import type { Key } from "../../../base/key.ts";
+import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
+import { StepMeter } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import {
+  bindingKey,
+  eachTopicBinding,
   listTopicBindings,
   countTopicBindings,
   deleteTopicBinding,
@@ -26,6 +34,7 @@ import {
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
+import { SlicedPass } from "../../../ports/sliced-pass.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { UserStore } from "../../auth/user-store.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
@@ -44,6 +53,8 @@ import type { Topic } from "../../../models/events/topics/topic.ts";
 /** The maximum number of bindings in all namespaces. Every change of one rechecks them all. */
 const BINDINGS_MAX = 10_000;
 const NAME_BYTES_MAX = 200;
+/** Checking or stopping a binding takes about as long as reading this many bytes of rows. */
+const BINDING_COST = 1024;
 
 export interface TopicToBucketBindingSpec {
   readonly name: string;
@@ -94,8 +105,8 @@ export interface BindingManagerDependencies {
 
 /** What bindings need on a server with several shards. */
 export interface BindingPlacement extends WriterPlacement {
-  /** The definitions, unless this is the meta shard, which stores them. */
-  readonly copies: Iterable<TopicBucketBinding> | undefined;
+  /** The definitions by their row keys, unless this is the meta shard, which stores them. */
+  readonly copies: ReadonlyMap<Key, TopicBucketBinding> | undefined;
   /** Brings all partitions of a topic to one shard that can run bindings, if necessary. */
   gather(topic: Topic): void;
 }
@@ -109,25 +120,32 @@ export class TopicToBucketBindingManager {
   readonly #deps: BindingManagerDependencies;
   /** The running consumers, one for each pair of binding and topic. */
   readonly #runner: BindingRunner<TopicToBucketWriter>;
+  readonly #pass: SlicedPass;
+  /** Counts the changes that may stop a binding. */
+  #changeCount = 0;
   /** The bindings that the last reconcile() has allowed, by the id of their namespace. */
   #allowed = new Map<number, TopicBucketBinding[]>();
-  /** The topics that were created in this turn of the event loop. */
+  /** The topics that were created since the last pass began. */
   #newTopics: TopicRef[] = [];
   /** Whether a consumer has ended since the last reconcile(), which would start it again. */
   #hasEnded = false;
   /** The stopped bindings that were already logged, with their reasons. */
   #stopped: ReadonlyMap<string, string> = new Map();
   /** The ids of the topics that bindings read, on any shard. */
-  readonly #boundTopicIds = new Set<number>();
+  #boundTopicIds = new Set<number>();
+  /** Those that were bound before the current pass, which has not found all of them yet. */
+  #formerTopicIds: ReadonlySet<number> | undefined;
   /** The id of the topic that is about to leave this shard. */
   #movingTopicId: number | undefined;
   #isStarted = false;
   #isReconcileScheduled = false;
+  #needsRecheck = false;
   #unwatchPermissions: (() => void) | undefined;
 
   constructor(deps: BindingManagerDependencies) {
     this.#deps = deps;
     this.#runner = new BindingRunner(backgroundPacerOf(deps.clock));
+    this.#pass = new SlicedPass(deps.clock, "checking bindings", () => this.#update());
   }
 
   /** Starts the bindings. Must not be called on a follower. */
@@ -143,13 +161,18 @@ export class TopicToBucketBindingManager {
   /** Stops all bindings. Must be called before the shard is closed. */
   async close(): Promise<void> {
     this.#isStarted = false;
+    this.#pass.close();
     this.#unwatchPermissions?.();
     await this.#runner.stopAll();
   }
 
   /** Stops the topic's bindings until resume(), and resolves when their writes have ended. */
   suspend(topicId: number): Promise<void> {
+    const { catalog } = this.#deps.model;
     this.#movingTopicId = topicId;
+    for (const [key, { topic }] of this.#runner.running) {
+      if (catalog.find(topic)?.id === topicId) this.#runner.stop(key);
+    }
     this.reconcile();
     return this.#runner.stopped();
   }
@@ -161,13 +184,19 @@ export class TopicToBucketBindingManager {
   }
 
   reads(topicId: number): boolean {
-    return this.#boundTopicIds.has(topicId);
+    return this.#boundTopicIds.has(topicId) || this.#formerTopicIds?.has(topicId) === true;
   }
 
   /** Lists the bindings in the caller's namespace. */
   list(context: SessionCallContext): readonly TopicToBucketBindingInfo[] {
     const { id } = context.namespace;
     return listTopicBindings(context.view(), id).map((binding) => this.#infoOf(binding));
+  }
+
+  /** Returns the binding with this name in the caller's namespace. */
+  find(context: SessionCallContext, name: string): TopicToBucketBindingInfo | undefined {
+    const binding = findTopicBinding(context.view(), context.namespace.id, name);
+    return binding && this.#infoOf(binding);
   }
 
   /** Adds a binding, or replaces the one with this name. */
@@ -200,8 +229,7 @@ export class TopicToBucketBindingManager {
 
   /** Returns true if the namespace has a binding with this name. */
   has(namespaceId: number, name: string): boolean {
-    for (const copy of this.placement?.copies ?? [])
-      if (copy.namespaceId === namespaceId && copy.name === name) return true;
+    if (this.placement?.copies?.has(bindingKey(namespaceId, name)) === true) return true;
     return findTopicBinding(this.#deps.shard.tip, namespaceId, name) !== undefined;
   }
 
@@ -242,72 +270,128 @@ export class TopicToBucketBindingManager {
     return this.#deps.refusal(binding.user, resources);
   }
 
+  /** Returns true if the binding is still defined in this form, and allowed. */
+  #isCurrent(binding: TopicBucketBinding): boolean {
+    const { namespaceId, name } = binding;
+    const copies = this.placement?.copies;
+    const stored =
+      copies === undefined
+        ? findTopicBinding(this.#deps.shard.tip, namespaceId, name)
+        : copies.get(bindingKey(namespaceId, name));
+    if (stored === undefined || this.#refusalOf(binding) !== undefined) return false;
+    return encodeTopicBinding(stored).equals(encodeTopicBinding(binding));
+  }
+
   readonly reconcileSoon = (): void => {
+    this.#changeCount++;
     if (this.#isReconcileScheduled || !this.#isStarted) return;
     this.#isReconcileScheduled = true;
     this.#deps.clock.soon(() => this.reconcile());
   };
 
-  /** Runs exactly the bindings that are defined and allowed. */
+  /** Runs exactly the bindings that are defined and allowed. If there are many, that takes slices. */
   reconcile(): void {
+    this.#changeCount++;
     this.#isReconcileScheduled = false;
-    if (!this.#isStarted) return;
+    this.#needsRecheck = true;
+    if (this.#isStarted) this.#pass.request();
+  }
+
+  *#update(): Steps<void> {
+    if (!this.#needsRecheck) return yield* this.#bindNewTopics();
+    // The recheck finds these topics too. Those that are created during it get a pass of their own.
+    this.#newTopics = [];
+    this.#needsRecheck = false;
+    yield* this.#recheckAll();
+  }
+
+  *#recheckAll(): Steps<void> {
+    const meter = new StepMeter();
     const wanted: WantedWriters = new Map();
     const stopped = new Map<string, string>();
     const copies = this.placement?.copies;
-    this.#boundTopicIds.clear();
+    this.#formerTopicIds = this.#boundTopicIds;
+    this.#boundTopicIds = new Set();
     this.#allowed = new Map();
     this.#hasEnded = false;
-    for (const binding of copies ?? listTopicBindings(this.#deps.shard.tip)) {
+    for (const binding of copies?.values() ?? eachTopicBinding(() => this.#deps.shard.tip)) {
       const refusal = this.#refusalOf(binding);
       if (refusal === undefined) {
-        pushToMapList(this.#allowed, binding.namespaceId, binding);
-        this.#want(binding, this.#topicsOf(binding), wanted);
+        const { namespaceId, topic, isPattern } = binding;
+        pushToMapList(this.#allowed, namespaceId, binding);
+        if (isPattern) {
+          const topics = [...this.#deps.model.catalog.topicsIn(namespaceId)];
+          yield* this.#wantMatching(binding, topics, { wanted, meter });
+        } else this.#want(binding, topicRef(namespaceId, topic), wanted);
       } else stopped.set(`"${binding.name}" of bucket "${binding.target.bucket}"`, refusal);
+      if (meter.add(BINDING_COST)) yield;
     }
-    if (copies === undefined) this.#logChanges(stopped);
+    this.#formerTopicIds = undefined;
+    if (copies === undefined) yield* this.#logChanges(stopped, meter);
+    for (const key of this.#runner.running.keys()) {
+      if (wanted.has(key)) continue;
+      this.#runner.stop(key);
+      if (meter.add(BINDING_COST)) yield;
+    }
     this.#runner.update(wanted);
   }
 
   #topicCreated({ ref, namespaceId }: Topic): void {
     if (this.#hasEnded) return this.reconcileSoon();
-    if (!this.#allowed.has(namespaceId)) return;
-    if (this.#newTopics.push(ref) === 1) this.#deps.clock.soon(() => this.#bindNewTopics());
+    if (!this.#allowed.has(namespaceId) && !this.#pass.isRunning) return;
+    if (this.#newTopics.push(ref) === 1) this.#deps.clock.soon(() => this.#pass.request());
   }
 
-  #bindNewTopics(): void {
-    const topics = this.#newTopics.splice(0).filter((ref) => this.#deps.model.catalog.find(ref));
-    if (!this.#isStarted || this.#isReconcileScheduled) return;
-    const wanted: WantedWriters = new Map();
-    for (const ref of topics) {
-      const name = topicRefName(ref);
-      for (const binding of this.#allowed.get(topicRefNamespaceId(ref)) ?? []) {
-        if (binding.isPattern ? !globMatches(binding.topic, name) : binding.topic !== name)
-          continue;
-        // A consumer that has created its topic must stop if the topic is not on this shard.
-        if (!this.#claim(ref) && !binding.isPattern) return this.reconcile();
-        this.#want(binding, [ref], wanted);
+  *#bindNewTopics(): Steps<void> {
+    const created = new Map<number, Map<string, Topic>>();
+    for (const ref of this.#newTopics.splice(0)) {
+      const topic = this.#deps.model.catalog.find(ref);
+      if (topic) getOrCreate(created, topic.namespaceId, () => new Map()).set(topic.name, topic);
+    }
+    const search = { wanted: new Map(), meter: new StepMeter() };
+    for (const [namespaceId, topics] of created) {
+      for (const binding of this.#allowed.get(namespaceId) ?? []) {
+        const named = topics.get(binding.topic);
+        if (binding.isPattern) yield* this.#wantMatching(binding, topics.values(), search);
+        else if (named !== undefined) {
+          // A consumer that has created its topic must stop if the topic is not on this shard.
+          if (!this.#claim(named.ref)) return this.reconcile();
+          this.#want(binding, named.ref, search.wanted);
+        }
+        if (search.meter.add(0)) yield;
       }
     }
-    this.#runner.add(wanted);
+    this.#runner.add(search.wanted);
   }
 
-  #want(binding: TopicBucketBinding, topics: readonly TopicRef[], wanted: WantedWriters): void {
-    const text = encodeTopicBinding(binding).toString("latin1");
-    for (const topic of topics) {
-      if (!this.#claim(topic)) continue;
-      const key = JSON.stringify([
-        topicRefNamespaceId(topic),
-        topicRefName(topic),
-        binding.name,
-        text,
-      ]);
-      wanted.set(key, () => {
-        // While the start was waiting, the topic may have been deleted or moved.
-        const isGone = binding.isPattern && this.#deps.model.catalog.find(topic) === undefined;
-        return isGone || !this.#claim(topic) ? undefined : this.#open(binding, topic, key);
-      });
+  *#wantMatching(
+    binding: TopicBucketBinding,
+    topics: Iterable<Topic>,
+    { wanted, meter }: { readonly wanted: WantedWriters; readonly meter: StepMeter },
+  ): Steps<void> {
+    for (const { name, ref } of topics) {
+      const isMatch = globMatches(binding.topic, name);
+      if (isMatch) this.#want(binding, ref, wanted);
+      if (meter.add(isMatch ? BINDING_COST : 0)) yield;
     }
+  }
+
+  #want(binding: TopicBucketBinding, topic: TopicRef, wanted: WantedWriters): void {
+    if (!this.#claim(topic)) return;
+    const text = encodeTopicBinding(binding).toString("latin1");
+    const key = JSON.stringify([
+      topicRefNamespaceId(topic),
+      topicRefName(topic),
+      binding.name,
+      text,
+    ]);
+    wanted.set(key, () => {
+      // While the start was waiting, the binding may have changed, or the topic may have been
+      // deleted or moved.
+      const isGone = binding.isPattern && this.#deps.model.catalog.find(topic) === undefined;
+      if (isGone || !this.#isCurrent(binding) || !this.#claim(topic)) return undefined;
+      return this.#open(binding, topic, key);
+    });
   }
 
   /** Notes that the topic is bound, and returns whether its bindings run on this shard. */
@@ -320,14 +404,9 @@ export class TopicToBucketBindingManager {
     return topic.isWhole && topic.id !== this.#movingTopicId;
   }
 
-  #topicsOf({ namespaceId, topic, isPattern }: TopicBucketBinding): readonly TopicRef[] {
-    if (!isPattern) return [topicRef(namespaceId, topic)];
-    const topics = [...this.#deps.model.catalog.topicsIn(namespaceId)];
-    return topics.filter(({ name }) => globMatches(topic, name)).map(({ ref }) => ref);
-  }
-
   #open(binding: TopicBucketBinding, topic: TopicRef, key: string): TopicToBucketWriter {
     const { documents, openSession, namespaceName, warn } = this.#deps;
+    let checkedAt = this.#changeCount;
     return new TopicToBucketWriter({
       ...this.#deps,
       topic,
@@ -337,6 +416,11 @@ export class TopicToBucketBindingManager {
       targetNamespace: () => namespaceName(binding.target.namespaceId),
       write: createEventToBucketWriter({ documents, namespaceName }, binding),
       warn: (message) => warn(`Binding "${binding.name}": ${message}`),
+      recheck: () => {
+        if (checkedAt === this.#changeCount) return;
+        checkedAt = this.#changeCount;
+        if (!this.#isCurrent(binding)) this.#runner.stop(key);
+      },
       onEnded: () => {
         this.#runner.running.delete(key);
         this.#hasEnded = true;
@@ -345,13 +429,15 @@ export class TopicToBucketBindingManager {
   }
 
   /** Logs a warning for each binding that has stopped or resumed. */
-  #logChanges(stopped: ReadonlyMap<string, string>): void {
+  *#logChanges(stopped: ReadonlyMap<string, string>, meter: StepMeter): Steps<void> {
     const { warn } = this.#deps;
     for (const [title, refusal] of stopped) {
       if (!this.#stopped.has(title)) warn(`Stopped binding ${title}: ${refusal}`);
+      if (meter.add(BINDING_COST)) yield;
     }
     for (const title of this.#stopped.keys()) {
       if (!stopped.has(title)) warn(`Resumed binding ${title}, or it was deleted`);
+      if (meter.add(BINDING_COST)) yield;
     }
     this.#stopped = stopped;
   }

@@ -72,6 +72,8 @@ export interface TopicToBucketWriterOptions extends Omit<
   readonly documents: Pick<DocumentService, "transactionsOf">;
   readonly placement: () => WriterPlacement | undefined;
   readonly targetNamespace: () => string | undefined;
+  /** Is called before each write, and stops this writer if its binding may no longer run. */
+  readonly recheck: () => void;
   /** Called when the topic or the group has been deleted. */
   readonly onEnded: () => void;
 }
@@ -106,6 +108,10 @@ export class TopicToBucketWriter {
     this.#options = options;
     this.#warnings = new WarningThrottle(options);
     this.#member = new BindingGroupConsumer({ ...options, credits: CREDITS, handlers: 1 }, this);
+  }
+
+  get topic(): TopicToBucketWriterOptions["topic"] {
+    return this.#options.topic;
   }
 
   /**
@@ -192,7 +198,7 @@ export class TopicToBucketWriter {
     const { session, write } = this.#options;
     const [source] = delivery.events;
     // Skip a delivery that was cancelled or timed out while it was queued.
-    if (source === undefined || !delivery.isOpen) return undefined;
+    if (source === undefined || !delivery.isOpen || !this.#mayContinue()) return undefined;
     if (this.#options.placement()?.mayWriteAtomically === false)
       return this.#writeRemote(delivery).catch((error) => this.#fail(delivery, error));
     const event = decodeEvent(source);
@@ -209,6 +215,11 @@ export class TopicToBucketWriter {
       return failure === undefined ? this.#writeSlow(delivery) : this.#fail(delivery, failure);
     }
     return undefined;
+  }
+
+  #mayContinue(): boolean {
+    this.#options.recheck();
+    return !this.#isStopped;
   }
 
   async #writeSlow(delivery: Delivery): Promise<void> {
@@ -261,6 +272,7 @@ export class TopicToBucketWriter {
         if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
         const pausesIfLarge = tries <= OWN_TRANSACTION_ATTEMPTS_MAX;
         const written = await this.#writeBatch(session.context, control, { count, pausesIfLarge });
+        if (!this.#mayContinue()) throw new CronosError("CLOSED", "Binding has stopped");
         await control.commit(transaction);
         for (const each of written) if (each !== first) this.#written.add(each);
         return;

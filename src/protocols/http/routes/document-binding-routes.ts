@@ -147,7 +147,7 @@ function authorizeExisting(
   bindings: TopicToBucketBindingManager,
   name: string,
 ): boolean {
-  const binding = bindings.list(scope.context).find((each) => each.name === name);
+  const binding = bindings.find(scope.context, name);
   if (binding === undefined) return false;
   const { bucket, namespace = scope.caller.namespace } = binding;
   scope.requireAll(documentOperations.put.needs([], { namespace, bucket }));
