@@ -513,7 +513,7 @@ export class Engine implements SliceableDatabase, StatsSource {
   /** The statistics that need no other shard. */
   async localStats() {
     const own = await collectShardStatistics(this.#shard, this.#deps);
-    return { ...this.documents.counts(), ...own, ...this.seriesWork.statistics() };
+    return { ...this.documents.counts(), ...own, ...(await this.seriesWork.statistics()) };
   }
 
   memoryUse(): MemoryUse {

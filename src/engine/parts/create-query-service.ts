@@ -65,7 +65,7 @@ export function createQueryService(engine: Services, deps: QueryDependencies): Q
     diagnostics: () => serverDiagnostics(clock),
     work: {
       state: (...work) => engine.seriesWork.users.state(...work),
-      reports: () => engine.seriesWork.reports(),
+      reports: () => engine.seriesWork.eachReport(),
     },
     rules: engine.seriesWork.rules,
     runContinuous: (statement) => engine.seriesWork.runContinuous(statement),

@@ -168,7 +168,7 @@ test("readers that resume together read the log once, except for the oldest few"
   const fromLog = t.mock.method(feed, "records").mock;
   const readers: AsyncIterator<SeriesFeedItem>[] = [];
   const open = (last: number) => readers.push(feed.read(logIndex(last + 1)));
-  feed.resumeTogether(positions, () => positions.map(open));
+  feed.resumeTogether(positions, () => positions.forEach(open));
   await write(21);
   for (const [at, reader] of readers.entries()) {
     const expected = Array.from({ length: 21 - at }, (_, n) => at + n + 1);

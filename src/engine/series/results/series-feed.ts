@@ -67,6 +67,8 @@ export class SeriesWriteFeed {
   #sharedReader: AsyncIterableIterator<LogRecord> | undefined;
   /** The last record that the shared log reader (`#sharedReader`) has dispatched. */
   #lastDispatched: LogIndex;
+  /** It is set while resumeTogether() creates readers. */
+  #opening: Promise<void> | undefined;
 
   constructor(shard: Source, { clock, isSharded, generation }: SeriesWriteFeedOptions) {
     this.#shard = shard;
@@ -90,15 +92,24 @@ export class SeriesWriteFeed {
   }
 
   /**
-   * Calls `open`, which creates readers that continue after `positions`. If many of them are behind,
-   * as after a restart, the log is read once for all of them but the oldest few.
+   * Calls `open`, which creates readers that continue after `positions`. If there are many, as after
+   * a restart, the log is read once for all of them but the oldest few. If `open` continues in
+   * slices, the log is retained and no record is dispatched until it has ended. It must not reject.
    */
-  resumeTogether(positions: readonly number[], open: () => void): void {
-    const last = positions.toSorted((a, b) => a - b)[SEPARATE_READERS_MAX];
-    const isBehind = last !== undefined && last < this.#shard.durableIndex;
-    if (isBehind && this.#sharedReader === undefined) this.#startAfter(logIndex(last));
-    open();
-    if (this.#live.size === 0) this.close();
+  resumeTogether(positions: readonly number[], open: () => Promise<void> | void): void {
+    const { durableIndex } = this.#shard;
+    const sorted = positions.toSorted((a, b) => a - b);
+    const last = sorted[SEPARATE_READERS_MAX];
+    if (last !== undefined && this.#sharedReader === undefined)
+      this.#startAfter(logIndex(Math.min(last, durableIndex)));
+    const oldest = logIndex((sorted[0] ?? durableIndex) + 1);
+    const opened = open();
+    const release = this.hold(() => oldest);
+    this.#opening = Promise.resolve(opened).then(() => {
+      this.#opening = undefined;
+      release();
+      if (this.#live.size === 0) this.close();
+    });
   }
 
   /** Stops the shared log reader. Feed readers end when the shard closes. */
@@ -177,6 +188,7 @@ export class SeriesWriteFeed {
     };
     try {
       for await (const record of pump) {
+        if (this.#opening !== undefined) await this.#opening;
         const fed = await this.pointsOf(record);
         if (this.#sharedReader !== pump) return;
         this.#lastDispatched = record.index;

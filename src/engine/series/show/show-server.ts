@@ -53,7 +53,7 @@ export interface ShowTasksDependencies {
 }
 
 export interface SeriesTaskStatusSource extends Pick<SeriesTaskOwnerChecker, "state"> {
-  readonly reports?: () => readonly SeriesTaskReport[];
+  readonly reports?: () => Iterable<SeriesTaskReport>;
 }
 
 /** Lists the continuous queries of the databases that the caller may read. */
@@ -130,20 +130,23 @@ function tableWithUsers({
 }
 
 /** Lists the status of all continuous queries, subscriptions, bindings and streams. */
-export function showStandingQueries(reports: readonly SeriesTaskReport[]): Tables {
+export function* showStandingQueries(reports: Iterable<SeriesTaskReport>): LazyShowResult {
   const columns = ["kind", "database", "name", "last_run", "lag", "error"];
-  const rows = reports.map(({ kind, database, name, lastRun, lagMs, error }): ResultCell[] => {
-    const ran = lastRun === undefined ? null : printTime(BigInt(lastRun) * 1_000_000n);
-    return [
-      kind,
-      database,
-      name,
-      ran,
-      formatShortGoDuration(BigInt(lagMs) * 1_000_000n),
-      error ?? null,
-    ];
-  });
-  return [createResultTable(columns, rows, "standing queries")];
+  const rows = yield* mapInSteps(
+    reports,
+    ({ kind, database, name, lastRun, lagMs, error }): ResultCell[] => {
+      const ran = lastRun === undefined ? null : printTime(BigInt(lastRun) * 1_000_000n);
+      return [
+        kind,
+        database,
+        name,
+        ran,
+        formatShortGoDuration(BigInt(lagMs) * 1_000_000n),
+        error ?? null,
+      ];
+    },
+  );
+  yield createResultTable(columns, rows, "standing queries");
 }
 
 export function showQueries(registry: QueryRegistry, caller: QueryCaller): Tables {

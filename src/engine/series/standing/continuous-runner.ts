@@ -14,8 +14,13 @@
  */
 import { minBigInt } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
+import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import { MILLISECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Timer } from "../../../ports/clock.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
+import { SlicedPass } from "../../../ports/sliced-pass.ts";
 import {
   alignToWindows,
   nextRunTime,
@@ -40,12 +45,16 @@ import {
 } from "./continuous-result-updater.ts";
 import { seriesTaskKey } from "../results/task-owners.ts";
 
+/** Finding a query's next run may plan it, which takes as long as reading this many bytes of rows. */
+const SCHEDULE_COST = 512;
+
 export class ContinuousQueryRunner {
   readonly #options: ContinuousRunnerOptions;
   readonly #queries: ContinuousQueryRegistry;
   readonly #results: ContinuousResultUpdater;
   /** The next scheduled run for each row. Every round and every change needs it for all queries. */
   readonly #nextRuns = new WeakMap<StoredContinuousQuery, number>();
+  readonly #arming: SlicedPass;
   #timer: Timer | undefined;
   #isInRound = false;
 
@@ -53,6 +62,9 @@ export class ContinuousQueryRunner {
     this.#options = options;
     this.#queries = new ContinuousQueryRegistry(options);
     this.#results = new ContinuousResultUpdater(options, this.#queries);
+    this.#arming = new SlicedPass(options.clock, "scheduling continuous queries", () =>
+      this.#arm(),
+    );
   }
 
   /** Must be called when definitions or permissions have changed. */
@@ -61,7 +73,7 @@ export class ContinuousQueryRunner {
     const keys = new Set(this.#queries.list().map(seriesTaskKey));
     this.#queries.keepOnly(keys);
     this.#results.changed(keys);
-    this.#arm();
+    this.#arming.request();
   }
 
   /**
@@ -102,6 +114,7 @@ export class ContinuousQueryRunner {
 
   async close(): Promise<void> {
     this.#queries.close();
+    this.#arming.close();
     this.#timer?.cancel();
     this.#results.close();
     await this.#queries.idle();
@@ -111,17 +124,18 @@ export class ContinuousQueryRunner {
     return BigInt(this.#options.clock.now()) * MILLISECOND_NS;
   }
 
-  #arm(): void {
+  *#arm(): Steps<void> {
     // The round arms the timer when it ends. Otherwise each change would queue another round.
     if (this.#isInRound) return;
-    this.#timer?.cancel();
-    this.#timer = undefined;
     let first = Number.POSITIVE_INFINITY;
-    for (const query of this.#queries.list()) {
+    yield* forEachInSteps(this.#queries.list(), (query) => {
       const due = this.#dueAt(query, query.content);
       if (due < first && this.#mayRun(query)) first = due;
-    }
-    if (Number.isFinite(first) && !this.#queries.isClosed) {
+      return SCHEDULE_COST;
+    });
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    if (Number.isFinite(first) && !this.#isInRound) {
       this.#timer = this.#options.clock.at(first, () => void this.#runRound());
     }
   }
@@ -130,7 +144,7 @@ export class ContinuousQueryRunner {
     this.#isInRound = true;
     await this.#queries.enqueueInBackground(() => this.#runDue());
     this.#isInRound = false;
-    this.#arm();
+    this.#arming.request();
   }
 
   #mayRun(query: ContinuousQueryId): boolean {
@@ -143,7 +157,7 @@ export class ContinuousQueryRunner {
    */
   #dueAt(query: ContinuousQueryId, content: StoredContinuousQuery): number {
     const { clock } = this.#options;
-    const { retryAt, reached } = this.#queries.stateOf(query);
+    const { retryAt, reached } = this.#queries.findState(seriesTaskKey(query)) ?? {};
     if (retryAt !== undefined) return retryAt;
     if (reached !== undefined) return clock.now();
     return this.#scheduledAt(content) ?? clock.now() + 60_000;
@@ -171,7 +185,12 @@ export class ContinuousQueryRunner {
   async #runDue(): Promise<void> {
     const isDue = (query: ContinuousQueryId, content: StoredContinuousQuery): boolean =>
       this.#dueAt(query, content) <= this.#options.clock.now() && this.#mayRun(query);
-    const due = this.#queries.list().filter((query) => isDue(query, query.content));
+    const due: NamedCatalogObject<StoredContinuousQuery>[] = [];
+    const search = forEachInSteps(this.#queries.list(), (query) => {
+      if (isDue(query, query.content)) due.push(query);
+      return SCHEDULE_COST;
+    });
+    await runInSlices(search, this.#options.clock);
     await this.#queries.runEach(due, async (turn) => {
       // The definition may have changed while other queries ran.
       if (isDue(turn.query, turn.content)) await this.#runOne(turn);

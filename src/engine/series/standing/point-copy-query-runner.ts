@@ -10,7 +10,9 @@
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import { forEachInSteps } from "../../../base/steps.ts";
 import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
+import { runInSlices } from "../../../ports/run-slice.ts";
 import { queryOwnerDeniedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -23,6 +25,8 @@ import { WriteFeedConsumer } from "./feed-consumer.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1000;
+/** Starting a query takes about as long as reading this many bytes of rows. */
+const START_COST = 1024;
 
 /**
  * The executable form of a continuous query without GROUP BY time, which copies rows to its target.
@@ -51,19 +55,39 @@ export class PointCopyQueryRunner {
    * failure.
    */
   readonly #waiting = new Map<string, { readonly since: number; readonly error: string }>();
+  /** The queries that start() has not reached yet. */
+  #unstarted = new Map<string, Query>();
+  #started: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(options: PointCopyQueryRunnerOptions) {
     this.#options = options;
   }
 
+  /** Starts the stored queries in slices. Must be called before changed(). */
+  start(): Promise<void> {
+    this.#unstarted = this.#defined();
+    const steps = forEachInSteps(this.#unstarted, ([key, query]) => {
+      this.#unstarted.delete(key);
+      this.#start(key, query);
+      return START_COST;
+    });
+    return (this.#started = runInSlices(steps, this.#options.clock));
+  }
+
+  #defined(): Map<string, Query> {
+    const defined = new Map<string, Query>();
+    for (const query of this.#options.definitions.list()) {
+      if (query.content.copies === true) defined.set(keyOf(query), query);
+    }
+    return defined;
+  }
+
   /** Starts newly defined queries and stops dropped ones. */
   changed(): void {
     if (this.#isClosed) return;
-    const wanted = new Map<string, Query>();
-    for (const query of this.#options.definitions.list()) {
-      if (query.content.copies === true) wanted.set(keyOf(query), query);
-    }
+    const wanted = this.#defined();
+    for (const key of this.#unstarted.keys()) if (!wanted.has(key)) this.#unstarted.delete(key);
     for (const [key, copying] of this.#running) {
       if (wanted.has(key)) continue;
       this.#running.delete(key);
@@ -72,23 +96,27 @@ export class PointCopyQueryRunner {
     for (const key of this.#waiting.keys()) if (!wanted.has(key)) this.#waiting.delete(key);
     for (const copying of this.#running.values()) copying.wake();
     for (const [key, query] of wanted) {
-      if (this.#running.has(key)) continue;
-      try {
-        this.#running.set(key, new PointCopyQuery(this.#options, query));
-        this.#waiting.delete(key);
-      } catch (error) {
-        const { message } = toCronosError(error);
-        const known = this.#waiting.get(key);
-        if (known?.error === message) continue;
-        const since = known?.since ?? this.#options.clock.now();
-        this.#waiting.set(key, { since, error: message });
-        this.#options.warn(`Continuous query ${this.#options.shown(query)} waits: ${message}`);
-      }
+      if (!this.#running.has(key) && !this.#unstarted.has(key)) this.#start(key, query);
+    }
+  }
+
+  #start(key: string, query: Query): void {
+    try {
+      this.#running.set(key, new PointCopyQuery(this.#options, query));
+      this.#waiting.delete(key);
+    } catch (error) {
+      const { message } = toCronosError(error);
+      const known = this.#waiting.get(key);
+      if (known?.error === message) return;
+      const since = known?.since ?? this.#options.clock.now();
+      this.#waiting.set(key, { since, error: message });
+      this.#options.warn(`Continuous query ${this.#options.shown(query)} waits: ${message}`);
     }
   }
 
   /** Copies the rows of a time range to the query's target now, for RUN CONTINUOUS QUERY. */
   async runNow({ databaseId, name }: Omit<Query, "content">, span: TimeSpan): Promise<void> {
+    await this.#started;
     for (const copying of this.#running.values()) {
       const query = copying.definition;
       if (query.databaseId === databaseId && query.name === name) await copying.runNow(span);
@@ -105,6 +133,7 @@ export class PointCopyQueryRunner {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#unstarted.clear();
     await Promise.all(Array.from(this.#running.values(), (copying) => copying.stop()));
     this.#running.clear();
   }

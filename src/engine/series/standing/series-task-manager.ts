@@ -51,6 +51,7 @@ import type { SeriesWriteService } from "../results/write-service.ts";
 import { WriteFeedBypassSwitch } from "./feed-bypass.ts";
 import type { RuleQueryServices } from "../rules/rule-query.ts";
 import { RuleService } from "../rules/rule-service.ts";
+import { mapInSlices } from "../../../ports/map-in-slices.ts";
 import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 
 export interface SeriesTaskManagerOptions extends StandingSelectRunnerOptions, RuleQueryServices {
@@ -127,7 +128,11 @@ export class SeriesTaskManager {
       ...continuousQueries.list().flatMap(({ content }) => (content.copies ? [content.seen] : [])),
       ...subscriptions.list().flatMap(({ content }) => Object.values(content.positions ?? {})),
     ];
-    this.#feed.resumeTogether(positions, () => this.definitionsChanged());
+    this.#feed.resumeTogether(positions, () => {
+      const started = this.#copier.start();
+      this.definitionsChanged();
+      return started;
+    });
     this.rules.runner.start();
     this.#unwatchPermissions = this.#options.rights.onChange(() => this.#reconcile());
   }
@@ -148,43 +153,52 @@ export class SeriesTaskManager {
     this.#bindings.changed();
   }
 
-  /** Returns the status of all tasks, for SHOW STANDING QUERIES and the metrics. */
+  /** Returns the status of all tasks in one step. */
   reports(): readonly SeriesTaskReport[] {
+    return [...this.eachReport()];
+  }
+
+  /** Yields the status of all tasks. The caller may pause between two of them. */
+  *eachReport(): Iterable<SeriesTaskReport> {
     const { continuousQueries, subscriptions, bindings } = this.#options.models;
-    const subscriptionState = this.#subscriptions?.states();
-    const bindingProblem = this.#bindings.problems();
-    const report = (
-      kind: SeriesTaskKind,
-      each: Pick<NamedCatalogObject<unknown>, "databaseId" | "name">,
-      state: SeriesTaskStatus | undefined,
-    ): SeriesTaskReport => {
-      const { name: database } = this.#databaseOf(each.databaseId);
+    yield* this.#reportsOf("continuous query", continuousQueries, (each) => {
+      return (each.content.copies === true ? this.#copier : this.#continuous).stateOf(each);
+    });
+    yield* this.#reportsOf("subscription", subscriptions, this.#subscriptions?.states());
+    const problemOf = this.#bindings.problems();
+    yield* this.#reportsOf("binding", bindings, (each) => ({ lagMs: 0, error: problemOf(each) }));
+    yield* this.rules.runner.reports();
+    yield* this.streams.reports;
+  }
+
+  *#reportsOf<T extends object>(
+    kind: SeriesTaskKind,
+    definitions: CatalogObjectStore<T>,
+    stateOf: ((each: NamedCatalogObject<T>) => SeriesTaskStatus) | undefined,
+  ): Iterable<SeriesTaskReport> {
+    for (const each of definitions.list()) {
+      const database = this.#options.models.catalog.databaseById(each.databaseId)?.name;
+      // The database may have been dropped during a pause.
+      if (database === undefined) continue;
+      const state = stateOf?.(each);
       const refusal = this.users.refusal(kind, each);
       const error = refusal === undefined ? state?.error : `stopped: ${refusal}`;
-      return { kind, database, name: each.name, lagMs: 0, ...state, error };
-    };
-    return [
-      ...continuousQueries.list().map((each) => {
-        const runner = each.content.copies === true ? this.#copier : this.#continuous;
-        return report("continuous query", each, runner.stateOf(each));
-      }),
-      ...subscriptions.list().map((each) => {
-        return report("subscription", each, subscriptionState?.(each));
-      }),
-      ...bindings.list().map((each) => {
-        return report("binding", each, { lagMs: 0, error: bindingProblem(each) });
-      }),
-      ...this.rules.runner.reports(),
-      ...this.streams.reports,
-    ];
+      yield {
+        kind,
+        database,
+        name: each.name,
+        lastRun: state?.lastRun,
+        lagMs: state?.lagMs ?? 0,
+        error,
+      };
+    }
   }
 
   /** Summarizes the task reports as metrics. */
-  statistics(): Pick<
-    EngineStats,
-    "seriesStreams" | "standingQueryLagMsMax" | "standingQueriesFailing"
+  async statistics(): Promise<
+    Pick<EngineStats, "seriesStreams" | "standingQueryLagMsMax" | "standingQueriesFailing">
   > {
-    const reports = this.reports();
+    const reports = await mapInSlices(this.#options, this.eachReport(), (report) => report);
     return {
       seriesStreams: this.streams.count,
       standingQueryLagMsMax: Math.max(0, ...reports.map(({ lagMs }) => lagMs)),

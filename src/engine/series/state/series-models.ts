@@ -9,6 +9,7 @@ import {
   CatalogObjectStore,
   catalogObjectKindCodes,
 } from "../../../models/series/catalog/catalog-objects.ts";
+import { finishSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { readMeasurements } from "../../../models/series/catalog/read-measurements.ts";
@@ -61,20 +62,42 @@ export interface SeriesModels {
 /** The options for the models' background work. */
 export type SeriesBackgroundOptions = Omit<SeriesStorageOptions, "shard" | "heads">;
 
+type SeriesDefinitions = Pick<
+  SeriesModels,
+  "continuousQueries" | "subscriptions" | "bindings" | "apiKeys" | "ruleFiles"
+>;
+
 /** The parts of the models' state that grow with the data. */
 export interface PreloadedSeries {
   readonly measurements: Map<number, Measurement>;
   readonly hashes: UnmergedHashes;
   readonly heads: HeadBuffer[];
+  readonly definitions: SeriesDefinitions;
   readonly statements: StatementsByText;
 }
 
 export function* preloadSeries(snapshot: ReadView): Steps<PreloadedSeries> {
+  const definitions = yield* loadDefinitions(snapshot);
   return {
     measurements: yield* readMeasurements(snapshot),
     hashes: yield* readUnmergedHashes(snapshot),
     heads: yield* readHeads(snapshot),
-    statements: yield* preloadTaskStatements(snapshot),
+    definitions,
+    statements: yield* preloadTaskStatements(definitions),
+  };
+}
+
+function* loadDefinitions(view: ReadView): Steps<SeriesDefinitions> {
+  const codes = catalogObjectKindCodes;
+  return {
+    continuousQueries: yield* CatalogObjectStore.load<StoredContinuousQuery>(
+      codes.continuousQuery,
+      view,
+    ),
+    subscriptions: yield* CatalogObjectStore.load<StoredSubscription>(codes.subscription, view),
+    bindings: yield* CatalogObjectStore.load<StoredSeriesBinding>(codes.binding, view),
+    apiKeys: yield* CatalogObjectStore.load<StoredApiKey>(codes.apiKey, view),
+    ruleFiles: yield* CatalogObjectStore.load<StoredRuleFile>(codes.ruleFile, view),
   };
 }
 
@@ -82,23 +105,13 @@ export function* preloadSeries(snapshot: ReadView): Steps<PreloadedSeries> {
 export function openSeriesModels(
   shard: Shard,
   background: SeriesBackgroundOptions,
-  { measurements, hashes, heads, statements }: Partial<PreloadedSeries> = {},
+  preloaded: Partial<PreloadedSeries> = {},
 ): SeriesModels {
+  const { measurements, hashes, heads, statements } = preloaded;
   const { tip } = shard;
   const catalog = new Catalog(tip, measurements);
   const index = new SeriesIndex(tip, { runWork: (step) => storage.work(step), hashes });
-  const continuousQueries = new CatalogObjectStore<StoredContinuousQuery>(
-    catalogObjectKindCodes.continuousQuery,
-    tip,
-  );
-  const subscriptions = new CatalogObjectStore<StoredSubscription>(
-    catalogObjectKindCodes.subscription,
-    tip,
-  );
-  const bindings = new CatalogObjectStore<StoredSeriesBinding>(catalogObjectKindCodes.binding, tip);
-  const apiKeys = new CatalogObjectStore<StoredApiKey>(catalogObjectKindCodes.apiKey, tip);
-  const ruleFiles = new CatalogObjectStore<StoredRuleFile>(catalogObjectKindCodes.ruleFile, tip);
-  const definitions = { continuousQueries, subscriptions, bindings, apiKeys, ruleFiles };
+  const definitions = preloaded.definitions ?? finishSteps(loadDefinitions(tip));
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
   // Unlike the models above, the storage calls shard.attach() itself.
   const storage = new SeriesStorage({ shard, ...background, heads });

@@ -8,12 +8,7 @@ import { forEachInSteps } from "../../../base/steps.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import {
-  catalogObjectKindCodes,
-  readCatalogObjects,
-} from "../../../models/series/catalog/catalog-objects.ts";
 import type { CatalogObjectStore } from "../../../models/series/catalog/catalog-objects.ts";
-import type { ReadView } from "../../../store/base-tree.ts";
 import type { StoredContinuousQuery, StoredSeriesBinding } from "./definition-contents.ts";
 import { QueriesBySource } from "./queries-by-source.ts";
 import type { IndexedQuery } from "./queries-by-source.ts";
@@ -84,18 +79,18 @@ export class TaskStatements {
 }
 
 /** Parses the stored statements before a start, which needs all of them in one step. */
-export function* preloadTaskStatements(snapshot: ReadView): Steps<StatementsByText> {
+export function* preloadTaskStatements({
+  continuousQueries,
+  bindings,
+}: Definitions): Steps<StatementsByText> {
   const parsed: StatementsByText = new Map();
-  for (const kind of [catalogObjectKindCodes.continuousQuery, catalogObjectKindCodes.binding]) {
-    const rows = readCatalogObjects<{ readonly text: string }>(snapshot, kind);
-    yield* forEachInSteps(rows, ([, { content }]) => {
-      // The task reports a statement that cannot be parsed.
-      parsed.set(
-        content.text,
-        tryOrUndefined(() => parseQuery(content.text)[0]),
-      );
-      return content.text.length * PARSE_COST;
-    });
-  }
+  yield* forEachInSteps([...continuousQueries.list(), ...bindings.list()], ({ content }) => {
+    // The task reports a statement that cannot be parsed.
+    parsed.set(
+      content.text,
+      tryOrUndefined(() => parseQuery(content.text)[0]),
+    );
+    return content.text.length * PARSE_COST;
+  });
   return parsed;
 }

@@ -11,6 +11,8 @@ import { assert } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import { encodeKeyU32, encodeKeyU8, readKeyU32 } from "../../../base/key.ts";
 import { getOrCreate } from "../../../base/maps.ts";
+import { finishSteps, mapInSteps } from "../../../base/steps.ts";
+import type { Steps } from "../../../base/steps.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -64,11 +66,24 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
   #lastOrder = 0;
   #version = 0;
 
-  /** The caller attaches the new object to the shard so that it is rebuilt after a rollback. */
-  constructor(kind: CatalogObjectKindCode, view: ReadView) {
+  /**
+   * The caller attaches the new object to the shard so that it is rebuilt after a rollback. Without a
+   * view, it is empty.
+   */
+  constructor(kind: CatalogObjectKindCode, view?: ReadView) {
     this.#kind = kind;
     this.#prefix = prefixOfKind(kind);
-    this.rebuild(view);
+    if (view !== undefined) this.rebuild(view);
+  }
+
+  /** Works like the constructor, in steps. */
+  static *load<T extends object>(
+    kind: CatalogObjectKindCode,
+    snapshot: ReadView,
+  ): Steps<CatalogObjectStore<T>> {
+    const store = new CatalogObjectStore<T>(kind);
+    yield* store.#read(snapshot);
+    return store;
   }
 
   /** A counter that increases on every change or rollback, except in saveProgress(). */
@@ -77,10 +92,14 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
   }
 
   rebuild(view: ReadView): void {
+    finishSteps(this.#read(view));
+  }
+
+  *#read(view: ReadView): Steps<void> {
     this.#version++;
     this.#rows.clear();
     this.#rowsByDatabase.clear();
-    const rows = Array.from(readCatalogObjects<T>(view, this.#kind));
+    const rows = yield* mapInSteps(readCatalogObjects<T>(view, this.#kind), (row) => row);
     // With the map in creation order, list() has nothing to move.
     for (const [key, row] of rows.toSorted(([, a], [, b]) => a.order - b.order)) {
       this.#set(key, row);
@@ -178,7 +197,7 @@ export class CatalogObjectStore<T extends object> implements DerivedState {
 }
 
 /** Reads the stored definitions of one kind, with their row keys. */
-export function* readCatalogObjects<T>(
+function* readCatalogObjects<T>(
   view: ReadView,
   kind: CatalogObjectKindCode,
 ): Iterable<readonly [Key, Definition<T>]> {
