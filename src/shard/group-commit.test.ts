@@ -162,8 +162,8 @@ test("bulk writers share commits while events are delivered and requests fill th
     });
   };
   refill();
-  const put = (tx: Transaction) => tx.put(`bulk${written++}`, Buffer.alloc(MiB / 16));
-  const all = Promise.all(Array.from({ length: 24 }, () => shard.execute(put, "bulk")));
+  const write = (tx: Transaction) => tx.put(`bulk${written++}`, Buffer.alloc(MiB / 16));
+  const all = Promise.all(Array.from({ length: 24 }, () => shard.execute(write, "bulk")));
   const totals = new Set<number>();
   for (let syncs = 0; syncs < 40; syncs++) {
     totals.add(written);
