@@ -24,7 +24,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import { feedItemOf, pointsOf } from "./feed-item.ts";
 import type { SeriesFeedItem, SeriesFeedPoints } from "./feed-item.ts";
 import { ReadersByMeasurement } from "./readers-by-measurement.ts";
-import type { MeasurementFilter } from "./readers-by-measurement.ts";
+import type { MeasurementFilter, MeasurementNames } from "./readers-by-measurement.ts";
 
 /** A reader of the feed. Breaking out of the loop closes it. */
 export interface SeriesFeedReader extends AsyncIterableIterator<SeriesFeedItem> {
@@ -55,8 +55,8 @@ export interface SeriesWriteFeedOptions {
   readonly clock: SchedulerClock;
   /** Returns true if other shards also store points. */
   readonly isSharded?: () => boolean;
-  /** Returns a number that changes whenever the result of a reader's filter may change. */
-  readonly generation?: () => number;
+  /** It is required if filters have names, or if their results can change. */
+  readonly names?: MeasurementNames;
 }
 
 export class SeriesWriteFeed {
@@ -70,11 +70,13 @@ export class SeriesWriteFeed {
   /** It is set while resumeTogether() creates readers. */
   #opening: Promise<void> | undefined;
 
-  constructor(shard: Source, { clock, isSharded, generation }: SeriesWriteFeedOptions) {
+  constructor(shard: Source, { clock, isSharded, names }: SeriesWriteFeedOptions) {
     this.#shard = shard;
     this.#clock = clock;
     this.#isSharded = isSharded ?? (() => false);
-    this.#live = new ReadersByMeasurement(generation ?? (() => 0));
+    this.#live = new ReadersByMeasurement(
+      names ?? { generation: () => 0, nameOf: () => undefined },
+    );
     this.#lastDispatched = shard.durableIndex;
   }
 

@@ -13,9 +13,10 @@ import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { databaseNotFoundError } from "../../../models/series/catalog/series-error.ts";
 import { earliestFullyRetainedTime } from "../../../models/series/catalog/retention-policy.ts";
 import { POINT_TIME_NS_MIN } from "../../../models/series/catalog/series-time.ts";
+import type { MeasurementFilter } from "../results/readers-by-measurement.ts";
 
 /** Returns true if a statement reads this measurement in this retention policy. */
-export type ReadsMeasurementPredicate = (policyId: number, measurementId: number) => boolean;
+export type ReadsMeasurementPredicate = MeasurementFilter;
 
 /**
  * The database and retention policy for sources that name none. The policy "" means the default
@@ -45,7 +46,7 @@ export function createReadsMeasurementPredicate(
   const sources = measurementsInSources(statement.sources);
   let resolvedSources = sources.map((source) => resolveSource(source, defaults, catalog));
   let version = catalog.namesVersion;
-  return (policyId, measurementId) => {
+  const reads: ReadsMeasurementPredicate = (policyId, measurementId) => {
     if (catalog.namesVersion !== version) {
       version = catalog.namesVersion;
       resolvedSources = resolveExistingSources(sources, defaults, catalog);
@@ -53,6 +54,8 @@ export function createReadsMeasurementPredicate(
     // Every write asks every task, so most calls must end at the comparison of the policy.
     return resolvedSources.some((each) => each.policyId === policyId && each.has(measurementId));
   };
+  const hasPattern = sources.some(({ regex }) => regex !== undefined);
+  return Object.assign(reads, { names: hasPattern ? undefined : sources.map(({ name }) => name) });
 }
 
 /**

@@ -4,6 +4,8 @@ import { test } from "node:test";
 import { measurementRows, openSeriesEngine } from "../../../../test/support/series-engine.ts";
 import type { SeriesEngine } from "../../../../test/support/series-engine.ts";
 import { until } from "../../../../test/support/until.ts";
+import { must } from "../../../base/assert.ts";
+import { ReadersByMeasurement } from "../results/readers-by-measurement.ts";
 import { ContinuousQueryRegistry } from "./continuous-query-registry.ts";
 import { StandingSelectRunner } from "./select-runner.ts";
 
@@ -49,6 +51,24 @@ test("a write involves only the subscriptions of its database", async (t) => {
   await db.write("cpu v=1 10");
   await db.pass(2000);
   assert.deepEqual([sent, queries.callCount(), saves.callCount()], [["db"], 1, 1]);
+});
+
+test("a write to many measurements asks each query only about its own", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  const names = Array.from({ length: TENANTS }, (_, n) => `m${n}`);
+  const copy = (name: string, from = name) =>
+    `CREATE CONTINUOUS QUERY ${name} ON db BEGIN SELECT v INTO other.autogen.${name} FROM ${from} GROUP BY * END`;
+  await db.ask(["CREATE DATABASE other", copy("some", "/^m[12]$/")].join("; "));
+  await db.ask(names.map((name) => copy(name)).join("; "));
+  await db.pass(2000);
+  const lookups = t.mock.method(ReadersByMeasurement.prototype, "of").mock;
+  await db.write(...names.map((name) => `${name},host=${name} v=1 10`));
+  await db.pass(2000);
+  const { readers, asked } = must(lookups.calls[0]?.result);
+  assert.deepEqual([readers.length, asked], [TENANTS + 1, 2 * TENANTS]);
+  assert.deepEqual(await measurementRows(db, "other.autogen.m7"), ["10 m7 1"]);
+  assert.deepEqual(await measurementRows(db, "other.autogen.some"), ["10 m1 1", "10 m2 1"]);
 });
 
 test("continuous queries read a policy again that was dropped and created", async (t) => {

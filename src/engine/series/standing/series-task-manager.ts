@@ -89,8 +89,11 @@ export class SeriesTaskManager {
     this.#options = options;
     const { shard, clock, models, warn } = options;
     const isSharded = (): boolean => models.points.isSpread;
-    const generation = (): number => models.catalog.namesVersion;
-    const feed = new SeriesWriteFeed(shard, { clock, isSharded, generation });
+    const names = {
+      generation: () => models.catalog.namesVersion,
+      nameOf: (id: number) => models.catalog.measurementById(id)?.name,
+    };
+    const feed = new SeriesWriteFeed(shard, { clock, isSharded, names });
     const runner = new StandingSelectRunner(options);
     this.users = new SeriesTaskOwnerChecker(options);
     this.#feed = feed;
