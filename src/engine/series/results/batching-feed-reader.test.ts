@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard, nextTick } from "../../../../test/support/test-shard.ts";
+import { until } from "../../../../test/support/until.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { FEED_BATCH_BYTES_MAX, BatchingFeedReader } from "./batching-feed-reader.ts";
 import { SeriesWriteFeed } from "./series-feed.ts";
@@ -51,4 +52,23 @@ test("BatchingFeedReader combines fewer writes if they have long strings", async
   await nextTick();
   const { value }: IteratorResult<SeriesFeedItem, undefined> = await reader.next();
   assert.equal(value?.kind === "points" && value.batches.length, 2);
+});
+
+test("BatchingFeedReader does not count the idle time after catching up as lag", async () => {
+  const { shard, clock } = await openTestShard();
+  const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
+  await shard.execute((tx) => tx.put("other", Buffer.from("1")));
+  const feed = new SeriesWriteFeed(shard, { clock });
+  const reader = new BatchingFeedReader(feed.read(shard.durableIndex), clock);
+  const first = reader.next();
+  assert.equal(reader.isUpToDate, false);
+  await until(() => reader.isUpToDate);
+  await clock.advance(90_000);
+  const batch = seriesBatch([{ seriesId: 1, time: 1n, fields: { 0: 1 } }]);
+  await shard.execute((tx) => points.write(tx, batch));
+  await first;
+  assert.equal(reader.lagMs, 0);
+  await reader.return();
+  await points.close();
+  await shard.close();
 });

@@ -18,7 +18,7 @@ export const FEED_BATCH_BYTES_MAX = 2 * 1024 * 1024;
 
 type Next = Promise<IteratorResult<SeriesFeedItem>>;
 
-export class BatchingFeedReader implements SeriesFeedReader {
+export class BatchingFeedReader implements Omit<SeriesFeedReader, "wasUpToDate"> {
   readonly #reader: SeriesFeedReader;
   readonly #clock: Clock;
   /** The pending read of the next write. */
@@ -78,9 +78,11 @@ export class BatchingFeedReader implements SeriesFeedReader {
     const next = this.#next ?? this.#requestNext();
     // Treat the previous item as processed, because the consumer is asking for the next one.
     this.#positionBeforeItem = undefined;
-    const { isUpToDate } = this.#reader;
+    const { isUpToDate, wasUpToDate } = this.#reader;
     const first = await next;
-    if (isUpToDate) this.#upToDateAt = this.#clock.now();
+    // The reader may catch up during this wait, and then be idle for long.
+    if (isUpToDate || (!wasUpToDate && this.#reader.wasUpToDate))
+      this.#upToDateAt = this.#clock.now();
     this.#next = undefined;
     return first;
   }

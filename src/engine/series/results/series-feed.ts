@@ -32,6 +32,8 @@ export interface SeriesFeedReader extends AsyncIterableIterator<SeriesFeedItem> 
   readonly position: LogIndex;
   /** Whether the reader has processed all durable writes and is waiting for the next one. */
   readonly isUpToDate: boolean;
+  /** Whether it was up to date at some time during the last call of next(). */
+  readonly wasUpToDate: boolean;
 }
 
 /**
@@ -237,6 +239,7 @@ class FeedReader implements SeriesFeedReader {
   #done: LogIndex;
   /** Whether a call of next() is in progress. */
   #isReading = false;
+  wasUpToDate = false;
   readonly wants: MeasurementFilter;
   readonly #mayHave: WriteBatchFilter;
   readonly #release: () => void;
@@ -277,6 +280,7 @@ class FeedReader implements SeriesFeedReader {
 
   async next(): Promise<IteratorResult<SeriesFeedItem>> {
     this.#isReading = true;
+    this.wasUpToDate = false;
     try {
       return await this.#next();
     } finally {
@@ -291,8 +295,10 @@ class FeedReader implements SeriesFeedReader {
       if (queued !== undefined) return { done: false, value: this.#give(queued) };
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#hasEnded) return { done: true, value: undefined };
-      if (this.#isLive) await new Promise<void>((resolve) => (this.#wake = resolve));
-      else {
+      if (this.#isLive) {
+        this.wasUpToDate = true;
+        await new Promise<void>((resolve) => (this.#wake = resolve));
+      } else {
         const fed = await this.#readFromLog();
         if (fed !== undefined) return { done: false, value: fed };
       }
