@@ -115,3 +115,15 @@ test("continuous queries share their commits, and follow the queries that they r
   assert.ok(commits < TENANTS, `${commits} commits`);
   assert.equal((await measurementRows(db, "sums")).length, TENANTS);
 });
+
+test("a target with a tag and a name that is not ASCII disturbs no round", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  const select = 'SELECT max(v) INTO "é+".[host] FROM cpu GROUP BY time(1m), *';
+  await db.ask(`CREATE CONTINUOUS QUERY split ON db BEGIN ${select} END; ${means("db")}`);
+  await db.write("cpu,host=a v=1 10");
+  await db.engine.clock.advance(minuteMs, { patienceMs: 60_000 });
+  assert.deepEqual(db.warnings, []);
+  assert.deepEqual(await measurementRows(db, '"é+.a"'), ["0 a 1"]);
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 1"]);
+});

@@ -72,7 +72,8 @@ export function feeds(from: SelectStatement, to: SelectStatement): boolean {
  */
 function writtenName({ name, splitBy }: IntoTarget): Named {
   if (splitBy === undefined) return { name };
-  const source = `^${name.replaceAll(/[^\w]/g, "\\$&")}(\\.|$)`;
+  // An escaped character that is not ASCII would be a syntax error.
+  const source = `^${name.replaceAll(/[\\.+*?()|[\]{}^$]/g, "\\$&")}(\\.|$)`;
   return { name, regex: { kind: "regex", source } };
 }
 
