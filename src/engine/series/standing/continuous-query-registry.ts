@@ -20,8 +20,8 @@ import { seriesTaskKey } from "../results/task-owners.ts";
 export interface ContinuousRunnerOptions extends WriteFeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
   readonly plan: (text: string) => ContinuousQueryPlan;
-  /** Returns true if the query with the text `to` may read the results of `from`. */
-  readonly feeds: (from: string, to: string) => boolean;
+  /** Returns true if the queries with these texts must not overlap. */
+  readonly dependsOnOrder: (a: string, b: string) => boolean;
   /** Returns the queries that may read any of these measurements. */
   readonly readersOf: (places: readonly MeasurementInPolicy[]) => Iterable<ContinuousQueryId>;
 }
@@ -151,14 +151,13 @@ export class ContinuousQueryRegistry {
 
   /**
    * Runs the queries of a round that still exist at their turn, with their current rows. If one may
-   * read the results of another, they run one after the other, in the given order.
+   * read or overwrite the results of another, they run one after the other, in the given order.
    */
   runEach(rows: Iterable<Row>, run: (turn: ContinuousQueryTurn) => Promise<void>): Promise<void> {
-    const { clock, definitions, feeds } = this.#options;
+    const { clock, definitions, dependsOnOrder } = this.#options;
     return runOverlapping(this.#untilClosed(rows), {
       pacer: backgroundPacerOf(clock),
-      mustFollow: ({ content: a }, { content: b }) =>
-        feeds(a.text, b.text) || feeds(b.text, a.text),
+      mustFollow: ({ content: a }, { content: b }) => dependsOnOrder(a.text, b.text),
       run: async ({ databaseId, name }, onRead) => {
         const content = definitions.get(databaseId, name);
         if (content === undefined || content.copies === true || this.#isClosed) return;

@@ -52,7 +52,7 @@ class Fixture {
       clock,
       feed: new SeriesWriteFeed(shard, { clock }),
       definitions: this.definitions,
-      feeds: () => false,
+      dependsOnOrder: () => false,
       readersOf: () => this.definitions.list(),
       plan: (text) => ({
         intervals: { interval: BigInt(text) * 60_000_000_000n, offset: 0n, every: 0n, for: 0n },

@@ -99,7 +99,7 @@ test("continuous queries share their commits, and follow the queries that they r
   const db = await openSeriesEngine();
   t.after(() => db.engine.close());
   const sums = (database: string) =>
-    `CREATE CONTINUOUS QUERY s ON ${database} BEGIN SELECT sum(mean) INTO db.autogen.sums FROM means GROUP BY time(1m), * END`;
+    `CREATE CONTINUOUS QUERY s ON ${database} BEGIN SELECT sum(mean) AS ${database} INTO db.autogen.sums FROM means GROUP BY time(1m), * END`;
   await forEachTenant(db, (name) => `${means(name)}; ${sums(name)}`);
   await db.engine.clock.advance(1000, { patienceMs: 60_000 });
   for (let n = 0; n < TENANTS; n++) {
@@ -126,4 +126,19 @@ test("a target with a tag and a name that is not ASCII disturbs no round", async
   assert.deepEqual(db.warnings, []);
   assert.deepEqual(await measurementRows(db, '"é+.a"'), ["0 a 1"]);
   assert.deepEqual(await measurementRows(db, "means"), ["0 a 1"]);
+});
+
+test("of two continuous queries that write the same column, the later one wins", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  for (const name of ["estimated", "measured"]) {
+    const where = name === "estimated" ? "WHERE v > 0" : "";
+    const select = `SELECT max(v) INTO best FROM ${name} ${where} GROUP BY time(1m), * FILL(none)`;
+    await db.ask(`CREATE CONTINUOUS QUERY ${name} ON db RESAMPLE FOR 5m BEGIN ${select} END`);
+  }
+  for (const second of [10, 70, 130]) {
+    await db.write(`estimated,host=a v=1 ${second}`, `measured,host=a v=2 ${second}`);
+    await db.engine.clock.advance(minuteMs, { patienceMs: 60_000 });
+  }
+  assert.deepEqual(await measurementRows(db, "best"), ["0 a 2", "60 a 2", "120 a 2"]);
 });

@@ -51,19 +51,38 @@ function possibleReaders<Query extends IndexedQuery>(
   return queries.ofMeasurements(into.database, [into.name]);
 }
 
+/** Returns true if the results can depend on which of two queries runs first. */
+export function dependsOnOrder(a: SelectStatement, b: SelectStatement): boolean {
+  return feeds(a, b) || feeds(b, a) || mayWriteSameColumn(a, b);
+}
+
+function mayWriteSameColumn(a: SelectStatement, b: SelectStatement): boolean {
+  if (a.into?.database !== b.into?.database || a.into?.policy !== b.into?.policy) return false;
+  const others = measurementsWrittenBy(b);
+  const isSameMeasurement = measurementsWrittenBy(a).some((written) => {
+    return others.some((other) => mayBeSame(written, other));
+  });
+  return isSameMeasurement && fieldNamesMayOverlap(fieldNamesWrittenBy(a), fieldNamesWrittenBy(b));
+}
+
 /**
  * Returns true if `to` may read the results of `from`. Both statements must name their databases
  * and policies explicitly.
  */
-export function feeds(from: SelectStatement, to: SelectStatement): boolean {
-  const { into, sources } = from;
+function feeds(from: SelectStatement, to: SelectStatement): boolean {
+  const { into } = from;
   if (into === undefined) return false;
-  const written = into.isSameName ? measurementsInSources(sources) : [writtenName(into)];
+  const written = measurementsWrittenBy(from);
   const isSameMeasurement = measurementsInSources(to.sources).some((source) => {
     if (source.database !== into.database || source.policy !== into.policy) return false;
     return written.some((each) => mayBeSame(each, source));
   });
   return isSameMeasurement && fieldNamesMayOverlap(fieldNamesWrittenBy(from), fieldNamesReadBy(to));
+}
+
+function measurementsWrittenBy({ into, sources }: SelectStatement): readonly Named[] {
+  if (into === undefined) return [];
+  return into.isSameName ? measurementsInSources(sources) : [writtenName(into)];
 }
 
 /**

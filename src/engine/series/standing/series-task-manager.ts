@@ -29,7 +29,7 @@ import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import { ContinuousQueryRunner } from "./continuous-runner.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { planPointCopyQuery } from "./copy-plan.ts";
-import { feeds } from "./query-cycles.ts";
+import { dependsOnOrder } from "./query-cycles.ts";
 import { findIntoTargetPoints, deleteIntoTargetPoints } from "./remove-points.ts";
 import { StandingSelectRunner } from "./select-runner.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";
@@ -111,7 +111,7 @@ export class SeriesTaskManager {
     this.#continuous = new ContinuousQueryRunner({
       ...this.#optionsOf("continuous query", models.continuousQueries),
       plan: (text) => this.#continuousPlan(text),
-      feeds: (from, to) => this.#feeds(from, to),
+      dependsOnOrder: (a, b) => this.#dependsOnOrder(a, b),
       readersOf: (places) => this.#readersOf(places),
     });
     this.#copier = new PointCopyQueryRunner({
@@ -275,13 +275,13 @@ export class SeriesTaskManager {
     return readers;
   }
 
-  #feeds(from: string, to: string): boolean {
+  #dependsOnOrder(a: string, b: string): boolean {
     const { statements } = this.#options.models;
     // A statement that cannot be parsed is reported when it runs.
-    const writer = tryOrUndefined(() => statements.parse(from));
-    const reader = tryOrUndefined(() => statements.parse(to));
-    if (writer?.kind !== "create continuous query" || reader?.kind !== writer.kind) return false;
-    return feeds(writer.select, reader.select);
+    const first = tryOrUndefined(() => statements.parse(a));
+    const second = tryOrUndefined(() => statements.parse(b));
+    if (first?.kind !== "create continuous query" || second?.kind !== first.kind) return false;
+    return dependsOnOrder(first.select, second.select);
   }
 
   #now(): bigint {
