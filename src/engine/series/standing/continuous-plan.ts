@@ -24,6 +24,7 @@ import type { PointRemoval } from "../../../models/series/points/point-removal-l
 import type { ContinuousQueryIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { isInCycle } from "./query-cycles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
+import type { ReadObserver } from "./continuous-run.ts";
 import { boundToTarget } from "./continuous-dependencies.ts";
 import type { ContinuousQueryDependencies } from "./continuous-dependencies.ts";
 import type { LatePointFilter } from "./late-windows.ts";
@@ -61,7 +62,7 @@ export interface ContinuousQueryPlan extends LatePointFilter {
   ) => Promise<IntoWriteRejection | undefined>;
 }
 
-export interface ContinuousRunState {
+export interface ContinuousRunState extends ReadObserver {
   /**
    * The time before which windows were already computed. Their results may have to be replaced or
    * retracted.
@@ -71,8 +72,6 @@ export interface ContinuousRunState {
   readonly removals: readonly PointRemoval[];
   /** Whether source points may have lost fields, because later points replaced them. */
   readonly readsReplacements?: boolean;
-  /** Is called whenever a SELECT has produced all its results, before the last ones are written. */
-  readonly onRead?: () => void;
 }
 
 /**

@@ -36,7 +36,7 @@ type Row = NamedCatalogObject<StoredContinuousQuery>;
 export interface ContinuousQueryTurn {
   readonly query: ContinuousQueryId;
   readonly content: StoredContinuousQuery;
-  /** Lets the next query begin. It may be called several times. */
+  /** Lets the next query begin, so no SELECT may follow. It may be called several times. */
   readonly onRead: () => void;
 }
 

@@ -32,6 +32,7 @@ import {
 } from "./late-windows.ts";
 import { PointRetractionQueue } from "./point-retraction-queue.ts";
 import { LatePointWatcher } from "./late-point-watcher.ts";
+import type { ReadObserver } from "./continuous-run.ts";
 import type { IntoWriteRejection } from "./rejection.ts";
 import { RejectedWindowRetryQueue } from "./rejected-windows.ts";
 import type {
@@ -77,7 +78,7 @@ interface CheckedWrite {
   readonly first: bigint;
 }
 
-interface ComputeRequest extends Pick<ContinuousQueryTurn, "onRead"> {
+interface ComputeRequest extends ReadObserver {
   readonly span: TimeSpan;
   readonly known: bigint;
 }
@@ -314,7 +315,9 @@ export class ContinuousResultUpdater {
     for (let [span] = spans; span !== undefined && !this.#queries.isClosed; [span] = spans) {
       const most = span.from + WINDOWS_PER_RUN_MAX * plan.intervals.interval;
       const to = most < span.to ? most : span.to;
-      await this.compute(query, plan, { span: { from: span.from, to }, known: to, onRead });
+      const isLast = to === span.to && spans.length === 1;
+      const request = { span: { from: span.from, to }, known: to };
+      await this.compute(query, plan, isLast ? { ...request, onRead } : request);
       if (to < span.to) spans[0] = { from: to, to: span.to };
       else spans.shift();
     }
@@ -343,7 +346,7 @@ export class ContinuousResultUpdater {
         const most = { interval: plan.intervals.interval, groupsMax: WINDOWS_PER_RUN_MAX };
         return this.#rejected.retry(key, most, async (span) => {
           if (this.#queries.isClosed) return false;
-          return this.compute(query, plan, { span, known: span.to, onRead });
+          return this.compute(query, plan, { span, known: span.to });
         });
       });
       onRead();

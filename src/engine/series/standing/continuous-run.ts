@@ -11,7 +11,7 @@
  */
 import { maxBigInt, minBigInt } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
-import type { GroupNameAndTags } from "../../../influxql/result.ts";
+import type { GroupNameAndTags, SeriesChunk } from "../../../influxql/result.ts";
 import {
   maxNeighborPointGapNs,
   crossWindowDependenceOf,
@@ -45,6 +45,11 @@ export interface ContinuousRunRequest {
   readonly readsReplacements?: boolean;
 }
 
+export interface ReadObserver {
+  /** If the run has only one SELECT, this is called at its end, before the last results are written. */
+  readonly onRead?: (() => void) | undefined;
+}
+
 /**
  * Computes and writes the requested windows. Resolves with an error message if the target rejected
  * points.
@@ -52,10 +57,10 @@ export interface ContinuousRunRequest {
 export async function computeContinuousWindows(
   select: SelectStatement,
   request: ContinuousRunRequest,
-  { place, interval, parts, onRead }: ContinuousRunDependencies,
+  { place, interval, parts, onRead }: ContinuousRunDependencies & ReadObserver,
 ): Promise<string | undefined> {
   const { span, open, known, removals } = request;
-  const write = createWindowResultWriter(select, { place, interval, parts, onRead });
+  const write = createWindowResultWriter(select, { place, interval, parts });
   const { groups, canLose } = withoutFieldConditions(
     select,
     sourceFieldPredicate(select, { place, parts }),
@@ -71,7 +76,8 @@ export async function computeContinuousWindows(
     const rowsOf: WindowResultSource["rowsOf"] = (part) => {
       return parts.runner.stored(restrictToTimeSpan(select, part), place);
     };
-    return write(own, { rowsOf, ownersOf: mayLose && own.from < known ? changedIn : undefined });
+    if (mayLose && own.from < known) return write(own, { rowsOf, ownersOf: changedIn });
+    return write(own, { rowsOf: (part) => reportingEnd(rowsOf(part), onRead) });
   }
   // Ignore points in windows that are not computed yet. The runs for those windows will update this
   // span.
@@ -101,6 +107,14 @@ export async function computeContinuousWindows(
     refused ??= message;
   }
   return refused;
+}
+
+async function* reportingEnd(
+  rows: AsyncIterable<SeriesChunk>,
+  onEnd: (() => void) | undefined,
+): AsyncIterable<SeriesChunk> {
+  yield* rows;
+  onEnd?.();
 }
 
 type Wants = (group: GroupNameAndTags) => boolean;

@@ -142,3 +142,31 @@ test("of two continuous queries that write the same column, the later one wins",
   }
   assert.deepEqual(await measurementRows(db, "best"), ["0 a 2", "60 a 2", "120 a 2"]);
 });
+
+for (const condition of ["", "WHERE v > 0"]) {
+  test(`continuous queries with several SELECTs read one at a time ${condition}`, async (t) => {
+    const db = await openSeriesEngine();
+    t.after(() => db.engine.close());
+    const { stored } = StandingSelectRunner.prototype;
+    const reading = { now: 0, most: 0 };
+    t.mock.method(
+      StandingSelectRunner.prototype,
+      "stored",
+      async function* (this: StandingSelectRunner, ...given: Parameters<typeof stored>) {
+        reading.most = Math.max(reading.most, ++reading.now);
+        yield* stored.apply(this, given);
+        reading.now--;
+      },
+    );
+    for (const name of ["a", "b", "c"]) {
+      const select = `SELECT median(v) INTO ${name} FROM cpu ${condition} GROUP BY time(1m), * FILL(none)`;
+      await db.ask(`CREATE CONTINUOUS QUERY ${name} ON db RESAMPLE FOR 3m BEGIN ${select} END`);
+    }
+    await db.write("cpu,host=a v=1 490", "cpu,host=a v=2 550");
+    await db.engine.clock.advance(10 * minuteMs, { patienceMs: 60_000 });
+    await db.write("cpu,host=a v=3 10", "cpu,host=a v=4 250");
+    await db.engine.clock.advance(2000, { patienceMs: 60_000 });
+    assert.deepEqual(await measurementRows(db, "c"), ["0 a 3", "240 a 4", "480 a 1", "540 a 2"]);
+    assert.equal(reading.most, 1);
+  });
+}

@@ -5,7 +5,7 @@
  *   b        │ read │ results ······ progress ······
  *   c               │ read │ results ······ progress ······
  *
- * Only one query at a time runs its first SELECT, because all queries share one limit on memory.
+ * Only one query at a time reads, because all queries share one limit on memory.
  */
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { BackgroundPacer } from "../../../ports/background-pacer.ts";

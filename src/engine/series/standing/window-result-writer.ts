@@ -23,8 +23,6 @@ export interface ContinuousRunDependencies {
   readonly place: DefaultDatabaseAndPolicy;
   readonly interval: GroupByInterval;
   readonly parts: ContinuousQueryDependencies;
-  /** See ContinuousRunState.onRead. */
-  readonly onRead?: (() => void) | undefined;
 }
 
 export interface WindowResultSource {
@@ -46,7 +44,7 @@ export type WindowResultWriter = (
 
 export function createWindowResultWriter(
   select: SelectStatement,
-  { place, interval, parts, onRead }: ContinuousRunDependencies,
+  { place, interval, parts }: ContinuousRunDependencies,
 ): WindowResultWriter {
   const tagColumns = columnsWrittenAsTags(select);
   const keepsTimes = select.fields.some(({ expression }) =>
@@ -58,7 +56,7 @@ export function createWindowResultWriter(
   return async (groups, { rowsOf, ownersOf }) => {
     const { into } = select;
     if (ownersOf === undefined || into === undefined) {
-      return writeResults(reportingEnd(rowsOf(groups), onRead), select, parts);
+      return writeResults(rowsOf(groups), select, parts);
     }
     const columns = new Set(await expandedFieldsWrittenBy(select, { place, parts }));
     let refused: string | undefined;
@@ -67,8 +65,7 @@ export function createWindowResultWriter(
       const most = hasUniformWindows(interval) ? from + count * interval.ns : groups.to;
       const part = { from, to: most < groups.to ? most : groups.to };
       const results = new StaleResultRemover(into, columns, tagColumns);
-      const rows = reportingEnd(results.track(rowsOf(part)), onRead);
-      const message = await writeResults(rows, select, parts);
+      const message = await writeResults(results.track(rowsOf(part)), select, parts);
       refused ??= message;
       const owners = (await ownersOf(part)).map((each) => ({
         ...each,
@@ -83,14 +80,6 @@ export function createWindowResultWriter(
     }
     return refused;
   };
-}
-
-async function* reportingEnd(
-  rows: AsyncIterable<SeriesChunk>,
-  onEnd: (() => void) | undefined,
-): AsyncIterable<SeriesChunk> {
-  yield* rows;
-  onEnd?.();
 }
 
 /** Returns true for a function such as top(), whose rows keep the timestamps of their points. */
