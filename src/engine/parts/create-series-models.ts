@@ -7,7 +7,7 @@ import type { EngineDependencies } from "./engine-dependencies.ts";
 import type { StartedShard } from "./start-shard.ts";
 
 export function createSeriesModels(
-  { shard, preloaded }: StartedShard,
+  { shard, preloaded, keysShard }: StartedShard,
   { clock, warn, settings }: EngineDependencies,
 ): SeriesModels {
   const onError = (error: unknown): void => {
@@ -16,5 +16,8 @@ export function createSeriesModels(
   const headBytesMax = settings.seriesHeadBytes;
   const nominalHeadBytes = nominalBytes(settings, "seriesHeadBytes");
   const background = { clock, onError, headBytesMax, nominalHeadBytes };
-  return openSeriesModels(shard, background, preloaded.takeSeries());
+  const { definitions, ...state } = preloaded.takeSeries();
+  // A follower has preloaded nothing, and must accept API keys before its first refresh has ended.
+  const isFollower = keysShard !== undefined;
+  return openSeriesModels(shard, background, isFollower ? state : { ...state, definitions });
 }

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runCountingSteps } from "../../../test/support/count-steps.ts";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import { startPair } from "../../../test/support/follower-pair.ts";
 import { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { finishSteps } from "../../base/steps.ts";
+import { FollowerShard } from "../../shard/follower-shard.ts";
 import { PreloadedState } from "./preloaded-state.ts";
 
 test("PreloadedState keeps only the buckets that need work at the start", async (t) => {
@@ -43,4 +45,15 @@ test("a start reads the users in steps, before the engine is built", async (t) =
   await db.restart();
   assert.equal(db.engine.users.find("u7")?.access, new Map(taken.calls[0]?.result).get("u7"));
   assert.equal(db.engine.users.all.length, 601);
+});
+
+test("a new follower knows the API keys before it has loaded the series", async (t) => {
+  const { leader, follow, catchUp, until } = await startPair(t);
+  await until(leader.series("db").query("CREATE DATABASE db"));
+  const key = await until(leader.seriesKeys.create({ name: "k", database: "db", access: "READ" }));
+  await catchUp();
+  t.mock.method(FollowerShard.prototype, "loadModels", () => {});
+  const follower = follow();
+  assert.equal(follower.seriesKeys.find(key)?.name, "k");
+  await until(follower.close());
 });
