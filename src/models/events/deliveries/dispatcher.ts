@@ -46,7 +46,7 @@ export const FAILED_EVENTS_PER_SLICE = 64;
 export interface DispatchListener {
   /** Called when a handler has started the delivery, or is assumed to have. */
   started(delivery: Delivery): void;
-  /** Called when it turns out that no handler had started the delivery after all. */
+  /** Called when it turns out that no handler had started the delivery after all, or it is requeued. */
   stopped(delivery: Delivery): void;
   delivered(events: number): void;
   /** Called when `count` events that were due at `due` are delivered for the first time. */
@@ -265,6 +265,7 @@ export class DeliveryDispatcher {
    */
   giveBack(delivery: Delivery): void {
     if (delivery.isSettledInTransaction) return;
+    this.#listener.stopped(delivery);
     for (const { at, span, passedOver } of delivery.spans) at.giveBack(span, passedOver);
     for (const { retry } of delivery.retries.toReversed()) retry.owner.giveBack(retry);
     this.drop(delivery);
@@ -659,7 +660,6 @@ export class DeliveryDispatcher {
         return this.extend(delivery, SLICED_COMMIT_EXTENSION_MS);
       // No handler may have the event, for example if its lease was written before sending. Requeue
       // it without counting a failure.
-      this.#listener.stopped(delivery);
       return this.giveBack(delivery);
     }
     // No consumer responds to a delivery that only skips cancelled events.

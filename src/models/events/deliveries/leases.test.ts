@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
+import type { Inbox } from "../../../../test/support/engine-fixture.ts";
 
 const returning = { subscriptionId: "me", handlers: 1, heldIds: [] };
 
@@ -59,6 +60,34 @@ test("an event fails if its consumer does not reconnect in time", async (t) => {
   await db.advance(1);
   assert.deepEqual([other.ids, other.attempts], [["a"], [2]]);
 });
+
+const waysToRequeue: Record<string, (db: EngineFixture, inbox: Inbox) => Promise<unknown>> = {
+  "gives it back": (_, { subscription, received }) =>
+    subscription.release(received.map(({ deliveryId }) => deliveryId)),
+  "leaves without having started it": (_, { subscription }) => subscription.close("Closed", []),
+  "reconnects without it": async (db) => {
+    await db.events.pauseGroup("g", "t", true);
+    await db.subscribe(returning);
+  },
+};
+
+for (const [way, requeue] of Object.entries(waysToRequeue)) {
+  for (const limits of [{}, { concurrency: 5 }]) {
+    test(`an event has no lease if its consumer ${way}, with ${JSON.stringify(limits)}`, async (t) => {
+      const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
+      await db.events.limitGroup("g", "t", limits);
+      const before = await db.subscribe(returning);
+      await db.publishRange(0, 2);
+      await db.advance(200);
+      await requeue(db, before);
+      await db.restart();
+      await db.events.pauseGroup("g", "t", false);
+      const after = await db.subscribe();
+      assert.deepEqual(after.ids, ["e0", "e1"]);
+      assert.deepEqual(after.attempts, [1, 1]);
+    });
+  }
+}
 
 test("a seek removes the group's leases", async (t) => {
   const db = await EngineFixture.start(t, { topic: { ackTimeoutMs: 60_000 } });
