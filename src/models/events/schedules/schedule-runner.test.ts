@@ -171,6 +171,26 @@ test("ScheduleRunner runs many schedules that are due together in turns, without
   assert.equal(simulated.published().length, count);
 });
 
+test("a change of a schedule does not overtake a run that waits for its turn", async () => {
+  const simulated = new SimulatedSchedules();
+  const count = RUNS_PER_TURN.count + 2;
+  for (let each = 0; each < count; each++) await simulated.put({ ...input, name: `n${each}` });
+  simulated.now += minute;
+  simulated.fireTimers();
+  const begun = new Set(simulated.published("tip").map((id) => id.split("@")[0]));
+  const names = Array.from({ length: count }, (_, each) => `n${each}`);
+  const [paused = "", replaced = ""] = names.filter((name) => !begun.has(name));
+  await Promise.all([
+    simulated.pause(paused, true),
+    simulated.put({ ...input, name: replaced, cron: "0 0 1 1 *" }),
+  ]);
+  await simulated.settle();
+  assert.deepEqual([simulated.published().length, simulated.runs], [count, count]);
+  assert.equal(simulated.repeated, 0);
+  await simulated.advance(minute);
+  assert.equal(simulated.published().length, 2 * count - 2);
+});
+
 test("ScheduleRunner lets only a few runs wait for storage, since they continue at once", async () => {
   const simulated = new SimulatedSchedules();
   for (let each = 0; each < 100; each++) await simulated.put({ ...input, name: `n${each}` });

@@ -215,6 +215,7 @@ export class ScheduleRunner {
     // schedules are refused there, because a program may create them without limit.
     if (this.#entries.has(key) || !this.#keysByTopic.has(topicId))
       this.#options.useSpareReserve?.(tx, DECLARATION_BYTES);
+    this.#publishIfWaiting(tx, key);
     const schedule = putSchedule(tx, topicId, { input, now: this.#options.clock.now() });
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
@@ -222,8 +223,9 @@ export class ScheduleRunner {
 
   /** Pauses or resumes a schedule. Throws NOT_FOUND if it does not exist. */
   setPaused(tx: Transaction, name: ScheduleRef, paused: boolean): Schedule {
-    const schedule = setSchedulePaused(tx, name, { paused, now: this.#options.clock.now() });
     const key = scheduleKey(name.topicId, name.name);
+    this.#publishIfWaiting(tx, key);
+    const schedule = setSchedulePaused(tx, name, { paused, now: this.#options.clock.now() });
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
   }
@@ -234,6 +236,7 @@ export class ScheduleRunner {
    */
   runNow(tx: Transaction, name: ScheduleRef): ManualRunReceipt {
     const { clock, onPublished: onRuns, publish } = this.#options;
+    this.#publishIfWaiting(tx, scheduleKey(name.topicId, name.name));
     const run = publishManualRun(tx, name, {
       now: clock.now(),
       publish: (events) => publish(tx, events, { topicId: name.topicId, keepsOrder: false }),
@@ -258,6 +261,14 @@ export class ScheduleRunner {
   close(): void {
     for (const key of this.#entries.keys()) this.#forget(key);
     this.#corrector.close();
+  }
+
+  /** A change must not overtake an occurrence that is due and only waits for its turn. */
+  #publishIfWaiting(tx: Transaction, key: Key): void {
+    const entry = this.#entries.get(key);
+    if (entry === undefined || !(this.#waiting.has(entry) || this.#delayed.has(entry))) return;
+    const runs = this.#step(tx, entry);
+    if (runs > 0) tx.onDurable(() => this.#options.onPublished(runs));
   }
 
   #setNextRun({ key, nextAt }: Pick<NextScheduleRun, "key" | "nextAt">): void {
