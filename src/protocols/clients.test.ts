@@ -12,9 +12,9 @@ test("ClientRegistry notifies only the clients of the user that was changed", as
   const { shard } = await openTestShard();
   const users = new UserStore(shard, new SeededRandom(1));
   const clients = new ClientRegistry(new RealClock(), users);
-  const told: string[] = [];
+  const notified: string[] = [];
   const userChanged: Client["userChanged"] = ({ isDeleted, before }) => {
-    told.push(`${isDeleted} ${before.isOn}`);
+    notified.push(`${isDeleted} ${before.isOn}`);
   };
   fakeClient(clients, { userChanged });
   fakeClient(clients, { userChanged, userName: "eve" });
@@ -23,7 +23,7 @@ test("ClientRegistry notifies only the clients of the user that was changed", as
   const names = { isCommand: () => true, isCategory: () => true };
   await users.change("bob", ["on"], names);
   await users.delete(["bob"]);
-  assert.deepEqual(told, ["false false", "true true"]);
+  assert.deepEqual(notified, ["false false", "true true"]);
   assert.deepEqual([clients.size, clients.countOf("http"), clients.countOf("grpc")], [2, 2, 0]);
   await shard.close();
 });
@@ -35,13 +35,15 @@ test("ClientRegistry visits each client once when many users are deleted togethe
   const names = ["ann", "bob", "eve"];
   const catalog = { isCommand: () => true, isCategory: () => true };
   for (const name of names) await users.change(name, ["on"], catalog);
-  const told: string[] = [];
+  const notified: string[] = [];
   let visits = 0;
   for (const name of names) {
-    const client = fakeClient(clients, { userChanged: ({ account }) => told.push(account.name) });
+    const client = fakeClient(clients, {
+      userChanged: ({ account }) => notified.push(account.name),
+    });
     Object.defineProperty(client, "userName", { get: () => (visits++, name) });
   }
   await users.delete(names);
-  assert.deepEqual([told, visits], [names, 3]);
+  assert.deepEqual([notified, visits], [names, 3]);
   await shard.close();
 });
