@@ -62,3 +62,27 @@ test("tasks take turns, one step each", async () => {
   await backlog.drain(takeFrom(["aaaaaa", "b", "cc"], steps));
   assert.equal(order, "aabacacaa");
 });
+
+test("a task that waits for the disk lets others run, and continues in a turn of its own", async () => {
+  const { clock, backlog } = setUp(0);
+  const durable = nextSlice(clock);
+  const order: string[] = [];
+  async function* steps(name: string): AsyncGenerator<number, void> {
+    order.push(`${name} writes`);
+    await backlog.waitForDisk(durable);
+    order.push(`${name} continues`);
+    for (let hop = 0; hop < 20; hop++) await Promise.resolve();
+    yield order.push(`${name} yields`);
+  }
+  await backlog.drain(takeFrom(["a", "b"], steps));
+  assert.equal(order.join(), "a writes,b writes,a continues,a yields,b continues,b yields");
+});
+
+test("a lost write fails the task that has waited for it", async () => {
+  const { backlog } = setUp(0);
+  async function* steps(): AsyncGenerator<number, void> {
+    await backlog.waitForDisk(Promise.reject(new Error("Write lost")));
+    yield 1;
+  }
+  await assert.rejects(backlog.drain(takeFrom([0, 1], steps)), /Write lost/);
+});

@@ -9,9 +9,10 @@
  * Writers wait only while the cleanup runs or waits for its next slice. If it waits for anything
  * else, such as a lock that a writer holds, they continue. This rules out deadlocks.
  */
-import { Fifo } from "../base/fifo.ts";
 import { nextUpkeepSlice, TIME_SLICE_MS } from "./scheduler.ts";
 import type { SchedulerClock } from "./scheduler.ts";
+import { UpkeepTurns } from "./upkeep-turns.ts";
+import type { UpkeepTask, UpkeepTurn } from "./upkeep-turns.ts";
 
 /** Paying this takes a few slices. */
 export const DEBT_MAX = 1_000;
@@ -21,13 +22,11 @@ const SEARCH_PAYMENT_PER_MS = 25;
 /** A slice also ends after this many steps or items, because a simulated clock stands still. */
 const SLICE_MAX = { steps: 256, items: 1_000 };
 
-/** Yields the number of items that it has removed after each bounded step. */
-export type UpkeepTask = AsyncIterator<number, void> | Iterator<number, void>;
-
 export class UpkeepBacklog {
   readonly #clock: SchedulerClock;
   readonly #operation: string;
-  #isDraining = false;
+  /** Defined while the backlog is being drained. */
+  #turns: UpkeepTurns | undefined;
   #isWaitingForSlice = false;
   #debt = 0;
   #hold: { readonly over: Promise<void>; readonly release: () => void } | undefined;
@@ -45,7 +44,7 @@ export class UpkeepBacklog {
 
   /** Reports that writers have added items that this cleanup must remove some day. */
   added(count: number): void {
-    if (this.#isDraining) this.#debt += count * DEBT_PER_ITEM;
+    if (this.#turns !== undefined) this.#debt += count * DEBT_PER_ITEM;
   }
 
   /** Returns a promise if writers must wait. It never rejects. */
@@ -57,35 +56,49 @@ export class UpkeepBacklog {
     return this.#hold?.over;
   }
 
+  /** Lets other tasks run while the running one waits until its write is `durable`. */
+  waitForDisk(durable: Promise<void>): Promise<void> {
+    return this.#turns?.waitForDisk(durable) ?? durable;
+  }
+
   /**
    * Runs tasks one step at a time, in rotation, until all have ended and `take` returns no new one.
    * New tasks join between any two steps. Calls must not overlap.
    */
   async drain(take: () => UpkeepTask | undefined): Promise<void> {
     const clock = this.#clock;
-    const begun = new Fifo<UpkeepTask>();
+    const turns = new UpkeepTurns();
+    const takeNew = (): UpkeepTurn | undefined => {
+      const task = take();
+      return task && turns.turnOf(task);
+    };
     let slice = { since: clock.monotonic(), steps: 0, items: 0 };
-    this.#isDraining = true;
+    this.#turns = turns;
     try {
       for (let isNewFirst = true; ; isNewFirst = !isNewFirst) {
-        const task = isNewFirst ? (take() ?? begun.shift()) : (begun.shift() ?? take());
-        if (task === undefined) return;
+        const turn = isNewFirst
+          ? (takeNew() ?? turns.takeReady())
+          : (turns.takeReady() ?? takeNew());
+        if (turn === undefined) {
+          const ready = turns.nextReady();
+          if (ready === undefined) return;
+          await ready;
+          continue;
+        }
         const isFull = slice.steps >= SLICE_MAX.steps || slice.items >= SLICE_MAX.items;
         if (isFull || clock.monotonic() - slice.since >= TIME_SLICE_MS) {
           await this.#nextSlice();
           slice = { since: clock.monotonic(), steps: 0, items: 0 };
         }
         const since = clock.monotonic();
-        const step = await task.next();
-        if (step.done !== true) begun.push(task);
-        const removed = step.done === true ? 0 : step.value;
+        const removed = await turn();
         const searchMs = Math.min(TIME_SLICE_MS, clock.monotonic() - since);
         this.#debt = Math.max(0, this.#debt - (removed || 1 + searchMs * SEARCH_PAYMENT_PER_MS));
         slice.steps++;
         slice.items += removed;
       }
     } finally {
-      this.#isDraining = false;
+      this.#turns = undefined;
       this.#debt = 0;
     }
   }

@@ -226,8 +226,13 @@ export class GroupCommit {
     while (this.#sealed.length > 0) await this.#sealed.at(-1)?.settled.catch(() => {});
   }
 
+  /** The size of the writes that are not durable yet. */
+  get pendingBytes(): number {
+    return this.#sealedBytes + this.#open.arena.byteLength;
+  }
+
   #hasCapacity(writer: WriterKind): boolean {
-    const pendingBytes = this.#sealedBytes + this.#open.arena.byteLength;
+    const { pendingBytes } = this;
     if (this.#sealed.length >= SEALED_SOFT_MAX || pendingBytes >= pendingBytesMax[writer])
       return false;
     if (writer !== "bulk" || pendingBytes < BULK_BYTES_BESIDE_EVENTS_MAX) return true;

@@ -64,6 +64,9 @@ import { RowWatchRegistry } from "./row-watch-registry.ts";
 import { DraftRegistry } from "./write-draft.ts";
 import type { DiskPart, PreparedWrite, UsageByShard, WriteOutcomeListener } from "./write-usage.ts";
 
+/** The tasks of a cleanup share a commit up to this size. More would delay the jobs behind it. */
+const SHARED_UPKEEP_BYTES_MAX = 256 * 1024;
+
 const alreadyDurable: Promise<void> = Promise.resolve();
 
 const mustWrite = { mayRead: false };
@@ -479,13 +482,13 @@ export class Shard {
 
   /** Works like execute() for a step of a cleanup. One that is behind does not wait for the disk. */
   executeUpkeep<T>(backlog: UpkeepBacklog, operation: (tx: Transaction) => T): Promise<T> {
-    return this.#executeAfter(this.backpressure(), operation, !backlog.isBehind);
+    return this.#executeAfter(this.backpressure(), operation, backlog);
   }
 
   async #executeAfter<T>(
     backpressure: Promise<void> | undefined,
     operation: (tx: Transaction) => T,
-    awaitsDurability = true,
+    backlog?: UpkeepBacklog,
   ): Promise<T> {
     if (backpressure !== undefined) await backpressure;
     let result: T;
@@ -495,8 +498,10 @@ export class Shard {
       if (!(error instanceof RowsLockedError)) throw error;
       return error.rerun(() => this.#executeAfter(undefined, operation));
     }
-    const batch = this.#commits.newest;
-    if (batch !== undefined && awaitsDurability) await this.operationDone();
+    if (this.#commits.newest === undefined || backlog?.isBehind === true) return result;
+    if (backlog === undefined || this.#commits.pendingBytes >= SHARED_UPKEEP_BYTES_MAX)
+      await this.operationDone();
+    else await backlog.waitForDisk(this.operationDone());
     return result;
   }
 

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { CronosError } from "../../base/errors.ts";
 import { BsonDate } from "../../bson/types.ts";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, numberedDocuments } from "../../../test/support/documents-database.ts";
@@ -121,4 +123,57 @@ test("expiry keeps up with a writer, and does not forget a small bucket meanwhil
   const stored = [await large.countDocuments(), await small.countDocuments()] as const;
   assert.ok(stored[0] <= 4_000 && stored[1] === 0, String(stored));
   await engine.close();
+});
+
+async function dueBuckets(t: TestContext, count: number, document = {}) {
+  const clock = new SimulatedClock();
+  const { engine, log, documents } = await documentsDatabase(clock);
+  t.after(() => engine.close());
+  const buckets = Array.from({ length: count }, (_, n) => engine.bucket(`b${n}`));
+  for (const bucket of buckets) {
+    await bucket.createIndex({ at: 1 }, { expireAfterSeconds: 10 });
+    await bucket.insert({ at: new Date(clock.now()), ...document });
+  }
+  const advance = (ms: number) => clock.advance(ms).then(() => waitForIdle());
+  const countAll = async () => {
+    const counts = await Promise.all(buckets.map((bucket) => bucket.countDocuments()));
+    return counts.reduce((sum, each) => sum + each);
+  };
+  return { log, documents, buckets, advance, countAll };
+}
+
+test("buckets that are due together share their commits", async (t) => {
+  const { log, advance, countAll } = await dueBuckets(t, 20);
+  const before = log.head;
+  log.hold();
+  await advance(12_000);
+  log.release();
+  await advance(10);
+  assert.equal(await countAll(), 0);
+  assert.ok(log.head - before <= 3, `${log.head - before} records`);
+});
+
+test("large deletions of several buckets do not pile up in the log", async (t) => {
+  const tags = Array.from({ length: 200 }, (_, n) => String(n).padEnd(500, "x"));
+  const { log, documents, buckets, advance, countAll } = await dueBuckets(t, 6, { tags });
+  for (const bucket of buckets) await bucket.createIndex({ tags: 1 });
+  const started = t.mock.method(documents.shardParts.parts.shard, "executeUpkeep");
+  log.hold();
+  await advance(12_000);
+  assert.equal(started.mock.callCount(), 3);
+  log.release();
+  await advance(10);
+  assert.equal(await countAll(), 0);
+});
+
+test("all buckets expire again after their shared commit is lost", async (t) => {
+  const { log, advance, countAll } = await dueBuckets(t, 20);
+  log.failNext(new CronosError("IO", "The disk has failed"));
+  log.hold();
+  await advance(12_000);
+  log.release();
+  await waitForIdle();
+  assert.equal(await countAll(), 20);
+  await advance(10_000);
+  assert.equal(await countAll(), 0);
 });

@@ -227,15 +227,16 @@ export class DocumentMaintenance {
   }
 
   async *#listBuckets(): Steps {
+    const { buckets, shard } = this.#deps;
     const { start, end } = bucketDefinitionRange();
     for (let from = start; ;) {
-      const rows = this.#deps.shard.tip.range(from, end, { limit: LISTED_BUCKETS });
+      const rows = shard.tip.range(from, end, { limit: LISTED_BUCKETS });
       const keys = Array.from(rows, ([key]) => key);
       for (const key of keys) {
-        // Only the first batch is deleted here, so that a backlog does not delay the later buckets.
-        const step = await this.#visit(key).next();
-        if (step.done !== true) this.#join(key);
-        yield step.done === true ? 0 : step.value;
+        const { namespaceId, name } = parseBucketDefinitionKey(key);
+        const bucket = buckets.catalog.find(shard.tip, namespaceId, name);
+        if (bucket?.indexes.some(isTtlIndex) === true) this.#join(key);
+        yield 0;
       }
       if (keys.length < LISTED_BUCKETS) return;
       from = `${keys.at(-1)}\0`;

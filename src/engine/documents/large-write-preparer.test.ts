@@ -11,7 +11,7 @@ import { IndexKeyExtractor } from "../../models/documents/index-keys.ts";
 import { PatchedDocument } from "../../mql/update/patched-document.ts";
 import { UpdateTreeBuilder } from "../../mql/update/update-tree.ts";
 import { nextSlice } from "../../ports/scheduler.ts";
-import type { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
+import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { CallGate } from "../common/call-gate.ts";
 import { deleteExpiredDocuments, isTtlIndex, findNextExpiry } from "./ttl-expiry.ts";
 
@@ -219,7 +219,7 @@ test("expiry computes keys in steps, and keeps a document that was renewed meanw
     const index = found.indexes.find(isTtlIndex) ?? assert.fail();
     const next = findNextExpiry(deps.shard, index).next().value || assert.fail();
     const batch = { bucket: found, index, first: next.row };
-    const steps = deleteExpiredDocuments(deps, batch, { isBehind: false } as UpkeepBacklog);
+    const steps = deleteExpiredDocuments(deps, batch, new UpkeepBacklog(clock, "expiry"));
     assert.equal((await steps.next()).done, false);
     if (isRenewed) await write({ $unset: { at: 1 } }, { pausesIfLarge: false });
     const unpaused = watchUnpausedKeys(t);
