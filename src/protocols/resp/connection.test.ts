@@ -50,6 +50,21 @@ respScenario(
   },
 );
 
+for (const isLost of [false, true]) {
+  const outcome = isLost ? "become errors with" : "wait for";
+  respScenario(`large replies of a pipeline ${outcome} its write`, async ({ log, ran }, client) => {
+    const value = "x".repeat(70_000);
+    log.hold();
+    client.ask(`put a ${value}`, "fetch a", "fetch a", "fetch a");
+    await ran(4);
+    await client.match(/^$/);
+    if (isLost) log.failNext(new CronosError("IO", "Disk broke"));
+    log.release();
+    const fetched = `$${value.length}\r\n${value}\r\n`;
+    await client.expect(isLost ? "-ERR Disk broke\r\n".repeat(4) : `+OK\r\n${fetched.repeat(3)}`);
+  });
+}
+
 respScenario("commands cut anywhere are put together", async (_, client) => {
   const bytes = "*2\r\n$4\r\nECHO\r\n$5\r\nhello\r\nPING\r\n";
   for (const byte of bytes) {

@@ -58,6 +58,9 @@ const UNAUTHENTICATED_INPUT_BYTES = 64 * 1024;
 /** A push closes the connection if the client has more than this many unread bytes. */
 const PUSH_BYTES_MAX = 32 * 1024 * 1024;
 
+/** The reply after a larger one goes into another buffer, because enlarging a buffer copies it. */
+const LARGE_REPLY_BYTES = 64 * 1024;
+
 /** The output resources that all connections of a listener share. */
 export interface SharedOutputResources {
   readonly slab: SharedReplyBuffer;
@@ -307,8 +310,11 @@ export class RespServerConnection implements ClientConnection {
           ? defaultRequestLimits
           : unauthenticatedRequestLimits;
         if (this.#parser.next(ARGUMENTS_AT_ONCE_MAX)) {
+          const before = this.#reply.length;
           this.#startCommand();
-          if (!this.#waiting && !this.#admitQueue()) break;
+          if (this.#waiting) break;
+          if (this.#reply.length - before > LARGE_REPLY_BYTES && !this.#closing) this.#flush();
+          if (!this.#admitQueue()) break;
         } else if (this.#parser.wantsPause) {
           void this.#pauseParser();
         } else {

@@ -15,7 +15,7 @@ function fixture() {
     onEmpty: () => told.push("empty"),
   });
   const sent = (): string => String((stream.read() as Buffer | null) ?? "");
-  return { output, sent, told };
+  return { output, stream, sent, told };
 }
 
 function pending() {
@@ -86,4 +86,22 @@ test("OutputQueue.whenSent() reports whether the output added so far was sent", 
   output.whenSent((isSent) => told.push(`b ${isSent}`));
   output.ended();
   assert.deepEqual(told, ["a true", "b false"]);
+});
+
+test("OutputQueue writes large buffers without copying them, and reports when all are sent", async (t) => {
+  const { output, stream } = fixture();
+  const write = t.mock.method(stream, "write");
+  const buffers = ["a", "b", "c"].map((letter) => Buffer.alloc(100_000, letter));
+  for (const bytes of buffers) output.add(bytes);
+  const reports: boolean[] = [];
+  output.whenSent((isSent) => reports.push(isSent));
+  await turn();
+  assert.deepEqual(
+    write.mock.calls.map((call) => buffers.indexOf(call.arguments[0] as Buffer<ArrayBuffer>)),
+    [0, 1, 2],
+  );
+  assert.deepEqual([output.bytes, reports], [300_000, []]);
+  stream.resume();
+  await turn();
+  assert.deepEqual([output.bytes, reports], [0, [true]]);
 });

@@ -11,6 +11,9 @@
 import type { ClientSocket } from "../open-port.ts";
 import type { ReplyPlaceholder } from "./command.ts";
 
+/** Buffers whose average size is below this are copied into one, which is cheaper to write. */
+const JOINED_BYTES_MAX = 16 * 1024;
+
 class OutputQueueEntry implements ReplyPlaceholder {
   /** The reply bytes that have arrived but have not been sent. */
   pieces: Buffer[] = [];
@@ -153,19 +156,31 @@ export class OutputQueue {
   write(): void {
     const outgoing = this.#outgoing;
     if (outgoing.length === 0) return;
-    const isOne = outgoing.length === 1;
-    const bytes = isOne ? (outgoing.pop() as Buffer) : Buffer.concat(outgoing.splice(0));
-    this.#waitingBytes -= bytes.length;
-    if (this.#socket.writable) {
-      const { counts } = this.#listener;
-      if (counts !== undefined) {
-        counts.outputBytes += bytes.length;
-        counts.writes++;
-      }
-      this.#socket.write(bytes, this.#onWritten());
-    }
+    if (outgoing.length === 1) this.#writeToSocket(outgoing.pop() as Buffer, true);
+    else this.#writeSeveral(outgoing.splice(0));
     this.#listener.onRoom();
     if (this.empty) this.#listener.onEmpty();
+  }
+
+  #writeSeveral(buffers: readonly Buffer[]): void {
+    const size = buffers.reduce((sum, { length }) => sum + length, 0);
+    if (size < buffers.length * JOINED_BYTES_MAX)
+      return this.#writeToSocket(Buffer.concat(buffers, size), true);
+    this.#socket.cork();
+    for (const [at, bytes] of buffers.entries())
+      this.#writeToSocket(bytes, at === buffers.length - 1);
+    this.#socket.uncork();
+  }
+
+  #writeToSocket(bytes: Buffer, isLast: boolean): void {
+    this.#waitingBytes -= bytes.length;
+    if (!this.#socket.writable) return;
+    const { counts } = this.#listener;
+    if (counts !== undefined) {
+      counts.outputBytes += bytes.length;
+      if (isLast) counts.writes++;
+    }
+    this.#socket.write(bytes, isLast ? this.#onWritten() : undefined);
   }
 
   /** Returns a write callback that completes the pending whenSent() calls, if any are due. */
