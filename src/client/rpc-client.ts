@@ -14,6 +14,7 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { wasNotRun } from "../base/outcome.ts";
+import { withoutStackTraces } from "../base/stack-traces.ts";
 import { currentLane } from "../engine/common/handler-lane.ts";
 import { directPathOf, hasDirectPath } from "../protocols/grpc/messages/direct-calls.ts";
 import {
@@ -461,6 +462,8 @@ export class RpcClient {
     pending.release();
     const client = owner ?? this.#routes?.metaClient ?? channel.client;
     const { address } = channel;
+    // grpc-js keeps an Error with the caller's stack while a stream is open. That stack refers to the
+    // objects of its frames, such as the delivery whose acknowledgement has opened the stream.
     const stream = withoutStackTraces(() => open(client));
     clients.set(stream, client);
     // Register this listener before the caller's, so that they see the error with the server's
@@ -506,19 +509,4 @@ function connectionClosed(): CronosError {
 
 function asIs(bytes: Buffer): Buffer {
   return bytes;
-}
-
-/**
- * grpc-js keeps an Error with the caller's stack for as long as a stream is open. That stack refers
- * to the objects of its frames, such as the delivery whose acknowledgement has opened the stream.
- */
-function withoutStackTraces<T>(run: () => T): T {
-  const { stackTraceLimit } = Error;
-  // Unlike an assignment, Reflect.set() does not throw if the application has frozen Error.
-  Reflect.set(Error, "stackTraceLimit", 0);
-  try {
-    return run();
-  } finally {
-    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
-  }
 }

@@ -219,3 +219,16 @@ test("EventList refuses more events than a batch may have", () => {
     code: "TOO_LARGE",
   });
 });
+
+test("only the first malformed event of a list gets an error with a stack", () => {
+  const { stackTraceLimit } = Error;
+  const list = new EventList();
+  const bad = { ...good, delayMs: 5 };
+  list.encodeAll([bad, good, bad]);
+  const [first, last] = [list.refusal(0), list.refusal(2)];
+  assert.equal(last.message, first.message);
+  assert.match(first.stack ?? "", /\n +at /);
+  assert.doesNotMatch(last.stack ?? "", /\n +at /);
+  assert.equal(list.error[1], eventErrorNumber.none);
+  assert.equal(Error.stackTraceLimit, stackTraceLimit);
+});

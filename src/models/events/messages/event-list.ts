@@ -14,6 +14,7 @@
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { KEY_U48_MAX } from "../../../base/key.ts";
+import { withoutStackTraces } from "../../../base/stack-traces.ts";
 import { EventEncoder, withAbsoluteDueTime } from "./event-encoder.ts";
 import type { DelayedEventFields, EventFields } from "./event-encoder.ts";
 import {
@@ -168,16 +169,9 @@ export class EventList {
     this.#reset(this.#encoder.reset(), false);
     this.#now = now;
     for (const event of events) {
-      const start = this.#encoder.length;
-      try {
-        this.#encoder.add(withAbsoluteDueTime(event, now));
-      } catch (thrown) {
-        this.#encoder.length = start;
-        this.#setMalformed(this.#add(start, start), thrown);
-        continue;
-      }
-      this.bytes = this.#encoder.bytes;
-      this.#scanEvent(start, this.#encoder.length);
+      // Only the first error can be thrown, and thousands of stacks would hold the thread.
+      if (this.#malformed.size === 0) this.#encodeEvent(event);
+      else withoutStackTraces(() => this.#encodeEvent(event));
     }
   }
 
@@ -199,7 +193,8 @@ export class EventList {
     event?: EventFields | DelayedEventFields,
   ): Pick<CronosError, "code" | "message"> {
     const error = this.error[i] as number;
-    if (event !== undefined || this.#malformed.has(i)) return this.refusal(i, event);
+    if (event !== undefined || this.#malformed.has(i))
+      return withoutStackTraces(() => this.refusal(i, event));
     return { code: eventErrorCode(error), message: eventErrorMessage(error) };
   }
 
@@ -211,6 +206,18 @@ export class EventList {
     this.replace = false;
     this.#malformed.clear();
     this.#now = 0;
+  }
+
+  #encodeEvent(event: EventFields | DelayedEventFields): void {
+    const start = this.#encoder.length;
+    try {
+      this.#encoder.add(withAbsoluteDueTime(event, this.#now));
+    } catch (thrown) {
+      this.#encoder.length = start;
+      return this.#setMalformed(this.#add(start, start), thrown);
+    }
+    this.bytes = this.#encoder.bytes;
+    this.#scanEvent(start, this.#encoder.length);
   }
 
   #setMalformed(i: number, thrown: unknown): void {
