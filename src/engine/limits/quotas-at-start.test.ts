@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
+import { must } from "../../base/assert.ts";
+import { RUNS_PER_TURN } from "../../models/events/schedules/schedule-runner.ts";
 
 const kb = "x".repeat(1_000);
 
@@ -17,6 +19,26 @@ test("an overdue schedule is rejected in a full namespace of many rows", async (
   await fixture.advance(2_000);
   assert.equal((await team().events.listSchedules("t"))[0]?.runs, 0);
   assert.ok((fixture.engine.limits.list()[0]?.refused ?? 0) > 0);
+});
+
+test("a full namespace accepts the declaration of a schedule whose run waits for its turn", async (t) => {
+  const fixture = await EngineFixture.start(t);
+  await fixture.engine.namespaces.create("team");
+  const { events } = fixture.engine.namespace("team");
+  const declareAll = () =>
+    Promise.all(
+      Array.from({ length: RUNS_PER_TURN.count + 1 }, (_, n) =>
+        events.schedule({ topic: "t", name: `s${n}`, cron: "* * * * *", payload: "x" }),
+      ),
+    );
+  const [first] = await declareAll();
+  await fixture.engine.limits.set({ kind: "namespaces", name: "team" }, { storageBytes: 1 });
+  let declared: Promise<unknown> | undefined;
+  const dueInMs = (first?.nextAt ?? 0) - fixture.clock.now();
+  await fixture.advance(dueInMs - 1);
+  fixture.clock.after(1, () => (declared = declareAll()));
+  await fixture.advance(1);
+  await must(declared);
 });
 
 const continuous = (select: string) => `CREATE CONTINUOUS QUERY q ON free BEGIN ${select} END`;

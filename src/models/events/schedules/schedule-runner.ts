@@ -37,6 +37,7 @@ import type {
 } from "./schedule.ts";
 import {
   deleteSchedule,
+  hasDefinition,
   putSchedule,
   readNextScheduleRun,
   publishManualRun,
@@ -215,7 +216,8 @@ export class ScheduleRunner {
     // schedules are refused there, because a program may create them without limit.
     if (this.#entries.has(key) || !this.#keysByTopic.has(topicId))
       this.#options.useSpareReserve?.(tx, DECLARATION_BYTES);
-    this.#publishIfWaiting(tx, key);
+    // Declaring a schedule again must add nothing, or a quota or a full disk could refuse it.
+    if (!hasDefinition(tx, key, input)) this.#publishIfWaiting(tx, key);
     const schedule = putSchedule(tx, topicId, { input, now: this.#options.clock.now() });
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;

@@ -83,6 +83,13 @@ export function putSchedule(
   return writeSchedule(tx, key, { ...definition, paused, progress });
 }
 
+/** Returns whether the schedule is stored with exactly this definition, and is not paused. */
+export function hasDefinition(view: ReadView, key: Key, input: ScheduleInput): boolean {
+  const stored = view.get(key);
+  if (stored === undefined) return false;
+  return Buffer.compare(stored, encodeDefinition(toScheduleDefinition(input))) === 0;
+}
+
 /**
  * Pauses the schedule, or resumes it at its first instant after `now`. Throws NOT_FOUND if unknown.
  */
@@ -323,11 +330,15 @@ function storedOf(definition: Uint8Array, progress: Uint8Array): StoredSchedule 
 
 function writeSchedule(tx: Transaction, key: Key, schedule: StoredSchedule): Schedule {
   const { progress, ...definition } = schedule;
-  const payload = Buffer.from(definition.payload).toString("base64");
-  const row: DefinitionRow = { ...definition, payload };
-  tx.put(key, encodeJsonRowValue(row));
+  tx.put(key, encodeDefinition(definition));
   writeProgress(tx, key, progress);
   return toSchedule(schedule);
+}
+
+function encodeDefinition(definition: ScheduleDefinition): Uint8Array {
+  const payload = Buffer.from(definition.payload).toString("base64");
+  const row: DefinitionRow = { ...definition, payload };
+  return encodeJsonRowValue(row);
 }
 
 /** Stores the progress with the time zone database's version. Undefined fields are omitted. */
