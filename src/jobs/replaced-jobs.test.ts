@@ -139,6 +139,33 @@ for (const afterMs of [0, 1500]) {
   });
 }
 
+test("a cancelled run cancels the successor of a job that was replaced before", async (t) => {
+  const { db, log } = await openShop(t, "step", new Error("Down"));
+  await db.jobs.add(ship, "old", { id: "s", replace: "unless-running" });
+  await db.clock.advance(500);
+  await db.jobs.add(ship, "new", { ...later, replace: "unless-running" });
+  await db.workflows.cancel("order", "1");
+  await db.clock.advance(10_000);
+  assert.deepEqual(log, ["refund"]);
+});
+
+test("a batch that cancels the rest cancels the successor of a running child", async (t) => {
+  const db = await openLibrary(t);
+  const begun: string[] = [];
+  db.jobs.work(ship, { ...ignoreFailures, concurrency: 2 }, async (address) => {
+    begun.push(address);
+    await busyFor(db, address === "bad" ? 1000 : 2000);
+    throw new PermanentError("Down");
+  });
+  const children = [ship.call("old", { id: "s" }), ship.call("bad", { in: 1 })];
+  await db.jobs.batch("b", children, { then: join.call(null), onFailure: "cancel-rest" });
+  await db.clock.advance(500);
+  await db.jobs.add(ship, "new", { ...later, replace: "unless-running" });
+  await db.clock.advance(10_000);
+  const batch = await db.events.getBatch("b");
+  assert.deepEqual([begun, batch?.dead, batch?.cancelled], [["old", "bad"], 1, 1]);
+});
+
 test("a batch follows the successor of a run's event whose attempt fails", async (t) => {
   const db = await openLibrary(t);
   const echo = defineWorkflow("echo", async (_flow, text: string) => text);

@@ -43,7 +43,7 @@ import {
 import type { BatchChildrenCheckRequest, JoinProbeReply } from "./outbox.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { areTopicsBeingPurged } from "./topic-purge.ts";
-import { locateLinkedEvent } from "./linked-event.ts";
+import { locateLinkedEvent, locateSuccessors } from "./linked-event.ts";
 import { LinkRechecker } from "./link-recheck.ts";
 import type { LinkRecheckDependencies } from "./link-recheck.ts";
 
@@ -210,6 +210,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     // Only the meta shard knows of a purge, and it checks the children of all deleted topics.
     const about = { namespaceId, number, isPurged: areTopicsBeingPurged(tx, namespaceId) };
     const cancelled: EventLocation[] = [];
+    const ids: string[] = [];
     for (const [index, id] of sweep.children) {
       if (sweep.cancels) this.#deps.largeBatches.backlog.publishNow(tx, topic, [id]);
       const key = batchRowKeys.link(topic?.id ?? 0, id);
@@ -225,9 +226,11 @@ export class BatchMaintenanceRunner implements AlarmTarget {
         outbox.send(tx, { kind: "ended", ...about, index, end: { state: "cancelled" } });
       } else if (sweep.cancels) {
         cancelled.push(...locateLinkedEvent(tx, changes, child));
+        ids.push(id);
       }
     }
     changes.cancel(tx, cancelled);
+    if (topic !== undefined) changes.cancel(tx, locateSuccessors(tx, changes, { topic, ids }));
   }
 
   /**

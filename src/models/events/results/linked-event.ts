@@ -18,6 +18,7 @@ import type { PublishOutcome } from "../publish/publish.ts";
 import type { EventIdentity, StepLink } from "../run-data/run-types.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import type { StoredEventBytes } from "../topics/lookup.ts";
+import { hasSuccessors, WAITING_REPLACEMENT_DUE_TIME } from "../topics/successors.ts";
 import type { Topic } from "../topics/topic.ts";
 import type { BatchLink } from "./batch-rows.ts";
 
@@ -92,6 +93,21 @@ export function locateLinkedEvent(
     const isProven = origin !== undefined && [origin, UNKNOWN_ORIGIN].includes(identity[2]);
     return mayBeCopy(identity, position, origin) && (isProven || linked.hasEnded !== true);
   });
+}
+
+/**
+ * Returns the debounced successors with these ids. Cancelling only the running event would release
+ * its successor, which would then do the work that was cancelled.
+ */
+export function locateSuccessors(
+  view: ReadView,
+  changes: Pick<CancelRescheduleService, "locationsOf">,
+  { topic, ids }: { readonly topic: Topic; readonly ids: readonly string[] },
+): EventLocation[] {
+  if (ids.length === 0 || !hasSuccessors(view, topic)) return [];
+  const isSuccessor = ({ partition, offset }: EventLocation): boolean =>
+    findStoredEvent(view, partition, offset)?.due === WAITING_REPLACEMENT_DUE_TIME;
+  return ids.flatMap((id) => changes.locationsOf(topic, id, view).filter(isSuccessor));
 }
 
 export function isLinkedEvent(

@@ -77,6 +77,7 @@ export class DraftedRunEvents {
         deps.changes.isKnown(topic.ref, Buffer.from(id)) && refuse(),
       findLinked: refuse,
       cancelLinked: refuse,
+      cancelSuccessor: refuse,
       publishAll: refuse,
       settle: refuse,
       delivered: refuse,

@@ -271,6 +271,7 @@ function recordingEvents(onPublished: (event: EventFields) => void): RunEvents {
     find: unexpected,
     findLinked: unexpected,
     cancelLinked: unexpected,
+    cancelSuccessor: unexpected,
     purgeDeadLetter: unexpected,
     wakeReaders: unexpected,
   };

@@ -22,7 +22,12 @@ import { isWaitingJoin, markListedJoin, readJoinBatchNumber } from "../messages/
 import type { BatchChildOutcome } from "../results/batch-rows.ts";
 import { WORKER_GROUP_NAME_DEFAULT } from "../results/event-results.ts";
 import type { EventResult, EventResultStore } from "../results/event-results.ts";
-import { describeEvent, identityOf, locateLinkedEvent } from "../results/linked-event.ts";
+import {
+  describeEvent,
+  identityOf,
+  locateLinkedEvent,
+  locateSuccessors,
+} from "../results/linked-event.ts";
 import type { LinkedEvent } from "../results/linked-event.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
@@ -99,6 +104,11 @@ export class RunEventAdapter implements RunEvents {
   cancelLinked(tx: Transaction, linked: LinkedEvent): void {
     const places = locateLinkedEvent(tx, this.#deps.changes, linked);
     this.#remove(tx, linked.topic, { id: linked.id, places });
+  }
+
+  cancelSuccessor(tx: Transaction, topic: Topic, id: string): void {
+    const places = locateSuccessors(tx, this.#deps.changes, { topic, ids: [id] });
+    if (places.length > 0) this.#remove(tx, topic, { id, places });
   }
 
   replace(tx: Transaction, topic: Topic, event: EventFields): void {

@@ -249,6 +249,7 @@ function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cance
   const run = op.find(id);
   if (run === undefined) {
     deps.events.cancelLinked(tx, { topic, id, identity: linkOf(op, id)?.event });
+    deps.events.cancelSuccessor(tx, topic, id);
     return op.afterwards(() =>
       deps.reportEnd(tx, { topicId: topic.id, id }, { state: "cancelled" }),
     );

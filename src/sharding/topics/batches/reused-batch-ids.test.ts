@@ -79,6 +79,21 @@ for (const others of [undefined, 0, 1500]) {
   });
 }
 
+test("a batch that cancels the rest cancels a child's successor on another shard", async (t) => {
+  const { world, finish, stateOf } = await startApart(t);
+  await world.move("child", 2);
+  const child = { topic: "child", id: "c", payload: "x" };
+  const children = [child, { ...child, id: "bad", in: 1000 }];
+  const join = { topic: "join", id: "j", payload: "x" };
+  const batch = { id: "b", children, join, onFailure: "cancel-rest" } as const;
+  await world.done(world.transact((events) => events.startBatch(batch)));
+  const request = { topic: "child", group: "workers", count: 1, waitMs: 0 };
+  await world.done(world.events.takeEncoded(request).taken);
+  await world.done(world.events.publish(child, { replace: "unless-running" }));
+  await finish("child", false);
+  assert.deepEqual([await stateOf("child", "c"), await stateOf("join", "j")], [undefined, "ready"]);
+});
+
 test("a batch does not release another batch's join on another shard", async (t) => {
   const { world, start, finish, stateOf } = await startApart(t);
   await start("a", "a");
