@@ -74,6 +74,8 @@ export const announcedCapabilities = [
   "preloadAfterFailure",
   /** Each process reports its gauges and its RESP and MongoDB clients for /metrics. */
   "processFigures",
+  /** One transaction can cancel the join of a batch and start the batch again. */
+  "replacedBatches",
   /** RESP has the SCHEDULE commands and EVENT.POLICY. */
   "scheduleCommands",
   /** A shard reports how much memory the snapshots of time-series queries retain. */

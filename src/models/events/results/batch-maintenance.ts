@@ -29,7 +29,13 @@ import {
   eventOffsetFromKeySuffix,
 } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { BatchAddress, BatchRow, BatchLink, BatchChildTopicAndId } from "./batch-rows.ts";
+import type {
+  BatchAddress,
+  BatchJoin,
+  BatchRow,
+  BatchLink,
+  BatchChildTopicAndId,
+} from "./batch-rows.ts";
 import {
   batchIdInUseError,
   batchRowKeys,
@@ -271,10 +277,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
    * may be on another shard. Throws ALREADY_EXISTS if only a dead letter is left of the join: its id
    * has expired, but a redrive would read the children of the batch with this id.
    */
-  isJoinKnownHere(
-    view: ReadView,
-    batch: Pick<BatchRow, "namespaceId" | "id" | "number" | "join">,
-  ): boolean | undefined {
+  isJoinKnownHere(view: ReadView, batch: BatchJoin): boolean | undefined {
     const { namespaceId, id, join } = batch;
     const { catalog, changes, stateOf, isDeadLetter, isMeta } = this.#deps;
     const topic = catalog.find(topicRef(namespaceId, join.topic));

@@ -210,6 +210,9 @@ export function isBatchStarted(
   throw batchIdInUseError(id, `it belongs to a batch whose join is not in topic ${join.topic}`);
 }
 
+/** Identifies a stored batch and its join. */
+export type BatchJoin = Pick<BatchRow, "namespaceId" | "id" | "number" | "join">;
+
 export function batchIdInUseError(id: string, reason: string): CronosError {
   return new CronosError("ALREADY_EXISTS", `Batch id ${id} is in use: ${reason}`);
 }
@@ -257,4 +260,8 @@ export function* readBatchChildren(
     const end = readJsonRow<BatchChildOutcome>(view, batchRowKeys.end(batch, index));
     yield { topic, id, state: "unfinished", ...end };
   }
+}
+
+export function joinNotCancelledError(id: string): CronosError {
+  return batchIdInUseError(id, "with several shards, commit the cancel of its join first");
 }

@@ -33,6 +33,7 @@ import { BatchMaintenanceRunner } from "./batch-maintenance.ts";
 import type { BatchMaintenanceDependencies } from "./batch-maintenance.ts";
 import type {
   BatchAddress,
+  BatchJoin,
   BatchRow,
   BatchState,
   BatchChildOutcome,
@@ -50,6 +51,7 @@ import {
   FIRST_HOME_BATCH_NUMBER,
   homeBatchTable,
   isSharedBatch,
+  joinNotCancelledError,
   readBatchesBefore,
   tableOfBatch,
 } from "./batch-rows.ts";
@@ -131,6 +133,8 @@ export interface NewJoin extends Publishing {
   readonly event: NewEvent;
   /** The number of the batch. A coordinator of an earlier release omits it. */
   readonly number?: number | undefined;
+  /** The batch with the same id whose join the transaction must have cancelled. */
+  readonly replaces?: BatchJoin | undefined;
 }
 
 export interface BatchDefinition extends Omit<BatchRow, keyof BatchState> {
@@ -245,7 +249,10 @@ export class BatchCoordinator {
     }
   }
 
-  addJoin(tx: Transaction, { event, ...how }: NewJoin): void {
+  addJoin(tx: Transaction, { event, replaces, ...how }: NewJoin): void {
+    const mustCheck = replaces !== undefined && how.isDecided !== true;
+    if (mustCheck && this.maintenance.isJoinKnownHere(tx, replaces) !== false)
+      throw joinNotCancelledError(replaces.id);
     const { topic, id, payload, meta = {}, priority = 0 } = event;
     const join = { topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority };
     const known = this.#deps.catalog.find(topicRef(how.namespaceId, topic));
@@ -253,7 +260,10 @@ export class BatchCoordinator {
     this.#publish(tx, [join], { ...how, isJoin: true });
   }
 
-  record(tx: Transaction, batch: BatchDefinition): void {
+  /** The batch takes the id of the one with the number `replaces`, whose join addJoin() has checked. */
+  record(tx: Transaction, batch: BatchDefinition, replaces?: number): void {
+    const stored = replaces === undefined ? undefined : findBatch(tx, batch, [tableOfBatch(batch)]);
+    if (stored !== undefined && stored.number === replaces) this.maintenance.freeId(tx, stored);
     const children = batch.children.map(([topic, id]) => ({ topic, id }));
     this.#record(tx, batch, finishSteps(encodeChildNames(children)));
   }

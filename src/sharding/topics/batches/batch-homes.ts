@@ -2,6 +2,7 @@
  * Locates the batches of a namespace. They move with its ordered map (map-mover.ts), so the slot map
  * names their shard. A prepared transaction locks a batch under the keys of its rows.
  */
+import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ShardRpcClient } from "../../../cluster/shard-link-manager.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
@@ -9,6 +10,9 @@ import type { ShardPlacement } from "../../../engine/layout/placement.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { transactionAbortedError } from "../../links/local-shard.ts";
 import { eventLockName } from "../routing/topic-locks.ts";
+import { isUnfinished } from "../../../models/events/changes/event-state.ts";
+import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
+import type { EventTags } from "../../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import {
   batchRowKeys,
@@ -20,7 +24,8 @@ import {
   namespaceIdOfBatchTable,
   sharedBatchTable,
 } from "../../../models/events/results/batch-rows.ts";
-import type { BatchName, BatchRow } from "../../../models/events/results/batch-rows.ts";
+import type { BatchJoin, BatchName, BatchRow } from "../../../models/events/results/batch-rows.ts";
+import { findStoredEvent } from "../../../models/events/topics/lookup.ts";
 import { prefixUpperBound } from "../../../models/events/topics/rows.ts";
 import { topicMovedError } from "../../../models/events/topics/topic.ts";
 import { sleep } from "../../../ports/sleep.ts";
@@ -48,14 +53,25 @@ const JOIN_LOCK_WAIT_MS = 1000;
 
 interface WantedBatch extends BatchName {
   readonly join: { readonly topic: string };
+  /** Whether the batch gets a number even if its id is in use. The commit then checks the id. */
+  readonly isReplacement?: boolean;
 }
 
-type BatchJoin = Pick<BatchRow, "namespaceId" | "id" | "number" | "join">;
+interface JoinState {
+  readonly meta: EventTags;
+  readonly isFinished: boolean;
+}
+
+export interface ReplaceableBatch extends JoinState {
+  readonly batch: BatchJoin;
+}
 
 interface Calls {
   number(routed: RoutedBatchTable, batch: WantedBatch): number | undefined;
   arrived(routed: RoutedBatchTable): void;
   isJoinKnown(batch: BatchJoin): boolean;
+  find(routed: RoutedBatchTable, name: BatchName): BatchJoin | undefined;
+  readJoin(batch: BatchJoin): JoinState | undefined;
 }
 
 export function shardOfBatchTable(map: ShardPlacement, table: Key): number {
@@ -75,6 +91,8 @@ export class BatchHomes implements BatchSource {
       number: (_from, routed, batch) => this.#numberHere(routed, batch),
       arrived: (_from, routed) => this.#whenArrived(routed),
       isJoinKnown: (_from, batch) => this.#isJoinKnownHere(batch),
+      find: (_from, routed, name) => this.#findHere(routed, name),
+      readJoin: (_from, batch) => this.#readJoinHere(batch),
     });
     model.results.outbox.linked = {
       hasBatchesOf: (namespaceId) => maps.has(namespaceId),
@@ -111,6 +129,23 @@ export class BatchHomes implements BatchSource {
     for (const table of this.tablesOf(namespaceId))
       if (table !== target && (await numberIn(table)) === undefined) return undefined;
     return numberIn(target);
+  }
+
+  /** Returns undefined unless the batch is on its home, has a join, and all nodes can replace it. */
+  async findReplaceable({ namespaceId, id }: BatchName): Promise<ReplaceableBatch | undefined> {
+    if (!this.canReplace) return undefined;
+    const batch = await this.route(
+      { namespaceId, table: homeBatchTable(namespaceId) },
+      (shard, routed) => this.#service.call(shard, "find", routed, { namespaceId, id }),
+    );
+    if (batch === undefined) return undefined;
+    const ask = (shard: number) => this.#service.call(shard, "readJoin", batch);
+    const state = await this.#onShardOfJoin(batch, ask);
+    return state && { batch, ...state };
+  }
+
+  get canReplace(): boolean {
+    return this.#deps.links.supports("replacedBatches");
   }
 
   /** Waits while the table's shard restarts, or the table moves. */
@@ -158,10 +193,13 @@ export class BatchHomes implements BatchSource {
     const { shard, model } = this.#deps;
     const { table, namespaceId } = routed;
     await this.#whenArrived(routed);
-    await this.#freeIdIfJoinIsGone(routed, batch);
+    if (batch.isReplacement !== true) await this.#freeIdIfJoinIsGone(routed, batch);
     await this.#whenUnlocked(batchRowKeys.name(table, batch));
     this.#checkOwned(routed);
-    if (isBatchStarted(batch, findBatch(shard.tip, batch, [table]))) {
+    if (
+      batch.isReplacement !== true &&
+      isBatchStarted(batch, findBatch(shard.tip, batch, [table]))
+    ) {
       // The caller reports success without writing anything.
       await shard.tipDurable();
       return undefined;
@@ -172,18 +210,12 @@ export class BatchHomes implements BatchSource {
   }
 
   async #freeIdIfJoinIsGone(routed: RoutedBatchTable, name: BatchName): Promise<void> {
-    const { shard, model, links, places, clock } = this.#deps;
+    const { shard, model, links } = this.#deps;
     const stored = findBatch(shard.tip, name, [routed.table]);
     if (stored === undefined || stored.isJoinGone === true || !links.supports("homeBatches"))
       return;
-    const { namespaceId, id, number, join } = stored;
-    const ask = async (): Promise<boolean> => {
-      const target = shardOfPartition(places.find(namespaceId, join.topic));
-      await links.whenUp(target);
-      return this.#service.call(target, "isJoinKnown", { namespaceId, id, number, join });
-    };
-    const afterMove = () => sleep(clock, REPEAT_MS).then(() => true);
-    if (await repeatCall(this.#deps, ask, { isRead: true, afterMove })) return;
+    const ask = (target: number) => this.#service.call(target, "isJoinKnown", joinOf(stored));
+    if (await this.#onShardOfJoin(stored, ask)) return;
     // The calling transaction may be the one that delays all writers.
     await shard.executeNow((tx) => {
       this.#checkOwned(routed);
@@ -191,6 +223,42 @@ export class BatchHomes implements BatchSource {
       const current = readJsonRow<BatchRow>(tx, batchRowKeys.batch(stored));
       if (current !== undefined) model.results.batches.maintenance.freeId(tx, current);
     });
+  }
+
+  #onShardOfJoin<T>(
+    { namespaceId, join }: BatchJoin,
+    read: (shard: number) => Promise<T>,
+  ): Promise<T> {
+    const { links, places, clock } = this.#deps;
+    const attempt = async (): Promise<T> => {
+      const target = shardOfPartition(places.find(namespaceId, join.topic));
+      await links.whenUp(target);
+      return read(target);
+    };
+    const afterMove = () => sleep(clock, REPEAT_MS).then(() => true);
+    return repeatCall(this.#deps, attempt, { isRead: true, afterMove });
+  }
+
+  async #findHere(routed: RoutedBatchTable, name: BatchName): Promise<BatchJoin | undefined> {
+    await this.#whenArrived(routed);
+    this.#checkOwned(routed);
+    const stored = findBatch(this.#deps.shard.tip, name, [routed.table]);
+    return stored === undefined || stored.isJoinGone === true ? undefined : joinOf(stored);
+  }
+
+  /** It does not wait for locks, because the asking transaction may hold them. */
+  #readJoinHere({ namespaceId, join }: BatchJoin): JoinState | undefined {
+    const { shard, model } = this.#deps;
+    const topic = model.catalog.find(topicRef(namespaceId, join.topic));
+    if (topic === undefined || topic.isDivided) return undefined;
+    if (!topic.isWhole) throw topicMovedError(join.topic);
+    const found = model.results.find(shard.tip, topic, join.id);
+    if (found === undefined) return undefined;
+    const { partition, offset } = found.place;
+    const { bytes, start, end, createdAt } = must(findStoredEvent(shard.tip, partition, offset));
+    const stored = { partition: partition.number, offset, createdAt };
+    const { meta } = decodeEvent({ ...stored, bytes: bytes.subarray(start, end) });
+    return { meta, isFinished: !isUnfinished(found.value.state) };
   }
 
   async #isJoinKnownHere(batch: BatchJoin): Promise<boolean> {
@@ -237,4 +305,8 @@ export class BatchHomes implements BatchSource {
   #checkOwned({ table }: BatchTableRef): void {
     if (!this.#deps.model.results.outbox.ownsTable(table)) throw outdatedSlotMapError();
   }
+}
+
+function joinOf({ namespaceId, id, number, join }: BatchRow): BatchJoin {
+  return { namespaceId, id, number, join };
 }

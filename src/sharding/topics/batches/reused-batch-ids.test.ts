@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { must } from "../../../base/assert.ts";
+import type { RemoteTransactionEvents } from "../../../engine/library/async-transaction-api.ts";
 import { findBatch } from "../../../models/events/results/batch-rows.ts";
 
 /** The first check for expiry comes after a minute, and the next after the retention time. */
@@ -153,16 +154,84 @@ test("a batch's id is free as soon as its join is cancelled on another shard", a
   );
 });
 
-test("a transaction that cancels a join and starts its batch again changes nothing", async (t) => {
+/** Cancels the selected joins, and starts batch "b" with one child. */
+function restart(child: string, selector: object = { ids: ["j"] }, joinId = "j") {
+  return async (events: RemoteTransactionEvents) => {
+    await events.cancel({ topic: "join", ...selector });
+    const children = [{ topic: "child", id: child, payload: "x" }];
+    const join = { topic: "join", id: joinId, payload: "x", meta: { child } };
+    await events.startBatch({ id: "b", children, join });
+  };
+}
+
+async function childrenOfBatch(world: TopicShards): Promise<string[]> {
+  const { items } = await world.done(world.events.listBatchChildren({ id: "b" }));
+  return items.map(({ id }) => id);
+}
+
+test("a transaction cancels a join and starts its batch again, unless the join has finished", async (t) => {
+  const { world, finish, stateOf } = await startApart(t);
+  await world.done(world.events.configureTopic("join", { dedupTtlMs: 3_600_000 }));
+  const run = async (...steps: ReturnType<typeof restart>[]) => {
+    await world.done(
+      world.transact(async (events) => {
+        for (const step of steps) await step(events);
+      }),
+    );
+    return childrenOfBatch(world);
+  };
+  assert.deepEqual(await run(restart("1")), ["1"]);
+  assert.deepEqual(await run(restart("2")), ["2"]);
+  assert.deepEqual(await run(restart("duplicate", { meta: { child: "duplicate" } })), ["2"]);
+  assert.deepEqual(await run(restart("3", { meta: { child: "2" } })), ["3"]);
+  assert.deepEqual(await run(restart("4"), restart("5", { prefix: "j" })), ["5"]);
+  assert.deepEqual(await run(restart("6", { ids: ["j"] }, "k")), ["6"]);
+  for (let child = 1; child <= 6; child++) {
+    assert.equal(await stateOf("join", "k"), "pending");
+    await finish("child");
+  }
+  assert.deepEqual([await stateOf("join", "j"), await stateOf("join", "k")], [undefined, "ready"]);
+  await finish("join");
+  assert.deepEqual(await run(restart("duplicate", { ids: ["k"] }, "k")), ["6"]);
+});
+
+test("a replacement of a batch is all or nothing, also beside another one", async (t) => {
+  const { world, start, stateOf } = await startApart(t, 10);
+  await start("b", "first");
+  await assert.rejects(world.done(world.transact(restart("first"))), { code: "ALREADY_EXISTS" });
+  assert.deepEqual(
+    [await childrenOfBatch(world), await stateOf("join", "j")],
+    [["first"], "pending"],
+  );
+  for (const [round, killed] of [undefined, undefined, 1, 2].entries()) {
+    const children = [0, 1].map((at) => `${round}-${at}`);
+    const ends = Promise.allSettled(
+      children.map((child, at) => world.transact(restart(child), killed === undefined ? at : 0)),
+    );
+    await world.pass(killed === undefined ? 0 : 60);
+    if (killed !== undefined) await world.all.restart(killed);
+    for (const [at, end] of (await world.done(ends)).entries()) {
+      if (end.status === "rejected") assert.notEqual(end.reason.code, "ALREADY_EXISTS");
+      else assert.equal(await stateOf("child", must(children[at])), "ready");
+    }
+    const [child = ""] = await childrenOfBatch(world);
+    const join = await world.done(world.events.get("join", "j"));
+    assert.equal(join?.meta["child"], child);
+  }
+});
+
+test("a batch is not replaced in one transaction while a node of an earlier release runs", async (t) => {
   const { world, start, stateOf } = await startApart(t);
+  const { links } = world.all.shards(0);
+  t.mock.method(links, "supports", (name: string) => name !== "replacedBatches");
   await start("b", "first");
   const children = [{ topic: "child", id: "second", payload: "x" }];
   const join = { topic: "join", id: "j", payload: "x" };
-  const restart = world.transact(async (events) => {
+  const replacing = world.transact(async (events) => {
     await events.cancel({ topic: "join", ids: ["j"] });
     await events.startBatch({ id: "b", children, join });
   });
-  await assert.rejects(world.done(restart), /Batch id b is in use: .* commit the cancel/);
+  await assert.rejects(world.done(replacing), /Batch id b is in use: .* commit the cancel/);
   assert.equal(await stateOf("join", "j"), "pending");
   const twice = world.transact(async (events) => {
     const batch = { id: "c", children, join: { ...join, id: "k", meta: { day: "1" } } };

@@ -195,8 +195,11 @@ export class EventTransactionParticipant {
     const topic = this.#topicOf(change);
     const batch = batchOfChange(change);
     if (batch !== undefined) branch.hold(batchRowKeys.batch(batch));
-    if (change.kind === "record")
+    if (change.kind === "record") {
       branch.hold(batchRowKeys.name(tableOfBatch(change.batch), change.batch));
+      if (change.replaces !== undefined)
+        branch.hold(batchRowKeys.batch({ ...change.batch, number: change.replaces }));
+    }
     if (topic === undefined) return;
     const hasOffset = change.foreseen !== undefined && change.kind === "publish";
     const ids = hasOffset ? undefined : eventIdsAffectedBy(this.#deps.model, change);

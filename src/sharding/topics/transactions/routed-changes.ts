@@ -176,7 +176,7 @@ export class TransactionTopicChangeRouter implements ChangesDeferredToCommit {
       return committed;
     } catch (error) {
       if (this.#coordinator.deferred === this) this.#coordinator.rollback();
-      if (isCronosError(error, "ALREADY_EXISTS") && (await this.#batches.wereStartedMeanwhile()))
+      if (isCronosError(error, "ALREADY_EXISTS") && (await this.#batches.wereChangedMeanwhile()))
         throw transactionAbortedError(abortReasonTopicsChanged);
       throw this.#isLocked ? convertAbortToNotRunError(error) : error;
     } finally {

@@ -20,9 +20,10 @@ import { createBatchDefinition } from "../../../models/events/results/batches.ts
 import type {
   BatchDefinition,
   NewBatchChildren,
+  NewJoin,
   ReservedBatch,
 } from "../../../models/events/results/batches.ts";
-import type { BatchAddress } from "../../../models/events/results/batch-rows.ts";
+import type { BatchAddress, BatchJoin } from "../../../models/events/results/batch-rows.ts";
 import type { OutboxMessage } from "../../../models/events/results/outbox.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { idsOfGroup, publishGroup, splitGroup } from "./grouped-publishes.ts";
@@ -70,8 +71,17 @@ export type TopicChange = (
 export type JobBatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | ({ readonly kind: "reserved" } & CommittedChildren)
-  | { readonly kind: "join"; readonly event: AnyEventInput; readonly number?: number }
-  | { readonly kind: "record"; readonly batch: BatchDefinition; readonly topics: readonly string[] }
+  | ({ readonly kind: "join"; readonly event: AnyEventInput } & Pick<
+      NewJoin,
+      "number" | "replaces"
+    >)
+  | {
+      readonly kind: "record";
+      readonly batch: BatchDefinition;
+      readonly topics: readonly string[];
+      /** The number of the batch whose id this one takes. */
+      readonly replaces?: number | undefined;
+    }
   /** Makes the meta shard send `lastTopicId` to a batch whose transaction creates topics. */
   | { readonly kind: "newTopics"; readonly number: number }
   | { readonly kind: "message"; readonly message: OutboxMessage };
@@ -170,7 +180,7 @@ export function applyTopicChange(
   else if (change.kind === "children") results.batches.addChildren(tx, change);
   else if (change.kind === "reserved") model.largeBatches.commit(tx, change);
   else if (change.kind === "join") results.batches.addJoin(tx, change);
-  else if (change.kind === "record") results.batches.record(tx, change.batch);
+  else if (change.kind === "record") results.batches.record(tx, change.batch, change.replaces);
   else if (change.kind === "newTopics") {
     const lastTopicId = model.catalog.lastTopicId(tx);
     results.outbox.send(tx, { kind: "recheck", namespaceId, number: change.number, lastTopicId });
@@ -224,6 +234,7 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
 export function changesToCreateJobBatch(
   given: BatchInput | ReservedBatch,
   { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,
+  replaces?: BatchJoin,
 ): TopicChange[] {
   const cancelsRest = "reserved" in given ? given.cancelsRest : given.onFailure === "cancel-rest";
   const batch = createBatchDefinition({ ...given, namespaceId, cancelsRest }, number, now);
@@ -231,8 +242,8 @@ export function changesToCreateJobBatch(
   const topics = children.flatMap((change) => topicNameOfChange(change) ?? []);
   return [
     ...children,
-    { kind: "join", namespaceId, number, event: given.join },
-    { kind: "record", namespaceId, batch, topics },
+    { kind: "join", namespaceId, number, event: given.join, replaces },
+    { kind: "record", namespaceId, batch, topics, replaces: replaces?.number },
   ];
 }
 

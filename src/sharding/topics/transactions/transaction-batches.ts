@@ -1,19 +1,24 @@
 /**
  * Turns the batches that a transaction starts into changes, and routes the changes of batches. Only
  * a batch's home knows whether it exists and can number it, so the commit asks that shard first.
+ *
+ * The home does not see that the transaction itself cancels the join of the batch with that id. So the
+ * coordinator predicts that, and the commit checks it on the shards of the join and of the batch.
  */
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { checkIdFormat } from "../../../engine/events/batch-queries.ts";
 import type { BatchInput } from "../../../engine/events/results-api.ts";
 import type { EventSelectorInput } from "../../../models/events/changes/select.ts";
 import {
-  batchIdInUseError,
   isBatchStarted,
+  isSharedBatch,
+  joinNotCancelledError,
   tableOfBatch,
 } from "../../../models/events/results/batch-rows.ts";
+import type { BatchJoin } from "../../../models/events/results/batch-rows.ts";
 import type { ReservedBatch } from "../../../models/events/results/batches.ts";
 import { convertUnknownOutcomeToAbort } from "../../links/local-shard.ts";
-import type { BatchHomes } from "../batches/batch-homes.ts";
+import type { BatchHomes, ReplaceableBatch } from "../batches/batch-homes.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import type { TopicLocationDirectory } from "../routing/topic-location-directory.ts";
 import { isUnassignedTopic } from "../routing/topic-location.ts";
@@ -33,8 +38,18 @@ interface StartedBatch {
   readonly batch: BatchInput | ReservedBatch;
   /** The number of other changes that precede the batch. */
   readonly position: number;
+  /** Whether the home has found its id unused. */
   isNew?: boolean;
+  /** What was stored under its id, if the transaction cancels events before it starts the batch. */
+  found?: { readonly stored: ReplaceableBatch | undefined };
 }
+
+interface NumberedBatch {
+  readonly number: number;
+  readonly replaces?: BatchJoin;
+}
+
+type Join = Pick<StartedBatch["batch"]["join"], "topic" | "id" | "meta">;
 
 export class TransactionBatches {
   readonly #deps: Dependencies;
@@ -56,28 +71,22 @@ export class TransactionBatches {
   /** Returns the transaction's other changes together with those that create its new batches. */
   async insertInto(others: readonly PendingTopicChange[]): Promise<PendingTopicChange[]> {
     const parts: PendingTopicChange[][] = [];
-    const byName = new Map<string, StartedBatch>();
+    const byName = new Map<string, StartedBatch & NumberedBatch>();
+    const firstCancel = others.findIndex(({ change }) => isCancel(change));
     let from = 0;
     for (const started of this.#started) {
       const { namespaceId, batch, position } = started;
       const name = `${namespaceId} ${batch.id}`;
       const earlier = byName.get(name);
-      if (earlier !== undefined && isBatchStarted(batch, earlier.batch)) {
-        checkJoinNotCancelled(earlier, others.slice(earlier.position, position));
-        continue;
-      }
-      byName.set(name, started);
-      const number = await this.#newNumber(started);
-      if (number === undefined) {
-        checkJoinNotCancelled(started, others.slice(0, position));
-        continue;
-      }
-      started.isNew = true;
-      const changes = changesToCreateJobBatch(batch, {
-        namespaceId,
-        number,
-        now: this.#deps.shard.now,
-      });
+      const mayCancel = firstCancel >= 0 && firstCancel < position;
+      const numbered = await (earlier === undefined
+        ? this.#numberFirst(started, mayCancel ? others : [])
+        : this.#numberAgain(started, earlier, others));
+      if (numbered === undefined) continue;
+      const { number, replaces } = numbered;
+      byName.set(name, { ...started, number });
+      const { now } = this.#deps.shard;
+      const changes = changesToCreateJobBatch(batch, { namespaceId, number, now }, replaces);
       parts.push(
         others.slice(from, position),
         changes.map((change) => ({ change, results: new Map() })),
@@ -87,10 +96,15 @@ export class TransactionBatches {
     return [...parts, others.slice(from)].flat();
   }
 
-  /** Returns whether another transaction has started one of the batches since insertInto(). */
-  async wereStartedMeanwhile(): Promise<boolean> {
-    for (const started of this.#started)
+  /** Returns whether one of the batches was started or replaced, or its join has ended, since insertInto(). */
+  async wereChangedMeanwhile(): Promise<boolean> {
+    for (const started of this.#started) {
       if (started.isNew === true && (await this.#newNumber(started)) === undefined) return true;
+      if (started.found === undefined) continue;
+      const [before, now] = [started.found.stored, await this.#findStored(started)];
+      if (before?.batch.number !== now?.batch.number || before?.isFinished !== now?.isFinished)
+        return true;
+    }
     return false;
   }
 
@@ -122,38 +136,88 @@ export class TransactionBatches {
       await this.#deps.batchHomes.whenAvailable({ namespaceId, table });
   }
 
-  #newNumber({ namespaceId, batch: { id, join } }: StartedBatch): Promise<number | undefined> {
+  /** Numbers the transaction's first batch with its id. Returns undefined for a duplicate. */
+  async #numberFirst(
+    started: StartedBatch,
+    others: readonly PendingTopicChange[],
+  ): Promise<NumberedBatch | undefined> {
+    const { namespaceId, batch, position } = started;
+    const before = others.slice(0, position);
+    if (before.length > 0) started.found = { stored: await this.#findStored(started) };
+    const stored = started.found?.stored;
+    if (stored?.isFinished === false) {
+      const join = { ...stored.batch.join, meta: stored.meta };
+      if (isCancelledBy(before, namespaceId, join)) return this.#replace(started, stored.batch);
+    }
+    const number = await this.#newNumber(started);
+    if (number !== undefined) {
+      started.isNew = true;
+      return { number };
+    }
+    // Otherwise the cancel would commit, and the new batch would be dropped.
+    if (stored === undefined && isCancelledBy(before, namespaceId, batch.join))
+      throw joinNotCancelledError(batch.id);
+    return undefined;
+  }
+
+  /** Works like #numberFirst() if the transaction has already started a batch with the id. */
+  async #numberAgain(
+    started: StartedBatch,
+    { namespaceId, batch, position, number }: StartedBatch & NumberedBatch,
+    others: readonly PendingTopicChange[],
+  ): Promise<NumberedBatch | undefined> {
+    const between = others.slice(position, started.position);
+    if (!isCancelledBy(between, namespaceId, batch.join) && isBatchStarted(started.batch, batch))
+      return undefined;
+    const join = { topic: batch.join.topic, id: batch.join.id, at: 0 };
+    return this.#replace(started, { namespaceId, id: batch.id, number, join });
+  }
+
+  async #replace(started: StartedBatch, replaces: BatchJoin): Promise<NumberedBatch> {
+    const canReplace = this.#deps.batchHomes.canReplace && !isSharedBatch(replaces);
+    const number = canReplace ? await this.#newNumber(started, true) : undefined;
+    if (number === undefined || isSharedBatch({ number })) throw joinNotCancelledError(replaces.id);
+    return { number, replaces };
+  }
+
+  #findStored({ namespaceId, batch: { id } }: StartedBatch): Promise<ReplaceableBatch | undefined> {
     return this.#deps.batchHomes
-      .newNumber({ namespaceId, id, join: { topic: join.topic } })
+      .findReplaceable({ namespaceId, id })
+      .catch((error: unknown) => Promise.reject(convertUnknownOutcomeToAbort(error)));
+  }
+
+  #newNumber(
+    { namespaceId, batch: { id, join } }: StartedBatch,
+    isReplacement = false,
+  ): Promise<number | undefined> {
+    return this.#deps.batchHomes
+      .newNumber({ namespaceId, id, join: { topic: join.topic }, isReplacement })
       .catch((error: unknown) => Promise.reject(convertUnknownOutcomeToAbort(error)));
   }
 }
 
-/**
- * The home is asked before the commit, so it does not see that the transaction itself cancels the
- * join. Without this check, the cancel would commit and the new batch would be dropped.
- */
-function checkJoinNotCancelled(
-  { namespaceId, batch }: StartedBatch,
-  before: readonly PendingTopicChange[],
-): void {
-  for (const { change } of before) {
-    if (change.namespaceId === namespaceId && cancels(change, batch.join))
-      throw batchIdInUseError(batch.id, "with several shards, commit the cancel of its join first");
-  }
+function isCancel(change: TopicChange): boolean {
+  return change.kind === "run"
+    ? change.command.operation === "cancelRun"
+    : change.kind === "cancel";
 }
 
-function cancels(change: TopicChange, join: StartedBatch["batch"]["join"]): boolean {
+function isCancelledBy(
+  changes: readonly PendingTopicChange[],
+  namespaceId: number,
+  join: Join,
+): boolean {
+  return changes.some(({ change }) => change.namespaceId === namespaceId && cancels(change, join));
+}
+
+function cancels(change: TopicChange, join: Join): boolean {
   if (change.kind !== "run") return change.kind === "cancel" && selects(change.selector, join);
   const { operation, request, expected } = change.command;
   if (operation !== "cancelRun" || expected === false) return false;
   return request.topic === join.topic && request.id === join.id;
 }
 
-function selects(
-  { topic, ids, prefix, meta = {} }: EventSelectorInput,
-  join: StartedBatch["batch"]["join"],
-): boolean {
+function selects({ topic, ids, prefix, meta = {} }: EventSelectorInput, join: Join): boolean {
   if (topic !== join.topic) return false;
   if (ids !== undefined) return ids.includes(join.id);
   if (prefix !== undefined) return join.id.startsWith(prefix);
