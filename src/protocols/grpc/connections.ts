@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { ServerCredentials } from "@grpc/grpc-js";
 import type { ConnectionInjector, Server } from "@grpc/grpc-js";
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { LeaderConnector } from "../leader-connector.ts";
@@ -16,6 +17,7 @@ import type { ClientSocket, ListeningPort, PortOpener } from "../open-port.ts";
 import { TlsDetectingPort } from "../tls-detecting-port.ts";
 import type { ListenerTlsSettings } from "../tls-detecting-port.ts";
 import { serveCancelRequests } from "./cancel-requests.ts";
+import { ignoreClosedStreams } from "./closed-streams.ts";
 import { GreetingDetector } from "./envelopes/greeting-detector.ts";
 import { LeaderCallForwarder } from "./forward-calls.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
@@ -114,8 +116,9 @@ export async function acceptGrpcConnections(
 function createInjector(server: Server): ConnectionInjector {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const http2Servers = Reflect.get(server, "http2Servers") as Map<Http2Server, unknown>;
-  const http2Server = [...http2Servers.keys()].at(-1);
-  http2Server?.on("session", raiseReceiveWindows).on("session", serveCancelRequests);
+  const http2Server = must([...http2Servers.keys()].at(-1));
+  http2Server.on("session", raiseReceiveWindows).on("session", serveCancelRequests);
+  ignoreClosedStreams(http2Server);
   return injector;
 }
 

@@ -19,6 +19,7 @@ import type { Duplex } from "node:stream";
 import type { LeaderConnector } from "../leader-connector.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { cancelUpstream, isCancelRequest, serveCancelRequests } from "./cancel-requests.ts";
+import { isStreamOpen } from "./closed-streams.ts";
 import { raiseReceiveWindows } from "./receive-windows.ts";
 import { passResponse } from "./upstream-response.ts";
 import { http2Options, notRunTrailers, UpstreamSession } from "./upstream-session.ts";
@@ -110,11 +111,12 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   passResponse(upstream, {
     client,
     lostMessage: "The leader is unavailable",
-    begin: (headers) => void (isOpen(client) && client.respond(headers, { waitForTrailers: true })),
-    write: (piece) => !isOpen(client) || client.write(piece),
+    begin: (headers) =>
+      void (isStreamOpen(client) && client.respond(headers, { waitForTrailers: true })),
+    write: (piece) => !isStreamOpen(client) || client.write(piece),
     end: (trailers) => {
       if (!client.headersSent) return fail(client, trailers);
-      client.once("wantTrailers", () => isOpen(client) && client.sendTrailers(trailers));
+      client.once("wantTrailers", () => isStreamOpen(client) && client.sendTrailers(trailers));
       return void client.end();
     },
   });
@@ -122,13 +124,8 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   client.pipe(upstream);
 }
 
-/** Node throws if headers or trailers are sent on a stream that is not open. */
-function isOpen(stream: ServerHttp2Stream): boolean {
-  return !stream.destroyed && !stream.closed;
-}
-
 function fail(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
-  if (!isOpen(stream) || stream.headersSent) return;
+  if (!isStreamOpen(stream) || stream.headersSent) return;
   const headers = { ":status": 200, "content-type": "application/grpc", ...trailers };
   stream.respond(headers, { endStream: true });
 }

@@ -2,6 +2,7 @@
 import { createServer } from "node:http2";
 import type { Socket } from "node:net";
 import { status } from "@grpc/grpc-js";
+import { ignoreClosedStreams } from "./closed-streams.ts";
 
 /** Timeout for idle clients. */
 const idleMsMax = 5_000;
@@ -26,5 +27,6 @@ export function createPlaintextRejecter(): (socket: Socket) => void {
     };
     stream.respond(answer, { endStream: true });
   });
+  ignoreClosedStreams(server);
   return (socket) => void server.emit("connection", socket);
 }
