@@ -12,6 +12,8 @@ import type { ClusterCapabilities } from "../../base/capabilities.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { mapInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { UpkeepBacklog } from "../../ports/upkeep-backlog.ts";
 import { RowsLockedError } from "../../shard/cross-shard-hooks.ts";
@@ -26,6 +28,7 @@ import { CacheWriterQueue } from "./cache-writer-queue.ts";
 import { ChangedEntries } from "./changed-entries.ts";
 import { DEFAULT_KEYS_PER_EVICTION } from "./eviction-sweep.ts";
 import { KeyCache } from "./key-cache.ts";
+import type { KeyCacheDependencies } from "./key-cache.ts";
 import { KeyRecency } from "./key-recency.ts";
 import { limitsPrefix } from "./limit-subject-store.ts";
 
@@ -43,6 +46,15 @@ export interface KeyCachesDependencies {
   readonly capabilities?: ClusterCapabilities | undefined;
 }
 
+/** A parsed row. Its text is undefined if the row does not exist. */
+interface CacheRow {
+  readonly id: number;
+  readonly text: string | undefined;
+  readonly settings: CacheSettings;
+}
+
+export type PreloadedCaches = readonly CacheRow[];
+
 export class KeyCaches implements NamespaceCaches {
   /** The caches that have a size, by namespace id. */
   readonly active = new Map<number, KeyCache>();
@@ -51,6 +63,7 @@ export class KeyCaches implements NamespaceCaches {
   keysPerEviction = DEFAULT_KEYS_PER_EVICTION;
   readonly writers: CacheWriterQueue;
   readonly #deps: KeyCachesDependencies;
+  readonly #cacheDeps: KeyCacheDependencies;
   readonly #onChange: () => void;
   /** Only rotates the caches. Writers wait in `writers`, for their own cache. */
   readonly #backlog: UpkeepBacklog;
@@ -64,8 +77,14 @@ export class KeyCaches implements NamespaceCaches {
   #isDraining = false;
   #isRunning = false;
 
-  constructor(deps: KeyCachesDependencies, onChange: () => void) {
+  constructor(deps: KeyCachesDependencies, onChange: () => void, preloaded?: PreloadedCaches) {
     this.#deps = deps;
+    this.#cacheDeps = {
+      shard: deps.shard,
+      keys: deps.keys,
+      recency: () => (this.#recency ??= new KeyRecency()),
+      keysPerEviction: () => this.keysPerEviction,
+    };
     this.#onChange = onChange;
     this.#backlog = new UpkeepBacklog(deps.clock, "eviction of keys");
     this.writers = deps.shard.cacheWriters = new CacheWriterQueue({
@@ -75,7 +94,8 @@ export class KeyCaches implements NamespaceCaches {
       cacheOf: (namespace) => this.#cacheOf(namespace),
       evicting: this.#evicting,
     });
-    this.#load(deps.shard.tip);
+    if (preloaded === undefined) this.#load(deps.shard.tip);
+    else for (const row of preloaded) this.#apply(row);
     deps.shard.attach({ rebuild: (view) => this.reload(view) });
   }
 
@@ -193,25 +213,19 @@ export class KeyCaches implements NamespaceCaches {
     const id = namespaceIdIn(key);
     const text = row && Buffer.from(row).toString();
     if (text === this.#stored.get(id)) return false;
-    if (text === undefined) this.#stored.delete(id);
-    else this.#stored.set(id, text);
-    const settings = parseSettings(text);
-    const cache = this.active.get(id);
-    if (settings.maxBytes === 0) this.active.delete(id);
-    else if (cache === undefined) this.active.set(id, this.#newCache(id, settings));
-    else cache.settings = settings;
-    if (this.active.has(id)) this.changed.add(id);
-    else this.changed.delete(id);
+    this.#apply({ id, text, settings: parseSettings(text) });
     return true;
   }
 
-  #newCache(namespaceId: number, settings: CacheSettings): KeyCache {
-    const deps = {
-      ...this.#deps,
-      recency: () => (this.#recency ??= new KeyRecency()),
-      keysPerEviction: () => this.keysPerEviction,
-    };
-    return new KeyCache(deps, namespaceId, settings);
+  #apply({ id, text, settings }: CacheRow): void {
+    if (text === undefined) this.#stored.delete(id);
+    else this.#stored.set(id, text);
+    const cache = this.active.get(id);
+    if (settings.maxBytes === 0) this.active.delete(id);
+    else if (cache === undefined) this.active.set(id, new KeyCache(this.#cacheDeps, id, settings));
+    else cache.settings = settings;
+    if (this.active.has(id)) this.changed.add(id);
+    else this.changed.delete(id);
   }
 
   #watchUse(): void {
@@ -274,6 +288,13 @@ export class KeyCaches implements NamespaceCaches {
       this.checkAll();
     });
   }
+}
+
+export function preloadCaches(view: ReadView): Steps<PreloadedCaches> {
+  return mapInSteps(view.range(prefix, keyAfterPrefix(prefix)), ([key, row]) => {
+    const text = Buffer.from(row).toString();
+    return { id: namespaceIdIn(key), text, settings: parseSettings(text) };
+  });
 }
 
 /** Returns the number of evicted keys. Locked keys are left for the next round. */

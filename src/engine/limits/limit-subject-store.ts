@@ -10,6 +10,8 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
+import { forEachInSteps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { NAMESPACE_DEPTH_MAX } from "../../models/namespaces/namespace-path.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -35,6 +37,12 @@ export interface LimitSubjectStoreDependencies {
   readonly onRefused: (kind: LimitSubjectKind, limit: LimitName, count: number) => void;
 }
 
+export type PreloadedLimits = readonly {
+  readonly key: Key;
+  readonly subject: LimitSubject;
+  readonly max: LimitValues;
+}[];
+
 export class LimitSubjectStore {
   readonly #deps: LimitSubjectStoreDependencies;
   /** All subjects, keyed by row key. */
@@ -45,9 +53,11 @@ export class LimitSubjectStore {
     limitSubjectKindNames.map((kind) => [kind, new Map<string, LimitSubject>()]),
   );
 
-  constructor(deps: LimitSubjectStoreDependencies) {
+  constructor(deps: LimitSubjectStoreDependencies, preloaded?: PreloadedLimits) {
     this.#deps = deps;
-    this.#load(deps.shard.tip);
+    const now = deps.clock.monotonic();
+    if (preloaded === undefined) this.#load(deps.shard.tip);
+    else for (const { key, subject, max } of preloaded) this.#add(key, subject).change(max, now);
     deps.shard.attach({ rowPrefix: prefix, rebuild: (view) => this.reload(view) });
   }
 
@@ -112,7 +122,7 @@ export class LimitSubjectStore {
       tx.useReserve(key.length + value.length);
       tx.put(key, value);
     });
-    const subject = this.#set(name, max);
+    const subject = this.#set(key, name, max);
     this.#deps.onChange(subject);
     return subject;
   }
@@ -148,17 +158,19 @@ export class LimitSubjectStore {
     if (text === JSON.stringify(this.#all.get(key)?.max)) return undefined;
     const name = nameIn(key);
     // Skip subject kinds that were added by a later version.
-    return name && this.#set(name, JSON.parse(text) as LimitValues);
+    return name && this.#set(key, name, JSON.parse(text) as LimitValues);
   }
 
-  #set(name: LimitSubjectName, max: LimitValues): LimitSubject {
-    const { clock, onRefused } = this.#deps;
-    const key = rowKey(name);
-    const refused = (limit: LimitName, count: number): void => onRefused(name.kind, limit, count);
-    const subject = this.#all.get(key) ?? new LimitSubject(name, refused);
-    subject.change(max, clock.monotonic());
+  #set(key: Key, name: LimitSubjectName, max: LimitValues): LimitSubject {
+    const subject = this.#add(key, this.#all.get(key) ?? new LimitSubject(name));
+    subject.change(max, this.#deps.clock.monotonic());
+    return subject;
+  }
+
+  #add(key: Key, subject: LimitSubject): LimitSubject {
     this.#all.set(key, subject);
-    this.#byKind.get(name.kind)?.set(lookupName(name), subject);
+    this.#byKind.get(subject.kind)?.set(lookupName(subject), subject);
+    subject.onRefused = (limit, count) => this.#deps.onRefused(subject.kind, limit, count);
     subject.noteUse = () => this.changed.add(key);
     subject.noteUse();
     return subject;
@@ -172,6 +184,18 @@ export class LimitSubjectStore {
     this.#byKind.get(subject.kind)?.delete(lookupName(subject));
     return subject;
   }
+}
+
+export function* preloadLimits(view: ReadView): Steps<PreloadedLimits> {
+  const rows: PreloadedLimits[number][] = [];
+  yield* forEachInSteps(view.range(prefix, keyAfterPrefix(prefix)), ([key, value]) => {
+    const name = nameIn(key);
+    if (name === undefined) return 0;
+    const max = JSON.parse(Buffer.from(value).toString()) as LimitValues;
+    rows.push({ key, subject: new LimitSubject(name), max });
+    return 0;
+  });
+  return rows;
 }
 
 function lookupName({ kind, name }: LimitSubjectName): string {

@@ -23,17 +23,23 @@ import {
 } from "./limit-names.ts";
 import type { LimitName, LimitValues, LimitSubjectKind, LimitSubjectName } from "./limit-names.ts";
 import { KeyCaches } from "./key-caches.ts";
-import type { KeyCachesDependencies } from "./key-caches.ts";
+import type { KeyCachesDependencies, PreloadedCaches } from "./key-caches.ts";
 import { QuotaEnforcer } from "./quotas.ts";
 import type { QuotaEnforcerDependencies } from "./quotas.ts";
 import type { TokenBucketRateLimiter } from "./token-bucket-rate-limiter.ts";
 import type { ConnectionLimitSlot } from "./connection-limit-slot.ts";
 import type { RequestUsage, LimitSubject } from "./subject.ts";
 import { LimitSubjectStore } from "./limit-subject-store.ts";
+import type { PreloadedLimits } from "./limit-subject-store.ts";
 
 export interface LimitEnforcerDependencies
   extends QuotaEnforcerDependencies, KeyCachesDependencies {
   readonly users: Pick<UserStore, "find">;
+}
+
+export interface PreloadedLimitsAndCaches {
+  readonly limits: PreloadedLimits;
+  readonly caches: PreloadedCaches;
 }
 
 /** The sender of a request: a user, or the holder of an API key. */
@@ -106,16 +112,20 @@ export class LimitEnforcer {
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
   readonly #refusals = new Map<string, number>();
 
-  constructor(deps: LimitEnforcerDependencies) {
+  /** Loads all limits and caches from the shard, unless they are preloaded. */
+  constructor(deps: LimitEnforcerDependencies, preloaded?: PreloadedLimitsAndCaches) {
     this.#deps = deps;
-    this.#subjects = new LimitSubjectStore({
-      ...deps,
-      onChange: (subject) => this.#changed(subject && [subject]),
-      onRefused: (kind, limit, count) => {
-        this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
+    this.#subjects = new LimitSubjectStore(
+      {
+        ...deps,
+        onChange: (subject) => this.#changed(subject && [subject]),
+        onRefused: (kind, limit, count) => {
+          this.#refusals.set(kind + limit, (this.#refusals.get(kind + limit) ?? 0) + count);
+        },
       },
-    });
-    this.caches = new KeyCaches(deps, () => this.#changed([]));
+      preloaded?.limits,
+    );
+    this.caches = new KeyCaches(deps, () => this.#changed([]), preloaded?.caches);
     deps.namespaces.caches = this.caches;
     this.#quotas = new QuotaEnforcer(deps, this.#subjects, this.caches);
     this.isOn = this.#subjects.size > 0;

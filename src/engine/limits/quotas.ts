@@ -138,7 +138,11 @@ export class QuotaEnforcer {
       refused: ({ name }) => databases.get(name)?.countRefusal("series"),
     });
     this.changed();
-    for (let steps = 0; steps < START_STEPS_MAX; steps++) if (!this.#step()) break;
+    // With more measurements than steps, none would get beyond its first step, which the first write
+    // to a namespace runs anyway. Only the measurements of points, which come first, need theirs now.
+    const isCrowded = this.#measures().filter(isDue).length >= START_STEPS_MAX;
+    const stepsMax = isCrowded ? this.#points.length : START_STEPS_MAX;
+    for (let steps = 0; steps < stepsMax; steps++) if (!this.#step()) break;
   }
 
   close(): void {

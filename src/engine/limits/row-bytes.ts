@@ -24,6 +24,7 @@ import { meteredRangesOf } from "./metered-ranges.ts";
 import type { MeteredRange } from "./metered-ranges.ts";
 import type { StorageUsageDelta } from "./row-changes.ts";
 import { sharesOfRow } from "./shared-rows.ts";
+import { noTopics } from "./topic-usage-meter.ts";
 import type { TopicPlacement } from "./topic-usage-meter.ts";
 
 /** The maximum rows and bytes that one scan step reads. Either takes about a millisecond. */
@@ -55,7 +56,7 @@ export class RowStorageMeter {
   /** The path of a namespace with everything in it, or a keyspace alone. */
   readonly #scope: string | Keyspace;
   #isStale = true;
-  #topics: TopicPlacement = new Map();
+  #topics: TopicPlacement = noTopics;
   #planning: Planning | undefined;
   #reading: Reading | undefined;
   #steps = 0;

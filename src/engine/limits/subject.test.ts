@@ -5,9 +5,8 @@ import { isQuotaRefusal, LimitSubject } from "./subject.ts";
 
 test("LimitSubject.refuse() counts the refusal and puts the retry delay in the message", () => {
   const reported: string[] = [];
-  const subject = new LimitSubject({ kind: "namespaces", name: "team" }, (limit) =>
-    reported.push(limit),
-  );
+  const subject = new LimitSubject({ kind: "namespaces", name: "team" });
+  subject.onRefused = (limit) => reported.push(limit);
   subject.change({ eventsPerSecond: 5, storageBytes: 10 }, 0);
   const errors = [subject.refuse("eventsPerSecond", 250), subject.refuse("storageBytes")];
   assert.equal(
@@ -26,7 +25,7 @@ test("LimitSubject.refuse() counts the refusal and puts the retry delay in the m
 
 test("LimitSubject counts a request's bytes once, as request bytes or as database bytes", () => {
   const amounts = (["users", "databases"] as const).map((kind) => {
-    const subject = new LimitSubject({ kind, name: "x" }, () => {});
+    const subject = new LimitSubject({ kind, name: "x" });
     subject.change({ bytesPerSecond: 1 }, 0);
     return subject.rates.map(({ amount }) => amount);
   });

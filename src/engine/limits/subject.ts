@@ -17,6 +17,7 @@ const rateLimits = {
   points: "pointsPerSecond",
 } as const;
 type AmountName = keyof typeof rateLimits;
+const amountNames = Object.keys(rateLimits) as AmountName[];
 
 /** The quantities that a request charges against rate limits. */
 export type RequestUsage = { readonly [Name in AmountName]?: number };
@@ -48,15 +49,11 @@ export class LimitSubject implements LimitSubjectName {
   readonly overdraft = new Overdraft();
   /** Must be called when a request has changed the usage, so that other processes hear of it. */
   noteUse: () => void = () => {};
-  readonly #onRefused: (limit: LimitName, count: number) => void;
+  onRefused: ((limit: LimitName, count: number) => void) | undefined;
 
-  constructor(
-    { kind, name }: LimitSubjectName,
-    onRefused: (limit: LimitName, count: number) => void,
-  ) {
+  constructor({ kind, name }: LimitSubjectName) {
     this.kind = kind;
     this.name = name;
-    this.#onRefused = onRefused;
   }
 
   get connectionCount(): number {
@@ -67,19 +64,21 @@ export class LimitSubject implements LimitSubjectName {
   change(max: LimitValues, now: number): void {
     const before = this.rates;
     this.max = max;
-    this.rates = (Object.keys(rateLimits) as AmountName[]).flatMap((amount) => {
+    const rates: SubjectRateLimit[] = [];
+    for (const amount of amountNames) {
       const limit = rateLimits[amount];
       const perSecond = max[limit];
       const otherBytes = this.kind === "databases" ? "bytes" : "databaseBytes";
-      if (perSecond === undefined || amount === otherBytes) return [];
+      if (perSecond === undefined || amount === otherBytes) continue;
       const kept = before.find((each) => each.limit === limit && each.rate.perSecond === perSecond);
-      return [kept ?? { amount, limit, rate: new TokenBucketRateLimiter(perSecond, now) }];
-    });
+      rates.push(kept ?? { amount, limit, rate: new TokenBucketRateLimiter(perSecond, now) });
+    }
+    this.rates = rates;
   }
 
   countRefusal(limit: LimitName, count = 1): void {
     this.refused.set(limit, (this.refused.get(limit) ?? 0) + count);
-    this.#onRefused(limit, count);
+    this.onRefused?.(limit, count);
     this.noteUse();
   }
 

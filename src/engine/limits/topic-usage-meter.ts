@@ -37,12 +37,14 @@ export interface TopicUsageMeterDependencies {
 
 /** Maps the id of each topic to a value that changes when its rows arrive on this shard or leave it. */
 export type TopicPlacement = ReadonlyMap<number, boolean>;
+/** Thousands of meters are created together at a start, so they share their first value. */
+export const noTopics: TopicPlacement = new Map();
 
 export class TopicUsageMeter {
   pending = 0;
   bytes = 0;
   /** It is replaced only when it changes. */
-  placement: TopicPlacement = new Map();
+  placement: TopicPlacement = noTopics;
   /** Whether events were cancelled since the last count. Only reports to other shards need that. */
   mayHaveShrunk = false;
   readonly #deps: TopicUsageMeterDependencies;

@@ -219,7 +219,7 @@ export class EngineServices {
     this.documentBindings = this.#openBindings(running);
     this.monitors = new MonitorService(this.#eventDependencies(running, host));
     this.webhooks = new WebhookManager(this.#eventDependencies(running, host));
-    this.limits = this.#openLimits();
+    this.limits = this.#openLimits(running);
     this.limits.onChange(() => this.documents.quotasChanged());
     this.admin = new AdminService({
       ...deps,
@@ -274,11 +274,11 @@ export class EngineServices {
     };
   }
 
-  #openLimits(): LimitEnforcer {
+  #openLimits({ shard, preloaded }: StartedShard): LimitEnforcer {
     const { users, seriesModels: series, seriesWrites } = this;
     const { queryClock: clock = this.#deps.clock } = this.#deps;
     const own = { shard: this.keysShard, model: this.#model, namespaces: this.namespaces };
-    return new LimitEnforcer({
+    const deps = {
       ...own,
       clock,
       users,
@@ -287,7 +287,9 @@ export class EngineServices {
       keys: this.#keys,
       capabilities: this.#deps.leading?.capabilities,
       warnings: this.#warnings,
-    });
+    };
+    // A follower has preloaded nothing.
+    return new LimitEnforcer(deps, this.keysShard === shard ? preloaded.takeLimits() : undefined);
   }
 
   #openNamespaces(): NamespacesService {

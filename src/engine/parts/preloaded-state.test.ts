@@ -6,6 +6,7 @@ import { startPair } from "../../../test/support/follower-pair.ts";
 import { BucketShards } from "../../../test/support/sharded-buckets.ts";
 import { finishSteps } from "../../base/steps.ts";
 import { FollowerShard } from "../../shard/follower-shard.ts";
+import { RowStorageMeter } from "../limits/row-bytes.ts";
 import { PreloadedState } from "./preloaded-state.ts";
 
 test("PreloadedState keeps only the buckets that need work at the start", async (t) => {
@@ -56,4 +57,32 @@ test("a new follower knows the API keys before it has loaded the series", async 
   const follower = follow();
   assert.equal(follower.seriesKeys.find(key)?.name, "k");
   await until(follower.close());
+});
+
+test("a start reads limits and caches in steps, and measures few of them at once", async (t) => {
+  const db = await EngineFixture.start(t);
+  const steps = () => runCountingSteps(PreloadedState.read(db.engine.shardParts.shard.tip)).steps;
+  const before = steps();
+  const { namespaces, limits } = db.engine;
+  const names = Array.from({ length: 260 }, (_, n) => `n${n}`);
+  const cache = { maxBytes: 1e6, policy: "allkeys-lru" } as const;
+  await Promise.all(names.map((name) => namespaces.create(name)));
+  await db.engine.namespace("n0").keys.set("k", "x".repeat(1000));
+  await Promise.all(names.map((name) => namespaces.setCache(name, cache)));
+  const quota = { storageBytes: 1500 };
+  await Promise.all(names.map((name) => limits.set({ kind: "namespaces", name }, quota)));
+  assert.equal(steps() - before, 3);
+
+  await db.engine.close();
+  const taken = t.mock.method(PreloadedState.prototype, "takeLimits").mock;
+  const measured = t.mock.method(RowStorageMeter.prototype, "step").mock;
+  await db.restart();
+  assert.ok(measured.callCount() < 10, `${measured.callCount()} steps`);
+  const subject = db.engine.limits.find({ kind: "namespaces", name: "n0" });
+  assert.equal(subject, taken.calls[0]?.result?.limits[0]?.subject);
+  assert.equal(db.engine.limits.caches.active.size, names.length);
+  await assert.rejects(db.engine.namespace("n0").keys.set("l", "x".repeat(1000)), {
+    code: "LIMIT_EXCEEDED",
+  });
+  assert.ok(db.engine.limits.statistics([]).some(({ refused }) => refused === 1));
 });

@@ -1,6 +1,6 @@
 /**
- * The large state of time series, documents and users, which is read in steps before the engine is built.
- * Each part is handed out once, so that this object does not keep it in memory.
+ * The large state of time series, documents, users and limits, which is read in steps before the engine
+ * is built. Each part is handed out once, so that this object does not keep it in memory.
  */
 import { must } from "../../base/assert.ts";
 import { forEachInSteps } from "../../base/steps.ts";
@@ -11,6 +11,9 @@ import type { ReadView } from "../../store/base-tree.ts";
 import { preloadUsers } from "../auth/user-store.ts";
 import type { PreloadedUsers } from "../auth/user-store.ts";
 import { needsStartupWork } from "../documents/needs-startup-work.ts";
+import { preloadCaches } from "../limits/key-caches.ts";
+import { preloadLimits } from "../limits/limit-subject-store.ts";
+import type { PreloadedLimitsAndCaches } from "../limits/limits.ts";
 import { preloadSeries } from "../series/state/series-models.ts";
 import type { PreloadedSeries } from "../series/state/series-models.ts";
 
@@ -21,6 +24,7 @@ export class PreloadedState {
   #series: PreloadedSeries | undefined;
   #buckets: readonly Bucket[] | undefined;
   #users: PreloadedUsers | undefined;
+  #limits: PreloadedLimitsAndCaches | undefined;
 
   /** The rows that it reads must not change until the engine is built. */
   static *read(snapshot: ReadView): Steps<PreloadedState> {
@@ -33,6 +37,8 @@ export class PreloadedState {
     });
     state.#buckets = buckets;
     state.#users = yield* preloadUsers(snapshot);
+    const limits = yield* preloadLimits(snapshot);
+    state.#limits = { limits, caches: yield* preloadCaches(snapshot) };
     return state;
   }
 
@@ -52,5 +58,11 @@ export class PreloadedState {
     const users = must(this.#users);
     this.#users = undefined;
     return users;
+  }
+
+  takeLimits(): PreloadedLimitsAndCaches {
+    const limits = must(this.#limits);
+    this.#limits = undefined;
+    return limits;
   }
 }
