@@ -6,6 +6,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { nextUpkeepSlice } from "../../ports/scheduler.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
 import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -21,6 +22,7 @@ import type { Shard } from "../../shard/shard.ts";
 const CREDITS_DEFAULT = 1000;
 /** The number of idle runners that end in one slice. Their work follows in promises, so it is counted. */
 export const WAKE_UPS_PER_SLICE = 1024;
+export const WORKERS_CLOSED_PER_SLICE = 128;
 
 interface ConsumerManagerDependencies {
   readonly model: EventsModel;
@@ -92,8 +94,26 @@ export class InProcessConsumerManager {
    * for the same end, which includes the removal of unused topics in slices.
    */
   closeWorkers(timeoutMs: number): Promise<unknown> {
-    this.#closing ??= Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs })));
-    return this.#closing;
+    return (this.#closing ??= this.#closeInSlices(timeoutMs));
+  }
+
+  async #closeInSlices(timeoutMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    const began = clock.monotonic();
+    const workers = [...this.#workers];
+    for (const worker of workers) worker.stopTaking();
+    const slices: Promise<unknown>[] = [];
+    for (let at = 0; at < workers.length; at += WORKERS_CLOSED_PER_SLICE) {
+      if (at > 0) await nextUpkeepSlice(clock, "closing workers");
+      const usedMs = at === 0 ? 0 : Math.floor(clock.monotonic() - began);
+      const options = { timeoutMs: Math.max(0, timeoutMs - usedMs) };
+      const some = workers.slice(at, at + WORKERS_CLOSED_PER_SLICE);
+      const closed = Promise.all(some.map((worker) => worker.close(options)));
+      // A failure is thrown below, and must not count as unhandled until then.
+      closed.catch(() => {});
+      slices.push(closed);
+    }
+    await Promise.all(slices);
   }
 
   /** Works like closeWorkers(), but returns a promise only if handlers are still running. */

@@ -22,6 +22,8 @@ export interface PullSubscription extends Subscription {
    * `before`.
    */
   takeAfter(before: InProgressDelivery): InProgressDelivery | undefined;
+  /** Hands out no more events. It is much cheaper than close(), which must still follow. */
+  stopTaking?(): void;
   /**
    * Ends the subscription. Events that were neither acknowledged nor rejected fail with `error`.
    */

@@ -57,6 +57,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   /** Unlike `#ended`, it is also thrown after close(), which has returned the buffered events. */
   #replaced: CronosError | undefined;
   #closed = false;
+  #isTaking = true;
   /** The number of requested events that have not arrived yet. */
   #requested = 0;
   /** The number of events taken since the last fetch, and the time of that fetch. */
@@ -95,6 +96,8 @@ export class LocalSubscription implements PullSubscription, Subscriber {
   }
 
   deliver(delivery: Delivery): boolean {
+    // The event stays buffered in the group, and returns to the queue when this member leaves.
+    if (!this.#isTaking) return true;
     this.#requested--;
     this.#queue.push(delivery);
     this.#wakeNext();
@@ -113,6 +116,12 @@ export class LocalSubscription implements PullSubscription, Subscriber {
 
   ended(reason: string): void {
     this.#end(new CronosError("CLOSED", `Subscription ended: ${reason}`));
+  }
+
+  stopTaking(): void {
+    this.#isTaking = false;
+    if (this.#queue.size > 0) this.#queue.clear();
+    this.#member?.want(0);
   }
 
   /** Ends the subscription without an error, for example when the database closes. */
@@ -235,7 +244,7 @@ export class LocalSubscription implements PullSubscription, Subscriber {
    */
   #fetch(): void {
     const member = this.#member;
-    if (member === undefined) return;
+    if (member === undefined || !this.#isTaking) return;
     const now = this.#clock.monotonic();
     const perMs = this.#taken / Math.max(now - this.#fetchedAt, 0.01);
     const quick = Math.min(2 * this.#taken, Math.floor(perMs * PREFETCH_MS), PREFETCH_MAX);

@@ -7,7 +7,8 @@ import { hasCode } from "../../../test/support/test-shard.ts";
 import { REMOVALS_PER_SLICE } from "../../models/events/deliveries/consumers.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import type { WorkFailure, WorkHandler, WorkOptions } from "./events-api.ts";
-import { WAKE_UPS_PER_SLICE } from "./in-process-consumer-manager.ts";
+import { WAKE_UPS_PER_SLICE, WORKERS_CLOSED_PER_SLICE } from "./in-process-consumer-manager.ts";
+import { Worker } from "./worker.ts";
 
 const options = { topic: "t", group: "g" };
 
@@ -354,4 +355,32 @@ test("workers that close together take no more events, and end in slices", async
   for (const resume of resumes) resume();
   await Promise.all(closed);
   assert.equal(handler.mock.callCount(), 0);
+});
+
+test("closing the database closes many workers in slices, and none starts a handler meanwhile", async (t) => {
+  const { db, after, work } = await opened(t);
+  const seen: string[] = [];
+  const handler: WorkHandler = ({ id, attempt }) => (seen.push(`${id}@${attempt}`), after(50));
+  for (let n = 0; n < WORKERS_CLOSED_PER_SLICE; n++) work({ group: "idle", topic: "u" }, handler);
+  work({ concurrency: 3 }, handler);
+  await db.publish("running");
+  await db.publish("later", db.now + 10);
+  await db.waitForIdle();
+  const resumes: (() => void)[] = [];
+  const slices = t.mock.method(schedulerOf(db.clock), "nextUpkeepSlice", () => {
+    return new Promise<void>((resolve) => resumes.push(resolve));
+  });
+  const closes = t.mock.method(Worker.prototype, "close").mock;
+  const closed = db.engine.close();
+  await db.advance(100);
+  assert.equal(closes.callCount(), WORKERS_CLOSED_PER_SLICE);
+  slices.mock.restore();
+  for (const resume of resumes) resume();
+  await closed;
+  assert.deepEqual(seen, ["running@1"]);
+
+  await db.restart();
+  work({}, ({ id, attempt }) => void seen.push(`${id}@${attempt}`));
+  await db.advance(1);
+  assert.deepEqual(seen, ["running@1", "later@1"]);
 });

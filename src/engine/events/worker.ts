@@ -88,6 +88,12 @@ export class Worker implements EventWorker {
     return this.#running.size;
   }
 
+  /** Starts no further handler. close() must follow. */
+  stopTaking(): void {
+    this.#isClosing = true;
+    this.#source.stopTaking?.();
+  }
+
   async close(options: CloseOptions = {}): Promise<void> {
     checkShape(closeOptionsShape, options, "close() options");
     const { timeoutMs } = options;
