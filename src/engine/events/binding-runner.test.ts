@@ -57,3 +57,17 @@ test("BindingRunner with a pacer starts many bindings later, if they are still w
   await until(() => runner.running.size >= 50);
   assert.deepEqual([...runner.running.keys()], keys.slice(50));
 });
+
+test("BindingRunner with a pacer stops many bindings over several turns, each once", async () => {
+  const runner = new BindingRunner(new BackgroundPacer(new SimulatedClock()));
+  const keys = Array.from({ length: 100 }, (_, n) => `b${n}`);
+  const stopped: string[] = [];
+  const start = (key: string) => () => ({ stop: async () => void stopped.push(key) });
+  runner.update(new Map(keys.map((key) => [key, start(key)])));
+  await until(() => runner.running.size === keys.length);
+  const all = runner.stopAll();
+  assert.ok(stopped.length < 10, `${stopped.length} at once`);
+  runner.stop(`b${stopped.length}`);
+  await all;
+  assert.deepEqual(stopped, keys);
+});

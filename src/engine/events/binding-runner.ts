@@ -23,7 +23,7 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
   readonly #waiting = new Map<string, BindingStart<Binding>>();
   #isStarting = false;
 
-  /** With a pacer, many bindings start over several turns of the event loop. */
+  /** With a pacer, many bindings start and end over several turns of the event loop. */
   constructor(pacer?: BackgroundPacer) {
     this.#pacer = pacer;
   }
@@ -80,11 +80,21 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
     await Promise.all(this.#stopping);
   }
 
+  /** A binding keeps writing until its turn. No binding may be added meanwhile. */
   async stopAll(): Promise<void> {
-    const bindings = [...this.running.values()];
-    this.running.clear();
     this.#waiting.clear();
-    await Promise.all(bindings.map((binding) => binding.stop()));
+    const stopping: Promise<void>[] = [];
+    for (const [key, binding] of this.running) {
+      const turn = this.#pacer?.admit();
+      if (turn !== undefined) await turn;
+      // The binding may have ended during the pause.
+      if (!this.running.delete(key)) continue;
+      const stopped = binding.stop();
+      // A failure is thrown below, and must not count as unhandled until then.
+      stopped.catch(() => {});
+      stopping.push(stopped);
+    }
+    await Promise.all(stopping);
   }
 }
 

@@ -105,10 +105,10 @@ export class SeriesBindingManager {
     return (binding) => problems.get(seriesTaskKey(binding));
   }
 
-  close(): void {
+  close(): Promise<void> {
     this.#isClosed = true;
     this.#options.model.onTopicCreated.delete(this.#resumeEnded);
-    void this.#runner.stopAll();
+    return this.#runner.stopAll();
   }
 }
 

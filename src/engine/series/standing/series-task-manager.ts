@@ -240,8 +240,11 @@ export class SeriesTaskManager {
     this.#unwatchPermissions?.();
     this.streams.close();
     this.#subscriptions?.close();
-    this.#bindings.close();
-    await Promise.all([this.#continuous.close(), this.rules.runner.close()]);
+    await Promise.all([
+      this.#bindings.close(),
+      this.#continuous.close(),
+      this.rules.runner.close(),
+    ]);
     await this.#copier.close();
     // The queries that wait for their turn must begin while the shard is open.
     await backgroundPacerOf(this.#options.clock).admit();
