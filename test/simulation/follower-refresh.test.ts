@@ -300,7 +300,8 @@ test("a follower keeps no ids of replacements, because it never releases them", 
 
 test("a refresh reloads the users only if one has changed", async (t) => {
   const { leader, follower, catchUp, until } = await startPair(t);
-  const reload = t.mock.method(follower.users, "reload");
+  const reload = t.mock.method(follower.users, "reloadRows");
+  const scans = t.mock.method(follower.users, "reload").mock;
   const names = { isCommand: () => true, isCategory: () => true };
   const changes = [
     [() => leader.keys.set("k", "1"), 0, false],
@@ -315,6 +316,7 @@ test("a refresh reloads the users only if one has changed", async (t) => {
     assert.equal(reload.mock.callCount(), reloads);
     assert.equal(follower.users.find("ann") !== undefined, exists);
   }
+  assert.equal(scans.callCount(), 0);
 });
 
 test("a refresh reads no rows of unchanged topics", async (t) => {

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Shard } from "../../shard/shard.ts";
+import { startPair } from "../../../test/support/follower-pair.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { unrestrictedUserState, initialUserState } from "./access.ts";
 import { formatUserAsAclRules } from "./rules.ts";
@@ -172,4 +173,27 @@ test("UserStore: a stored administrator remains one when commands are added", as
   // The rules apply to the new commands.
   assert.equal(users.find("old")?.access.isUnrestricted, false);
   await shard.close();
+});
+
+test("a follower reads only the users that have changed", async (t) => {
+  const { leader, follower, catchUp, until } = await startPair(t);
+  const follow = async (change: Promise<unknown>) => {
+    await until(change);
+    await catchUp();
+    await follower.refresh("logins");
+  };
+  const all = ["ann", "bob", "eve", "joe"];
+  await follow(Promise.all(all.map((name) => leader.users.change(name, ["on"], names))));
+  const deleted = ["eve", "joe"].map((name) => follower.users.find(name));
+  const scans = t.mock.method(follower.users, "reload").mock;
+  await follow(leader.users.change("ann", ["off"], names));
+  await follow(leader.users.delete(["eve", "joe"]));
+  assert.equal(scans.callCount(), 0);
+  assert.deepEqual(
+    follower.users.all.map(({ name, access }) => `${name} ${access.state.isOn}`),
+    ["ann false", "bob true", "default true"],
+  );
+  // Compiling the empty rules for each deleted user would hold the thread.
+  assert.equal(deleted[0]?.access, deleted[1]?.access);
+  assert.deepEqual(deleted[0]?.access.state, initialUserState);
 });

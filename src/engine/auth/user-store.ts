@@ -17,6 +17,7 @@ import { finishSteps, mapInSteps } from "../../base/steps.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
+import { ChangedRows } from "../../shard/changed-rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { AccessDenialLog } from "./access-log.ts";
@@ -54,6 +55,7 @@ const SECRET_BYTES = 32;
 /** The reserved disk space that a change to a user may use when the disk is full. */
 const RESERVE_BYTES = 64 * 1024;
 export const defaultUserName = "default";
+const noPermissions = new UserPermissions(initialUserState);
 
 /** A user and its permissions. The object keeps its identity for as long as the user exists. */
 export interface Account {
@@ -146,7 +148,14 @@ export class UserStore {
     this.#set(defaultUserName, unrestrictedUserState);
     for (const [name, access] of preloaded ?? finishSteps(preloadUsers(shard.tip)))
       this.#setAccess(name, access);
-    shard.attach({ rowPrefix: prefix, rebuild: (view) => this.reload(view) });
+    const changed = new ChangedRows();
+    const rebuild = (view: ReadView): void => {
+      const keys = changed.peek();
+      if (keys === undefined) this.reload(view);
+      else this.reloadRows(view, keys);
+      changed.forget(shard.durableIndex);
+    };
+    shard.attach({ rowPrefix: prefix, onWrite: changed.onWrite, rebuild });
   }
 
   /** Reloads the users from `view`, after another process has changed their rows. */
@@ -213,7 +222,7 @@ export class UserStore {
   #remove(name: string): UserChange {
     const before = this.#accounts.get(name)?.access.state ?? initialUserState;
     // Remove all permissions before deleting, because other code may still hold the Account object.
-    const account = this.#set(name, initialUserState);
+    const account = this.#setAccess(name, noPermissions);
     this.#accounts.delete(name);
     return { account, isDeleted: true, before };
   }
