@@ -18,6 +18,7 @@ import type { PipelineFilter } from "../../mql/pipeline/pipeline-filters.ts";
 import { compileSort } from "../../mql/compile-sort.ts";
 import type { SortField } from "../../mql/sort-order.ts";
 import type { Pausable } from "../../mql/steps.ts";
+import { backgroundPacerOf } from "../../ports/background-pacer.ts";
 import type { SessionCallContext } from "../sessions/call-context.ts";
 import { missingTablesOf } from "./collation-preparer.ts";
 import type { ScanRequest } from "./document-calls.ts";
@@ -106,7 +107,10 @@ export function defineWithPreparedFilters<T>(
   return withFilterPreparation(deps, "write", define)(context, request);
 }
 
-/** Runs a write that compiles the partial filters of new indexes in order to check them. */
+/**
+ * Runs a write that compiles the partial filters of new indexes in order to check them. Defining an
+ * index takes milliseconds, so after the first few of a turn, a client's calls wait for their turn.
+ */
 export function indexWithPreparedFilters<T>(
   { deps, context }: { deps: DocumentWriteDependencies; context: SessionCallContext },
   { indexes, maxTimeMs, pausesIfLarge = true }: CreateIndexesRequest,
@@ -118,7 +122,21 @@ export function indexWithPreparedFilters<T>(
   const request = { bucket: "", pipeline, maxTimeMs, pausesIfLarge };
   // The result is wrapped, so that closing the database does not wait for a build in the background.
   const begin = withFilterPreparation(deps, "write", () => ({ created: create() }));
-  return andThen(begin(context, request), ({ created }) => created);
+  const write = () => begin(context, request);
+  const { retryPriorities, longWrites } = deps.shard;
+  const hasGate = typeof pausesIfLarge === "object" && context.isAutocommit && !context.isAtomic;
+  // Large filters pause by themselves. See withFilterPreparation() for exclusive transactions.
+  const mayWait =
+    hasGate &&
+    !retryPriorities.hasExclusive &&
+    !longWrites.isClosed &&
+    largeFiltersOf(deps, context, request) === undefined;
+  const prepared = mayWait ? backgroundPacerOf(deps.clock).admit() : undefined;
+  const begun =
+    prepared === undefined
+      ? write()
+      : writeWhenPrepared(deps, context, { prepared, gate: pausesIfLarge, write });
+  return andThen(begun, ({ created }) => created);
 }
 
 interface PausedWrite<T> {

@@ -6,6 +6,7 @@ import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { collectItems, openLibrary } from "../../../test/support/library-database.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
+import { DocumentService } from "../documents/document-service.ts";
 import type { Database } from "./database-api.ts";
 
 const CALLS = 100;
@@ -86,3 +87,20 @@ for (const options of [{ tries: 1 }, { tries: 2 }, { exclusive: true }, {}]) {
     assert.equal(Number(await db.keys.get("k")), CALLS + writes.length);
   });
 }
+
+test("calls of createIndex() that begin together take several turns, and keep their order", async (t) => {
+  const db = await openLibrary(t);
+  const defined = t.mock.method(DocumentService.prototype, "creating").mock;
+  const buckets = Array.from({ length: 30 }, (_, n) => db.bucket(`b${n}`));
+  const created = buckets.map((bucket) => bucket.createIndex({ k: 1 }, { unique: true }));
+  assert.ok(defined.callCount() > 0 && defined.callCount() < 10, `${defined.callCount()} at once`);
+  const last = db.bucket("b29");
+  const inserted = Promise.allSettled([last.insert({ k: 1 }), last.insert({ k: 1 })]);
+  const closed = db.close();
+  assert.deepEqual(new Set(await Promise.all(created)), new Set(["k_1"]));
+  assert.deepEqual(
+    (await inserted).map(({ status }) => status),
+    ["fulfilled", "rejected"],
+  );
+  await closed;
+});
