@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { OrderedTree } from "../store/ordered-tree.ts";
-import { RowWatchRegistry } from "./row-watch-registry.ts";
+import { RANGES_REMOVED_AT_ONCE_MAX, RowWatchRegistry } from "./row-watch-registry.ts";
 
 const row = (key: string) => ({ start: key, end: `${key}\0` });
 
@@ -71,4 +71,27 @@ test("RowWatchRegistry ends its last watch without visiting the ranges", (t) => 
   first.close();
   rows.delete("a");
   assert.deepEqual([first.isTouched, second.isTouched], [false, true]);
+});
+
+test("RowWatchRegistry removes a large watch with later writes and watches", () => {
+  const rows = new RowWatchRegistry();
+  const wanted = () => [...rows.wantedRows()].length;
+  const ranges = Array.from({ length: RANGES_REMOVED_AT_ONCE_MAX + 1 }, (_, n) => row(`k${n}`));
+  const other = rows.watch([row("other")]);
+  const large = rows.watch(ranges);
+  large.close();
+  assert.equal(wanted(), ranges.length + 1);
+  const later = rows.watch([row("k0")]);
+  assert.equal(wanted(), ranges.length);
+  for (const _ of ranges) rows.delete("k1");
+  assert.equal(wanted(), 2);
+  rows.delete("k0");
+  assert.deepEqual([large.isTouched, later.isTouched], [false, true]);
+
+  rows.watch(ranges).close();
+  for (const watch of [other, later]) watch.close();
+  assert.equal(rows.active, false);
+  const last = rows.watch(ranges);
+  for (const _ of ranges) rows.delete("other");
+  assert.deepEqual([wanted(), last.isTouched], [ranges.length, false]);
 });

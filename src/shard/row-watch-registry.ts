@@ -5,11 +5,18 @@
  *
  * Two watched ranges must be either identical or disjoint. A deletion in a range that was empty
  * does not count as a write.
+ *
+ * The ranges of a large watch outlast it. Each later write and each new range removes one of them,
+ * and the end of the last watch removes all.
  */
-import { assert } from "../base/assert.ts";
+import { assert, must } from "../base/assert.ts";
+import { Fifo } from "../base/fifo.ts";
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "../store/ordered-tree.ts";
 import type { WantedRows, WriteObserver } from "./write-overlay.ts";
+
+/** A watch with more ranges is removed gradually, because each takes a few microseconds. */
+export const RANGES_REMOVED_AT_ONCE_MAX = 256;
 
 /** The keys with start <= key < end. */
 export interface WatchedRange {
@@ -31,6 +38,7 @@ export interface RowWatchHandle {
 
 interface Watch {
   isTouched: boolean;
+  isOpen: boolean;
 }
 
 interface Entry {
@@ -47,6 +55,8 @@ export class RowWatchRegistry implements WriteObserver {
   listener: WriteObserver | undefined;
   #entries = new OrderedTree<Entry>();
   #watchCount = 0;
+  /** The closed watches that still have entries. */
+  readonly #closed = new Fifo<{ readonly watch: Watch; readonly entries: Entry[] }>();
 
   /** Whether there are watches or a listener, in which case writes must be sent to this sink. */
   get active(): boolean {
@@ -54,22 +64,26 @@ export class RowWatchRegistry implements WriteObserver {
   }
 
   watch(ranges: readonly WatchedRange[]): RowWatchHandle {
-    const watch: Watch = { isTouched: false };
+    this.#removeClosed(ranges.length);
+    const watch: Watch = { isTouched: false, isOpen: true };
     const entries = ranges.map((range) => {
       const entry = this.#entryOf(range);
       entry.watches.set(watch, range.isEmpty === true);
       return entry;
     });
-    let isOpen = true;
     this.#watchCount++;
     return {
       get isTouched() {
         return watch.isTouched;
       },
       close: () => {
-        if (!isOpen) return;
-        isOpen = false;
-        if (--this.#watchCount === 0) this.#entries = new OrderedTree();
+        if (!watch.isOpen) return;
+        watch.isOpen = false;
+        if (--this.#watchCount === 0) {
+          this.#entries = new OrderedTree();
+          this.#closed.clear();
+        } else if (entries.length > RANGES_REMOVED_AT_ONCE_MAX)
+          this.#closed.push({ watch, entries });
         else for (const entry of entries) this.#remove(entry, watch);
       },
     };
@@ -104,6 +118,7 @@ export class RowWatchRegistry implements WriteObserver {
   }
 
   #written(key: Key, isDeleted: boolean): void {
+    this.#removeClosed(1);
     const entry = this.#entries.floor(key);
     if (entry !== undefined && key < entry.end) touch(entry, isDeleted);
   }
@@ -120,6 +135,14 @@ export class RowWatchRegistry implements WriteObserver {
     return entry;
   }
 
+  #removeClosed(count: number): void {
+    for (let left = count; left > 0 && this.#closed.size > 0; left--) {
+      const { watch, entries } = must(this.#closed.peek());
+      this.#remove(must(entries.pop()), watch);
+      if (entries.length === 0) this.#closed.shift();
+    }
+  }
+
   #remove({ start, watches }: Entry, watch: Watch): void {
     if (!watches.delete(watch) || watches.size > 0) return;
     this.#entries.deleteRange(start, `${start}\0`, ignore);
@@ -127,7 +150,8 @@ export class RowWatchRegistry implements WriteObserver {
 }
 
 function touch({ watches }: Entry, isDeleted: boolean): void {
-  for (const [watch, wasEmpty] of watches) if (!isDeleted || !wasEmpty) watch.isTouched = true;
+  for (const [watch, wasEmpty] of watches)
+    if (watch.isOpen && (!isDeleted || !wasEmpty)) watch.isTouched = true;
 }
 
 function ignore(): void {}

@@ -4,7 +4,7 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { deleteKey, setKeyExpiry } from "../../models/keys/generic.ts";
 import { setHashFields } from "../../models/keys/hashes.ts";
 import { setString } from "../../models/keys/strings.ts";
-import { SessionWatchedKeys } from "./session-watches.ts";
+import { SessionWatchedKeys, WATCHED_KEYS_PER_SLICE } from "./session-watches.ts";
 
 const value = Buffer.from("1");
 
@@ -72,4 +72,21 @@ test("SessionWatchedKeys.isInFlight() detects writes that reads do not show yet"
   log.release();
   await pass(0);
   assert.equal(inFlight("a"), false);
+});
+
+test("SessionWatchedKeys.addInSlices() detects a write in a pause, and stops when the client leaves", async () => {
+  const { context, set, shard } = await opened();
+  const watches = new SessionWatchedKeys(shard);
+  const watch = (some: readonly string[]) => watches.add(context(), some);
+  const session = { context: { isAbandoned: false }, keys: context, watch };
+  const names = Array.from({ length: 2 * WATCHED_KEYS_PER_SLICE }, (_, n) => `k${n}`);
+  await watches.addInSlices(session, names, async () => void (watches.size > 0 && set("k0")));
+  assert.deepEqual([watches.size, watches.haveChanged(context())], [names.length, true]);
+  watches.clear();
+
+  await watches.addInSlices(session, names, async () => {
+    session.context.isAbandoned = watches.size > 0;
+    if (session.context.isAbandoned) watches.reset();
+  });
+  assert.deepEqual([watches.size, shard.watched.active], [0, false]);
 });

@@ -17,6 +17,7 @@ import { watchedRowsOfKey } from "../keys/key-change-detector.ts";
 
 /** The maximum number of keys that a session can watch at a time. */
 const KEYS_MAX = 100_000;
+export const WATCHED_KEYS_PER_SLICE = 1_000;
 /** The maximum number of times that WATCH waits for in-flight writes to its keys. */
 const WATCH_WAITS_MAX = 3;
 /**
@@ -81,9 +82,7 @@ export class SessionWatchedKeys {
 
   /** Starts watching keys for changes after their newest state. */
   add(keys: KeyOperationContext, names: readonly Key[]): void {
-    if (this.#keys.length + names.length > KEYS_MAX) {
-      throw new CronosError("TOO_LARGE", `WATCH must be given at most ${KEYS_MAX} keys`);
-    }
+    this.#checkRoom(names);
     const { tip } = this.#shard;
     const { space } = keys;
     const ranges: WatchedRange[] = [];
@@ -98,6 +97,36 @@ export class SessionWatchedKeys {
       }
     }
     this.#rows.push(this.#shard.watched.watch(ranges));
+  }
+
+  /**
+   * Works like prepare() and the session's watch() for many keys. Each key is watched from its slice
+   * on, which is early enough, because the client reads it only after the reply.
+   */
+  async addInSlices(
+    session: WatchingSession & { watch(names: readonly Key[]): void },
+    names: readonly Key[],
+    nextSlice: () => Promise<void>,
+  ): Promise<void> {
+    this.#checkRoom(names);
+    const { context } = session;
+    const distinct = [...new Set(names)];
+    // The retry priority must cover all keys.
+    if (this.#hadConflict) await this.#waitForKeys(session, distinct);
+    for (let at = 0; at < distinct.length; at += WATCHED_KEYS_PER_SLICE) {
+      await nextSlice();
+      const some = distinct.slice(at, at + WATCHED_KEYS_PER_SLICE);
+      const ready = context.isAbandoned ? undefined : this.prepare(session, some);
+      if (ready !== undefined) await ready;
+      // Nothing would end the watches of a client that has left.
+      if (context.isAbandoned) return;
+      session.watch(some);
+    }
+  }
+
+  #checkRoom(names: readonly Key[]): void {
+    if (this.#keys.length + names.length <= KEYS_MAX) return;
+    throw new CronosError("TOO_LARGE", `WATCH must be given at most ${KEYS_MAX} keys`);
   }
 
   /** Returns the rows that a transaction watching these keys is assumed to read and write. */

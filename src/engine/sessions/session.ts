@@ -12,6 +12,7 @@ import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import { descendantNamespacePaths } from "../../models/namespaces/namespaces.ts";
 import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { schedulerOf } from "../../ports/scheduler.ts";
 import type { Random } from "../../ports/random.ts";
 import type { PendingWrites } from "../../shard/batch.ts";
 import type { CommitPosition, CommitRunner } from "../../shard/interactive-host.ts";
@@ -399,6 +400,11 @@ export class Session {
     // durable.
     if (this.#watches.isInFlight(this.keys(), keys)) this.seeNewest();
     this.#watches.add(this.keys(), keys);
+  }
+
+  /** Replaces watchable() and watch() for many keys. */
+  watchInSlices(keys: readonly Key[]): Promise<void> {
+    return this.#watches.addInSlices(this, keys, schedulerOf(this.#clock).join());
   }
 
   /** How many keys are watched. */

@@ -27,7 +27,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     zincrby zcard zscore geodist
     zset zget zdel zdelrange zmutate zwatch
     zset.i64 zinc.i64 zget.i64 zset.f64 zinc.f64 zget.f64 zset.d128 zinc.d128 zget.d128
-    begin commit rollback snapshotread getreadversion getapproximatesize multi discard watch unwatch
+    begin commit rollback snapshotread getreadversion getapproximatesize multi discard unwatch
     script namespace
     event.publish event.pending event.get event.state event.subscribe
     event.unsubscribe event.ack event.nack event.postpone event.extend event.take event.progress
@@ -52,7 +52,7 @@ export const commandNamesByCost: Readonly<Record<CommandCost, readonly string[]>
     geoadd geohash geopos geosearch geosearchstore georadius georadius_ro georadiusbymember
     georadiusbymember_ro
     xadd xtrim xdel xread xreadgroup xpending xack xclaim xautoclaim xinfo xgroup|delconsumer
-    del unlink mset msetnx dump restore sort swapdb memory|usage
+    del unlink mset msetnx dump restore sort swapdb watch memory|usage
     cluster|countkeysinslot cluster|getkeysinslot
     zgetkey zgetrangesize
     zgetrange namespace|list namespace|move namespace|remove namespace|purge event.batch bucket.list

@@ -2,6 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respDatabase } from "../../../../test/support/resp-database.ts";
 import type { RespConnection } from "../../../../test/support/resp-connection.ts";
+import {
+  SessionWatchedKeys,
+  WATCHED_KEYS_PER_SLICE,
+} from "../../../engine/sessions/session-watches.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 
 type Database = Awaited<ReturnType<typeof respDatabase>>;
@@ -467,3 +471,18 @@ scenario(
     await b.expect(":6\r\n");
   },
 );
+
+test("WATCH of many keys runs in slices, and watches each of them", async (t) => {
+  const database = await respDatabase();
+  t.after(() => database.close());
+  const [a, b] = [await database.connect(), await database.connect()];
+  const keys = Array.from({ length: WATCHED_KEYS_PER_SLICE + 1 }, (_, n) => `k${n}`);
+  const slices = t.mock.method(SessionWatchedKeys.prototype, "add").mock;
+  for (const changed of [keys[0], keys.at(-1), "other"]) {
+    await a.check(`WATCH ${keys.join(" ")}`, ok);
+    await b.check(`SET ${changed} 1`, ok);
+    await a.check("MULTI", ok);
+    await a.check("EXEC", changed === "other" ? "*0\r\n" : "*-1\r\n");
+  }
+  assert.equal(slices.callCount(), 6);
+});

@@ -12,6 +12,7 @@ import type { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
+import { WATCHED_KEYS_PER_SLICE } from "../../../engine/sessions/session-watches.ts";
 import { checkCommitToken, recordTokenCommitted } from "../../../models/commits/commit-tokens.ts";
 import { versionOfCommitStamp } from "../../../shard/stamps.ts";
 import type { RespClient } from "../command.ts";
@@ -258,6 +259,8 @@ function watch(
   const { session } = client;
   if (client.queue !== undefined) throw new ReplyError("ERR WATCH inside MULTI is not allowed");
   const keys = args.map((key) => key.toString("latin1"));
+  if (keys.length > WATCHED_KEYS_PER_SLICE)
+    return session.watchInSlices(keys).then(() => reply.ok());
   const ready = session.watchable(keys);
   if (ready !== undefined) return ready.then(() => start());
   start();
