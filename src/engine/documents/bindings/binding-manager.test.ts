@@ -9,6 +9,7 @@ import {
 import { memoryEngine } from "../../../../test/support/memory-engine.ts";
 import { until, untilEqual } from "../../../../test/support/until.ts";
 import { CronosError } from "../../../base/errors.ts";
+import { bindingRowPrefix } from "../../../models/documents/rows.ts";
 import { SlicedPass } from "../../../ports/sliced-pass.ts";
 import { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { NamespacesService } from "../../keys/namespaces-service.ts";
@@ -245,4 +246,23 @@ test("many bindings are rechecked in slices, and a revoked or deleted one writes
   t.mock.restoreAll();
   await setAnn("on");
   await untilEqual(() => engine.bucket("b").count({ _id: "t" }), 1);
+});
+
+test("a new binding starts without a visit of the other bindings", async (t) => {
+  const { engine, session, bind, publish, written } = await fixture();
+  t.after(() => engine.close());
+  for (let n = 0; n < 100; n++)
+    engine.documentBindings.put(session.context, { name: `a${n}`, pattern: "none.*", bucket: "b" });
+  await bind({ topic: "t" });
+  await publish("a", {});
+  await written(1);
+  const paths = t.mock.method(NamespacesService.prototype, "pathOf").mock;
+  const scans = t.mock.method(engine.shardParts.shard.tip, "range").mock;
+  await publish("a", {}, "in.old");
+  await bind({ topic: "missing" }, "named");
+  await bind({ pattern: "in.*" }, "pattern");
+  for (const topic of ["missing", "in.new"]) await publish("a", {}, topic);
+  await written(4);
+  assert.ok(paths.callCount() < 100, `${paths.callCount()} lookups`);
+  assert.ok(!scans.calls.some(({ arguments: [start] }) => start === bindingRowPrefix));
 });

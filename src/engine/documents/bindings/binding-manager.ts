@@ -3,8 +3,9 @@
  * stopped when their definitions, their creators' permissions or the paths of namespaces change, and
  * when a new topic matches their pattern.
  *
- * After a change, all bindings are rechecked in slices. A binding that is about to start or to write
- * rechecks itself first, so a revoked permission or a deleted definition takes effect at once.
+ * A new binding starts by itself. After any other change, all bindings are rechecked in slices. A
+ * binding that is about to start or to write rechecks itself first, so a revoked permission or a
+ * deleted definition takes effect at once.
  */
 import { CronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
@@ -36,6 +37,7 @@ import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { SlicedPass } from "../../../ports/sliced-pass.ts";
 import type { Shard } from "../../../shard/shard.ts";
+import type { ReadView } from "../../../store/base-tree.ts";
 import type { UserStore } from "../../auth/user-store.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
@@ -50,7 +52,7 @@ import { createEventToBucketWriter } from "./write-event.ts";
 import type { WriterPlacement } from "./topic-to-bucket-writer.ts";
 import type { Topic } from "../../../models/events/topics/topic.ts";
 
-/** The maximum number of bindings in all namespaces. Every change of one rechecks them all. */
+/** The maximum number of bindings in all namespaces. Replacing or deleting one rechecks them all. */
 const BINDINGS_MAX = 10_000;
 const NAME_BYTES_MAX = 200;
 /** Checking or stopping a binding takes about as long as reading this many bytes of rows. */
@@ -113,6 +115,17 @@ export interface BindingPlacement extends WriterPlacement {
 
 type WantedWriters = Map<string, BindingStart<TopicToBucketWriter>>;
 
+/** The allowed bindings of one namespace. */
+interface AllowedBindings {
+  readonly patterns: TopicBucketBinding[];
+  readonly byTopic: Map<string, TopicBucketBinding[]>;
+}
+
+interface WriterSearch {
+  readonly wanted: WantedWriters;
+  readonly meter: StepMeter;
+}
+
 export class TopicToBucketBindingManager {
   placement: BindingPlacement | undefined;
   /** Whether this process has ever written a definition. */
@@ -123,8 +136,12 @@ export class TopicToBucketBindingManager {
   readonly #pass: SlicedPass;
   /** Counts the changes that may stop a binding. */
   #changeCount = 0;
-  /** The bindings that the last reconcile() has allowed, by the id of their namespace. */
-  #allowed = new Map<number, TopicBucketBinding[]>();
+  /** The bindings that the passes since the last reconcile() have allowed, by namespace id. */
+  #allowed = new Map<number, AllowedBindings>();
+  /** The bindings that were created since the last pass began. */
+  #newBindings: TopicBucketBinding[] = [];
+  /** An upper bound of the number of bindings, so that only those near the limit are counted. */
+  #countAtMost: number | undefined;
   /** The topics that were created since the last pass began. */
   #newTopics: TopicRef[] = [];
   /** Whether a consumer has ended since the last reconcile(), which would start it again. */
@@ -154,7 +171,13 @@ export class TopicToBucketBindingManager {
     this.#isStarted = true;
     this.#unwatchPermissions = users.onChange(() => this.reconcileSoon());
     model.onTopicCreated.add((topic) => this.#topicCreated(topic));
-    shard.attach({ rebuild: () => this.reconcileSoon() });
+    shard.attach({
+      rebuild: () => {
+        // Lost writes may have deleted bindings before they were counted.
+        this.#countAtMost = undefined;
+        this.reconcileSoon();
+      },
+    });
     this.reconcile();
   }
 
@@ -207,15 +230,19 @@ export class TopicToBucketBindingManager {
       const { id } = context.namespaces.find(tx, target);
       const made = bindingOf(request, namespaceId, id);
       const isNew = findTopicBinding(tx, namespaceId, made.name) === undefined;
-      if (isNew && countTopicBindings(tx) >= BINDINGS_MAX) {
-        throw new CronosError("TOO_LARGE", `Database must have at most ${BINDINGS_MAX} bindings`);
-      }
+      if (isNew) this.#countNewBinding(tx);
       this.wasPut = true;
       putTopicBinding(tx, made);
-      tx.onApplied(() => this.reconcileSoon());
+      tx.onApplied(() => (isNew ? this.#bindingCreated(made) : this.reconcileSoon()));
       return made;
     });
     return this.#infoOf(binding);
+  }
+
+  #countNewBinding(view: ReadView): void {
+    this.#countAtMost ??= countTopicBindings(this.#deps.shard.tip);
+    if (this.#countAtMost++ >= BINDINGS_MAX && countTopicBindings(view) >= BINDINGS_MAX)
+      throw new CronosError("TOO_LARGE", `Database must have at most ${BINDINGS_MAX} bindings`);
   }
 
   /** Returns false if the binding did not exist. */
@@ -298,9 +325,13 @@ export class TopicToBucketBindingManager {
   }
 
   *#update(): Steps<void> {
-    if (!this.#needsRecheck) return yield* this.#bindNewTopics();
-    // The recheck finds these topics too. Those that are created during it get a pass of their own.
+    if (!this.#needsRecheck) {
+      yield* this.#startNewBindings();
+      return yield* this.#bindNewTopics();
+    }
+    // The recheck finds these too. Those that are created during it get a pass of their own.
     this.#newTopics = [];
+    this.#newBindings = [];
     this.#needsRecheck = false;
     yield* this.#recheckAll();
   }
@@ -316,14 +347,8 @@ export class TopicToBucketBindingManager {
     this.#hasEnded = false;
     for (const binding of copies?.values() ?? eachTopicBinding(() => this.#deps.shard.tip)) {
       const refusal = this.#refusalOf(binding);
-      if (refusal === undefined) {
-        const { namespaceId, topic, isPattern } = binding;
-        pushToMapList(this.#allowed, namespaceId, binding);
-        if (isPattern) {
-          const topics = [...this.#deps.model.catalog.topicsIn(namespaceId)];
-          yield* this.#wantMatching(binding, topics, { wanted, meter });
-        } else this.#want(binding, topicRef(namespaceId, topic), wanted);
-      } else stopped.set(`"${binding.name}" of bucket "${binding.target.bucket}"`, refusal);
+      if (refusal === undefined) yield* this.#allow(binding, { wanted, meter });
+      else stopped.set(`"${binding.name}" of bucket "${binding.target.bucket}"`, refusal);
       if (meter.add(BINDING_COST)) yield;
     }
     this.#formerTopicIds = undefined;
@@ -334,6 +359,36 @@ export class TopicToBucketBindingManager {
       if (meter.add(BINDING_COST)) yield;
     }
     this.#runner.update(wanted);
+  }
+
+  *#allow(binding: TopicBucketBinding, search: WriterSearch): Steps<void> {
+    const { namespaceId, topic, isPattern } = binding;
+    const allowed = getOrCreate(this.#allowed, namespaceId, noBindings);
+    if (isPattern) {
+      allowed.patterns.push(binding);
+      const topics = [...this.#deps.model.catalog.topicsIn(namespaceId)];
+      yield* this.#wantMatching(binding, topics, search);
+    } else {
+      pushToMapList(allowed.byTopic, topic, binding);
+      this.#want(binding, topicRef(namespaceId, topic), search.wanted);
+    }
+  }
+
+  #bindingCreated(binding: TopicBucketBinding): void {
+    if (this.#hasEnded || !this.#isStarted) return this.reconcileSoon();
+    if (this.#newBindings.push(binding) === 1) this.#deps.clock.soon(() => this.#pass.request());
+  }
+
+  *#startNewBindings(): Steps<void> {
+    const search = { wanted: new Map(), meter: new StepMeter() };
+    for (const { namespaceId, name } of this.#newBindings.splice(0)) {
+      const binding = findTopicBinding(this.#deps.shard.tip, namespaceId, name);
+      // Only a recheck logs why a binding is stopped.
+      if (binding === undefined || this.#refusalOf(binding) !== undefined) return this.reconcile();
+      yield* this.#allow(binding, search);
+      if (search.meter.add(BINDING_COST)) yield;
+    }
+    this.#runner.add(search.wanted);
   }
 
   #topicCreated({ ref, namespaceId }: Topic): void {
@@ -350,15 +405,15 @@ export class TopicToBucketBindingManager {
     }
     const search = { wanted: new Map(), meter: new StepMeter() };
     for (const [namespaceId, topics] of created) {
-      for (const binding of this.#allowed.get(namespaceId) ?? []) {
-        const named = topics.get(binding.topic);
-        if (binding.isPattern) yield* this.#wantMatching(binding, topics.values(), search);
-        else if (named !== undefined) {
+      const { patterns, byTopic } = this.#allowed.get(namespaceId) ?? noBindings();
+      for (const binding of patterns) yield* this.#wantMatching(binding, topics.values(), search);
+      for (const { name, ref } of topics.values()) {
+        for (const binding of byTopic.get(name) ?? []) {
           // A consumer that has created its topic must stop if the topic is not on this shard.
-          if (!this.#claim(named.ref)) return this.reconcile();
-          this.#want(binding, named.ref, search.wanted);
+          if (!this.#claim(ref)) return this.reconcile();
+          this.#want(binding, ref, search.wanted);
+          if (search.meter.add(BINDING_COST)) yield;
         }
-        if (search.meter.add(0)) yield;
       }
     }
     this.#runner.add(search.wanted);
@@ -367,7 +422,7 @@ export class TopicToBucketBindingManager {
   *#wantMatching(
     binding: TopicBucketBinding,
     topics: Iterable<Topic>,
-    { wanted, meter }: { readonly wanted: WantedWriters; readonly meter: StepMeter },
+    { wanted, meter }: WriterSearch,
   ): Steps<void> {
     for (const { name, ref } of topics) {
       const isMatch = globMatches(binding.topic, name);
@@ -441,6 +496,10 @@ export class TopicToBucketBindingManager {
     }
     this.#stopped = stopped;
   }
+}
+
+function noBindings(): AllowedBindings {
+  return { patterns: [], byTopic: new Map() };
 }
 
 /** Converts a request to a binding. Throws INVALID_ARGUMENT if the request is invalid. */
