@@ -69,8 +69,11 @@ export function createQueryService(engine: Services, deps: QueryDependencies): Q
     },
     rules: engine.seriesWork.rules,
     runContinuous: (statement) => engine.seriesWork.runContinuous(statement),
-    onDefined: (kind) => {
-      engine.seriesWork.definitionsChanged();
+    onDefined: (statement) => {
+      const { kind } = statement;
+      if (kind === "create continuous query" || kind === "create binding")
+        engine.seriesWork.taskCreated(statement);
+      else engine.seriesWork.definitionsChanged();
       if (changesPolicies.has(kind) || kind === "alter measurement") deps.onPolicies();
     },
   });

@@ -82,6 +82,11 @@ export class SeriesTaskOwnerChecker {
       : this.#permissions.refusal(user, this.#needsOf(kind, taskId));
   }
 
+  /** Whether the last recheck() has found a task that may not run. */
+  get hasStoppedTasks(): boolean {
+    return this.#loggedAsStopped.size > 0;
+  }
+
   state(kind: SeriesTaskKind, taskId: SeriesTaskId): SeriesTaskOwnerStatus {
     const user = this.#userOf(kind, taskId);
     const refusal = this.refusal(kind, taskId);

@@ -131,6 +131,11 @@ export class ContinuousResultUpdater {
     this.#armRejected(LATE_WINDOW_RECOMPUTE_DELAY_MS);
   }
 
+  /** Works like changed(), if the only change is a new query. */
+  added(): void {
+    this.#watch.start();
+  }
+
   close(): void {
     this.#lateTimer?.cancel();
     this.#rejectedTimer?.cancel();

@@ -55,6 +55,11 @@ export class ContinuousQueryRunner {
   /** The next scheduled run for each row. Every round and every change needs it for all queries. */
   readonly #nextRuns = new WeakMap<StoredContinuousQuery, number>();
   readonly #arming: SlicedPass;
+  /** The new queries that are still due. Their first runs need no visit of the others. */
+  readonly #added = new Map<string, ContinuousQueryId>();
+  /** The Unix ms of the first run of any other query. It is outdated while `#mustVisitAll` is set. */
+  #othersDueAt = Number.POSITIVE_INFINITY;
+  #mustVisitAll = true;
   #timer: Timer | undefined;
   #isInRound = false;
 
@@ -73,6 +78,15 @@ export class ContinuousQueryRunner {
     const keys = new Set(this.#queries.list().map(seriesTaskKey));
     this.#queries.keepOnly(keys);
     this.#results.changed(keys);
+    this.#mustVisitAll = true;
+    this.#arming.request();
+  }
+
+  /** Works like changed(), if the only change is a new query. */
+  added(query: ContinuousQueryId): void {
+    if (this.#queries.isClosed) return;
+    this.#results.added();
+    this.#added.set(seriesTaskKey(query), query);
     this.#arming.request();
   }
 
@@ -127,16 +141,43 @@ export class ContinuousQueryRunner {
   *#arm(): Steps<void> {
     // The round arms the timer when it ends. Otherwise each change would queue another round.
     if (this.#isInRound) return;
+    if (this.#mustVisitAll) {
+      this.#mustVisitAll = false;
+      this.#added.clear();
+      this.#othersDueAt = yield* this.#firstDueOfAll();
+    }
+    const now = this.#options.clock.now();
+    yield* forEachInSteps(this.#addedRows(), (query) => {
+      const due = this.#mayRun(query) ? this.#dueAt(query, query.content) : Infinity;
+      if (due > this.#options.clock.now()) {
+        this.#added.delete(seriesTaskKey(query));
+        this.#othersDueAt = Math.min(this.#othersDueAt, due);
+      }
+      return SCHEDULE_COST;
+    });
+    const first = Math.min(this.#othersDueAt, this.#added.size > 0 ? now : Infinity);
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    if (Number.isFinite(first) && !this.#isInRound) {
+      this.#timer = this.#options.clock.at(first, () => void this.#runRound());
+    }
+  }
+
+  *#firstDueOfAll(): Steps<number> {
     let first = Number.POSITIVE_INFINITY;
     yield* forEachInSteps(this.#queries.list(), (query) => {
       const due = this.#dueAt(query, query.content);
       if (due < first && this.#mayRun(query)) first = due;
       return SCHEDULE_COST;
     });
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    if (Number.isFinite(first) && !this.#isInRound) {
-      this.#timer = this.#options.clock.at(first, () => void this.#runRound());
+    return first;
+  }
+
+  *#addedRows(): Iterable<NamedCatalogObject<StoredContinuousQuery>> {
+    for (const [key, query] of this.#added) {
+      const content = this.#options.definitions.get(query.databaseId, query.name);
+      if (content === undefined || content.copies === true) this.#added.delete(key);
+      else yield { ...query, content };
     }
   }
 
@@ -186,7 +227,10 @@ export class ContinuousQueryRunner {
     const isDue = (query: ContinuousQueryId, content: StoredContinuousQuery): boolean =>
       this.#dueAt(query, content) <= this.#options.clock.now() && this.#mayRun(query);
     const due: NamedCatalogObject<StoredContinuousQuery>[] = [];
-    const search = forEachInSteps(this.#queries.list(), (query) => {
+    // A pass that is still running may not have found the first run of the others yet.
+    this.#mustVisitAll ||= this.#arming.isRunning || this.#othersDueAt <= this.#options.clock.now();
+    const candidates = this.#mustVisitAll ? this.#queries.list() : this.#addedRows();
+    const search = forEachInSteps(candidates, (query) => {
       if (isDue(query, query.content)) due.push(query);
       return SCHEDULE_COST;
     });

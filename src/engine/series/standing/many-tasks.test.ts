@@ -170,3 +170,35 @@ for (const condition of ["", "WHERE v > 0"]) {
     assert.equal(reading.most, 1);
   });
 }
+
+test("creating a continuous query or a binding visits no other task", async (t) => {
+  const db = await openSeriesEngine();
+  t.after(() => db.engine.close());
+  const binding = (name: string) =>
+    `CREATE BINDING ${name} ON db FROM TOPIC "${name}" INTO ${name}`;
+  await db.ask(`${means("db").replace("time(1m)", "time(5m)")}; ${binding("first")}`);
+  await db.write("cpu,host=a v=1 10");
+  await db.pass(1000);
+  const { continuousQueries, bindings } = db.engine.seriesModels;
+  const lists = [
+    t.mock.method(continuousQueries, "list").mock,
+    t.mock.method(bindings, "list").mock,
+  ];
+  const rounds = t.mock.method(ContinuousQueryRegistry.prototype, "list").mock;
+  await db.ask(binding("second"));
+  await db.engine.events.publish({ topic: "second", id: "e", in: 0, payload: '{"v":1}' });
+  await db.pass(1000);
+  assert.deepEqual(
+    lists.map((list) => list.callCount()),
+    [0, 0],
+  );
+  assert.equal((await measurementRows(db, "second")).length, 1);
+
+  await db.ask(means("db").replace("QUERY q", "QUERY r").replace("INTO means", "INTO sooner"));
+  await db.pass(1000);
+  assert.equal(rounds.callCount(), 0);
+  await db.engine.clock.advance(minuteMs, { patienceMs: 60_000 });
+  assert.deepEqual(await measurementRows(db, "sooner"), ["0 a 1"]);
+  await db.engine.clock.advance(4 * minuteMs, { patienceMs: 60_000 });
+  assert.deepEqual(await measurementRows(db, "means"), ["0 a 1"]);
+});

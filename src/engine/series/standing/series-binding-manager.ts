@@ -58,6 +58,8 @@ export interface SeriesBindingManagerOptions extends Omit<
 export class SeriesBindingManager {
   readonly #options: SeriesBindingManagerOptions;
   readonly #runner: BindingRunner<BindingConsumer>;
+  /** While it is false, a new topic needs no visit of the bindings. */
+  #mayHaveEnded = false;
   #isResumePlanned = false;
   #isClosed = false;
 
@@ -71,20 +73,33 @@ export class SeriesBindingManager {
   changed(): void {
     if (this.#isClosed) return;
     const { definitions, refusal } = this.#options;
-    const wanted = new Map<string, BindingStart<BindingConsumer>>();
-    for (const binding of definitions.list()) {
-      if (refusal?.(binding) !== undefined) continue;
-      const key = `${binding.databaseId} ${binding.name} ${binding.content.text}`;
-      wanted.set(key, () => new BindingConsumer(this.#options, binding));
-    }
-    this.#runner.update(wanted);
+    const allowed = definitions.list().filter((binding) => refusal?.(binding) === undefined);
+    this.#runner.update(this.#startsOf(allowed));
   }
+
+  /** Works like changed(), if the only change is a new binding that is allowed. */
+  added(binding: NamedCatalogObject<StoredSeriesBinding>): void {
+    if (!this.#isClosed) this.#runner.add(this.#startsOf([binding]));
+  }
+
+  #startsOf(
+    bindings: readonly NamedCatalogObject<StoredSeriesBinding>[],
+  ): Map<string, BindingStart<BindingConsumer>> {
+    const starts = new Map<string, BindingStart<BindingConsumer>>();
+    for (const binding of bindings) {
+      const key = `${binding.databaseId} ${binding.name} ${binding.content.text}`;
+      starts.set(key, () => new BindingConsumer(this.#options, binding, this.#noteEnded));
+    }
+    return starts;
+  }
+
+  readonly #noteEnded = (): void => void (this.#mayHaveEnded = true);
 
   /**
    * Restarts the bindings that stopped because their topic was deleted, if the topic exists again.
    */
   readonly #resumeEnded = (): void => {
-    if (this.#isResumePlanned) return;
+    if (this.#isResumePlanned || !this.#mayHaveEnded) return;
     this.#isResumePlanned = true;
     // Defer the restart, so that it does not run within the operation that creates the topic.
     void Promise.resolve().then(() => {
@@ -119,6 +134,7 @@ class BindingConsumer {
   problem: string | undefined;
   readonly #plan: TopicToSeriesBinding;
   readonly #times: PointTimeAllocator;
+  readonly #onEnded: () => void;
   #member: BindingGroupConsumer;
   /** Set while the database is full. The binding has left its group, so events stay queued. */
   #quotaTimer: Timer | undefined;
@@ -128,8 +144,10 @@ class BindingConsumer {
   constructor(
     options: SeriesBindingManagerOptions,
     binding: NamedCatalogObject<StoredSeriesBinding>,
+    onEnded: () => void,
   ) {
     this.#options = options;
+    this.#onEnded = onEnded;
     this.binding = binding;
     this.#plan = options.plan(binding);
     this.#times = new PointTimeAllocator(options.clock.now());
@@ -211,6 +229,7 @@ class BindingConsumer {
 
   ended(reason: string): void {
     this.#hasEnded = true;
+    this.#onEnded();
     this.#quotaTimer?.cancel();
     this.problem = `ended: ${reason}`;
     const { shown, warn } = this.#options;

@@ -147,6 +147,27 @@ export class SeriesTaskManager {
     this.#reconcile();
   }
 
+  /** Works like definitionsChanged() after this statement, but usually visits no other task. */
+  taskCreated(statement: StatementOf<"create continuous query" | "create binding">): void {
+    const { catalog, continuousQueries, bindings } = this.#options.models;
+    const databaseId = catalog.database(statement.database)?.id;
+    // Repeating a statement changes the task's owner, and a task that resumes must be logged.
+    if (databaseId === undefined || this.users.hasStoppedTasks) return this.definitionsChanged();
+    const { name } = statement;
+    const id = { databaseId, name };
+    if (statement.kind === "create binding") {
+      const content = bindings.get(databaseId, name);
+      if (content !== undefined && this.users.refusal("binding", id) === undefined)
+        return this.#bindings.added({ ...id, content });
+    } else {
+      const content = continuousQueries.get(databaseId, name);
+      const isScheduled = content !== undefined && content.copies !== true;
+      if (isScheduled && this.users.refusal("continuous query", id) === undefined)
+        return this.#continuous.added(id);
+    }
+    this.definitionsChanged();
+  }
+
   /** Makes all tasks recheck their definitions and permissions. */
   #reconcile(): void {
     this.users.recheck();

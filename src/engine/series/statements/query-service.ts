@@ -17,7 +17,7 @@ import type { MemoryAccount } from "../../../influxql/memory-account.ts";
 import { databasesAccessedBy } from "../access/series-privileges.ts";
 import type { QueryLimits } from "../../common/settings.ts";
 import { executeDdl, isDdlStatement, mustAwaitMeasurementRewrite } from "./define.ts";
-import type { DdlStatement, DdlStatementKind } from "./define.ts";
+import type { DdlStatement } from "./define.ts";
 import { deletePoints, isPartialSeriesDelete } from "./delete-points.ts";
 import type { AccessControlDependencies } from "./user-statements.ts";
 import {
@@ -68,8 +68,8 @@ export interface QueryServiceOptions extends SelectStatementDependencies {
   readonly runContinuous?: (statement: StatementOf<"run continuous query">) => Promise<void>;
   /** Supplies the owners and the status of background tasks for SHOW statements. */
   readonly work?: SeriesTaskStatusSource;
-  /** Called with the statement's kind after a definition was created, changed or dropped. */
-  readonly onDefined?: (kind: DdlStatementKind) => void;
+  /** Called after a definition was created, changed or dropped. */
+  readonly onDefined?: (statement: DdlStatement) => void;
 }
 
 export class QueryService {
@@ -222,7 +222,7 @@ export class QueryService {
         const ddlContext = { models, database, user: asker?.user, now, record: shard.nextIndex };
         executeDdl(tx, statement, ddlContext);
       });
-      this.#options.onDefined?.(statement.kind);
+      this.#options.onDefined?.(statement);
       if (mustAwaitMeasurementRewrite(statement)) await this.#finishRewrite(statement, run);
       if (mayBreakContinuousQueries(statement))
         await this.#selects.addDefinitionWarnings(statement, run);
