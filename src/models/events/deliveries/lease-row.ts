@@ -3,9 +3,10 @@
  * followed by the delivery id if a seek has revoked the delivery. The value is:
  *
  *   0   6   sequence number in the fired log, or NO_SEQUENCE for a retry (little-endian)
- *   6   1   absent: a handler has the event; 1: it was about to be sent; 2: it was cancelled
+ *   6   1   0 or absent: a handler has the event; 1: it was about to be sent; 2: it was cancelled
  *   7   …   if cancelled: JSON { id, key?, tags? }, the delivery id, the key for the per-key limits,
  *           and the event's tags. Earlier releases write no tags, and read only the key
+ *           otherwise: the id of the subscription in UTF-8, which earlier releases do not write or read
  */
 import { encodeKeyText } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
@@ -22,6 +23,7 @@ import {
 } from "../topics/rows.ts";
 
 const SEQUENCE_BYTES = 6;
+const IN_WORK = 0;
 const SENT = 1;
 const CANCELLED = 2;
 
@@ -32,7 +34,7 @@ interface CancelledLease {
 }
 
 export type Lease =
-  | { readonly kind: "in work" | "sent"; readonly sequence: number }
+  | { readonly kind: "in work" | "sent"; readonly sequence: number; readonly memberId?: string }
   | ({ readonly kind: "cancelled" } & CancelledLease);
 
 export function isSingleEventDelivery({ events, spans, retries }: Delivery): boolean {
@@ -90,12 +92,16 @@ export function readLease(value: Uint8Array): Lease {
     };
   }
   const kind = bytes[SEQUENCE_BYTES] === SENT ? "sent" : "in work";
-  return { kind, sequence: bytes.readUIntLE(0, SEQUENCE_BYTES) };
+  const sequence = bytes.readUIntLE(0, SEQUENCE_BYTES);
+  const memberId = bytes.toString("utf8", SEQUENCE_BYTES + 1);
+  return memberId === "" ? { kind, sequence } : { kind, sequence, memberId };
 }
 
 function detailsOf(delivery: Delivery, kind: Lease["kind"]): readonly Uint8Array[] {
-  if (kind === "in work") return [];
-  if (kind === "sent") return [Uint8Array.of(SENT)];
+  if (kind !== "cancelled") {
+    const memberId = delivery.member?.id ?? delivery.leasedTo ?? "";
+    return [Uint8Array.of(kind === "sent" ? SENT : IN_WORK), Buffer.from(memberId)];
+  }
   const [event] = delivery.events;
   const tags = event && delivery.keptTagsOf(event);
   return cancelledDetails({ id: delivery.deliveryId, key: delivery.keys?.[0], tags });

@@ -61,6 +61,31 @@ test("an event fails if its consumer does not reconnect in time", async (t) => {
   assert.deepEqual([other.ids, other.attempts], [["a"], [2]]);
 });
 
+for (const end of ["kill", "restart"] as const) {
+  for (const limits of [{}, { concurrency: 5 }]) {
+    const name = `after a ${end}, with the limits ${JSON.stringify(limits)}`;
+    test(`an event that never reached its consumer loses no attempt ${name}`, async (t) => {
+      const topic = { ackTimeoutMs: 60_000, maxAttempts: 1 };
+      const db = await EngineFixture.start(t, { topic });
+      const mine = await db.subscribe({ ...returning, handlers: 2 });
+      await db.events.limitGroup("g", "t", limits);
+      await db.publishRange(0, 2);
+      await db.advance(200);
+      const heldIds = [mine.received[0]?.deliveryId ?? ""];
+      await db[end]();
+      const other = await db.subscribe({ ...returning, subscriptionId: "other" });
+      assert.deepEqual(other.ids, [], "Only the consumer of a lease knows what it has received");
+      await other.subscription.close();
+      const again = await db.subscribe({ ...returning, handlers: 2, heldIds });
+      await db.advance(1);
+      assert.deepEqual([again.ids, again.attempts], [["e1"], [1]]);
+      await db.advance(30_000);
+      assert.equal(await db.events.settleEncoded(heldIds[0] ?? "", { ok: true }), 1);
+      assert.deepEqual((await db.events.listDeadLetters({ topic: "t" })).items, []);
+    });
+  }
+}
+
 const waysToRequeue: Record<string, (db: EngineFixture, inbox: Inbox) => Promise<unknown>> = {
   "gives it back": (_, { subscription, received }) =>
     subscription.release(received.map(({ deliveryId }) => deliveryId)),

@@ -5,7 +5,8 @@
  * A lease is a row. It is written only for a consumer that can reconnect, and only after a handler
  * has had the event for LEASE_AFTER_MS; most handlers finish sooner and cause no write. The
  * operation that settles the event deletes the row. After a restart, a leased event is reserved
- * until its consumer reconnects and claims it, or until CONSUMER_RECONNECT_TIMEOUT_MS have passed.
+ * until its consumer reconnects, or until CONSUMER_RECONNECT_TIMEOUT_MS have passed. If the consumer
+ * does not claim it, no handler has received it, and it returns to the queue without a failure.
  *
  * In a group with a concurrency limit, the lease is written before the event is sent (see
  * start-records.ts). lease-row.ts describes the format.
@@ -107,6 +108,7 @@ export class LeaseStore {
         const delivery = this.#dispatcher.createUnassigned(group, taken);
         delivery.leaseKey = key;
         delivery.isUnconfirmed = lease.kind === "sent";
+        delivery.leasedTo = lease.memberId;
         this.#loaded.add(delivery);
         this.#dispatcher.lease(delivery);
         this.#dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);

@@ -33,7 +33,8 @@ export function reclaimDeliveriesOnReconnect(
   }
   for (const delivery of Array.from(dispatcher.open)) {
     const { member: holder, group } = delivery;
-    if (group !== member.group || holder === member || holder?.id !== member.id) continue;
+    const holderId = holder === undefined ? delivery.leasedTo : holder.id;
+    if (group !== member.group || holder === member || holderId !== member.id) continue;
     if (!delivery.hasOutcome) dispatcher.giveBack(delivery);
   }
 }

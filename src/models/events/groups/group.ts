@@ -534,6 +534,8 @@ export class Delivery implements AlarmTarget {
    * without a failure if no consumer claims it.
    */
   isUnconfirmed = false;
+  /** The id of the member that a stored lease names, if the delivery was loaded from one. */
+  leasedTo: string | undefined;
   /** Whether the handler has extended the lease. */
   isExtended = false;
   /** Set if the shard has refused the outcome. It is called in place of the timeout. */
