@@ -100,3 +100,26 @@ test("limitRequestsPerTurn() spreads a burst of requests over turns", async () =
   assert.deepEqual(pausedAt, [REQUESTS_PER_TURN_MAX, 2 * REQUESTS_PER_TURN_MAX]);
   assert.equal(count, 2 * REQUESTS_PER_TURN_MAX + 1);
 });
+
+test("at a shutdown, a worker's call ends only after its shard has stopped the subscription", async (t) => {
+  const { caller, events, listener } = await serveFakeEvents(t);
+  let confirm: (() => void) | undefined;
+  const subscribe = events.subscribeEncoded.bind(events);
+  t.mock.method(events, "subscribeEncoded", async (...args: Parameters<typeof subscribe>) => ({
+    ...(await subscribe(...args)),
+    release: () => new Promise<void>((resolve) => (confirm = resolve)),
+  }));
+  const stream = caller.stream("EventService", "Subscribe");
+  stream.write({ topic: "t", consumer_group: "g", returns: true });
+  await once(stream, "metadata");
+  const ended = once(stream, "error");
+  const drained = listener.drain();
+  const last = nextStreamMessage(stream);
+  const { subscriber } = must(events.encodedSubscriptions[0]);
+  assert.equal(subscriber.deliver(fakeDelivery("in flight", ["a"])), true);
+  assert.equal((await last)["delivery_id"], "in flight");
+  must(confirm)();
+  assert.equal((await ended)[0].code, status.UNAVAILABLE);
+  caller.close();
+  await drained;
+});

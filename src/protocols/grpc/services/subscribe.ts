@@ -116,6 +116,8 @@ class CallSubscriber implements EncodedEventSubscriber {
   #hasRequest = false;
   #wantsRevocations = false;
   #takesByPriority = false;
+  /** Whether the client keeps its events in progress when the call ends. */
+  #reconnects = false;
   /** Whether the client is connect(), which accepts messages of any size. */
   #acceptsAnySize = false;
   /** Whether the subscription has no group and its client wants resume ids. */
@@ -133,12 +135,7 @@ class CallSubscriber implements EncodedEventSubscriber {
   constructor(call: SubscribeCall, live: LongLivedCallRegistry) {
     this.#call = call;
     this.#live = live;
-    this.#forget = live.add((reason) => {
-      // At shutdown, call release() rather than close(), so that the client keeps its events in
-      // progress and no failed attempt is counted.
-      void this.#subscription?.release().catch(() => undefined);
-      this.#end(status.UNAVAILABLE, reason);
-    });
+    this.#forget = live.add((reason) => void this.#shutDown(reason));
     call.once("cancelled", () => this.#clientEnded());
     call.once("close", () => this.#close());
   }
@@ -168,6 +165,7 @@ class CallSubscriber implements EncodedEventSubscriber {
     this.#wantsRevocations = request.handlers > 0;
     this.#takesByPriority = takesByPriority(request);
     this.#isResumable = request.consumer_group === "" && request.resume_id !== undefined;
+    this.#reconnects = request.returns;
     this.#acceptsAnySize = request.returns || this.#isResumable;
     if (this.#live.draining) {
       this.#end(status.UNAVAILABLE, "Server is shutting down");
@@ -249,6 +247,16 @@ class CallSubscriber implements EncodedEventSubscriber {
     if (this.#subscription === undefined) return;
     this.#full = false;
     this.#subscription.resume();
+  }
+
+  /** Unlike close(), release() lets the client keep its events in progress, and fails none. */
+  async #shutDown(reason: string): Promise<void> {
+    const unsent = this.#reconnects ? [] : undefined;
+    const released = this.#subscription?.release(unsent).catch(() => undefined);
+    // The client discards its buffer when the call ends. If its topic's shard had not stopped yet,
+    // each acknowledgement would make it count another of those events as started.
+    if (this.#reconnects && released !== undefined) await released;
+    this.#end(status.UNAVAILABLE, reason);
   }
 
   #end(code: status, details: string): void {
