@@ -117,6 +117,11 @@ export class PasswordVerifier {
     return stored;
   }
 
+  /** Caches the result of another process, which has derived these hashes from the password. */
+  trust(stored: readonly string[], sha256: string): void {
+    for (const each of stored) this.#correct.set(each, this.#keyedHash(sha256));
+  }
+
   /** Drops the cached results for hashes that are no longer stored. */
   forget(stored: readonly string[]): void {
     for (const each of stored) this.#correct.delete(each);

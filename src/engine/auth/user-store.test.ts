@@ -78,6 +78,27 @@ test("UserStore.requirePassword sets the default user's only password", async ()
   await shard.close();
 });
 
+test("UserStore.follow: a configured password stays valid when its server restarts", async (t) => {
+  const start = async (seed: number, password?: string) => {
+    const { shard } = await openTestShard();
+    t.after(() => shard.close());
+    const users = new UserStore(shard, new SeededRandom(seed));
+    if (password !== undefined) users.requirePassword(password);
+    await users.rehashPasswords("default");
+    return users;
+  };
+  const replica = await start(1);
+  // Calls in progress are checked during the notification, without a new login.
+  const accepted: string[][] = [];
+  replica.onChange(() => {
+    accepted.push(["old", "new", "other"].filter((each) => replica.authenticate("default", each)));
+  });
+  for (const [seed, password] of ["old", "old", "new"].entries())
+    replica.follow((await start(seed + 2, password)).givenDefault);
+  assert.deepEqual(accepted, [["old"], ["old"], ["new"]]);
+  assert.equal("sha256" in replica.default.access.state, false);
+});
+
 test("UserStore.requirePassword is not undone by rehashing the previous password", async () => {
   const { shard } = await openTestShard();
   const users = new UserStore(shard, new SeededRandom(1));

@@ -87,6 +87,15 @@ export interface ScramCredentials {
   readonly keys: readonly ScramKeys[];
 }
 
+/** The default user's state while its password is configured rather than stored. */
+export interface ConfiguredUserState extends StoredUserState {
+  /**
+   * The SHA-256 of the password, which earlier releases omit. The salted hash changes with each start,
+   * so without it other processes would take a restart for a new password, and end their calls.
+   */
+  readonly sha256?: string | undefined;
+}
+
 export type PreloadedUsers = readonly (readonly [name: string, access: UserPermissions])[];
 
 interface UserStoreOptions {
@@ -196,20 +205,30 @@ export class UserStore {
   }
 
   /** The default user's state if its password comes from requirePassword(), otherwise undefined. */
-  get givenDefault(): StoredUserState | undefined {
-    return this.#hasConfiguredPassword ? this.default.access.state : undefined;
+  get givenDefault(): ConfiguredUserState | undefined {
+    if (!this.#hasConfiguredPassword) return undefined;
+    const { state } = this.default.access;
+    const sha256 = this.#configuredHash;
+    const isOnly = state.passwords.every((each) =>
+      this.#passwords.cachedMatch(sha256 ?? "", [each]),
+    );
+    return isOnly ? { ...state, sha256 } : state;
   }
 
   /**
    * Makes this instance mirror the users of another process. `given` is the default user's state
    * there if its password is configured rather than stored (see `givenDefault`).
    */
-  follow(given: StoredUserState | undefined): void {
+  follow(given: ConfiguredUserState | undefined): void {
     const before = this.default.access.state;
     this.#isReplica = true;
     this.#hasConfiguredPassword = given !== undefined;
-    if (given === undefined || JSON.stringify(given) === JSON.stringify(before)) return;
-    this.#notify([{ account: this.#set(defaultUserName, given), isDeleted: false, before }]);
+    if (given === undefined) return;
+    const { sha256, ...state } = given;
+    if (JSON.stringify(state) === JSON.stringify(before)) return;
+    const account = this.#set(defaultUserName, state);
+    if (sha256 !== undefined) this.#passwords.trust(state.passwords, sha256);
+    this.#notify([{ account, isDeleted: false, before }]);
   }
 
   #passwordsOf(name: string): string | undefined {

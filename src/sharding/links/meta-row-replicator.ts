@@ -18,9 +18,8 @@ import {
 import { runInSlices } from "../../ports/run-slice.ts";
 import type { OperationTransaction } from "../../shard/operation.ts";
 import type { AccessDenialEntry } from "../../engine/auth/access-log.ts";
-import type { StoredUserState } from "../../engine/auth/access.ts";
 import { usersPrefix } from "../../engine/auth/user-store.ts";
-import type { UserStore } from "../../engine/auth/user-store.ts";
+import type { ConfiguredUserState, UserStore } from "../../engine/auth/user-store.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import type { LimitEnforcer } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/limit-subject-store.ts";
@@ -47,17 +46,17 @@ import type { CatalogCopy, CatalogMessage } from "./catalog-copy.ts";
 const ROW_OVERHEAD_BYTES = 32;
 
 interface Messages {
-  all(database: string, rows: readonly Change[], given: StoredUserState | undefined): void;
+  all(database: string, rows: readonly Change[], given: ConfiguredUserState | undefined): void;
   /** Replaces all() after a preload. Of the namespaces, it has only the changes since then. */
-  rest(database: string, rows: readonly Change[], given: StoredUserState | undefined): void;
+  rest(database: string, rows: readonly Change[], given: ConfiguredUserState | undefined): void;
   changed(changes: readonly Change[]): void;
-  given(state: StoredUserState | undefined): void;
+  given(state: ConfiguredUserState | undefined): void;
 }
 
 interface MetaSnapshot {
   readonly database: string;
   readonly rows: readonly Change[];
-  readonly given: StoredUserState | undefined;
+  readonly given: ConfiguredUserState | undefined;
 }
 
 export interface MetaRowReplicatorDependencies {
