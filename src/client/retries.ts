@@ -33,10 +33,22 @@ export function isUnavailableError({ code, cause }: CronosError): boolean {
 /** The error codes which guarantee that a write was not started, as errors.md documents. */
 const refusals: ReadonlySet<ErrorCode> = new Set(["READ_ONLY", "FENCED", "CLOSED", "LOCKED"]);
 
+/** The rpcs that change one schedule, or only set values, so that a refused call can be sent again. */
+const singleStepRpcs: ReadonlySet<string> = new Set([
+  "CreateSchedule",
+  "PauseSchedule",
+  "RunSchedule",
+  "DeleteSchedule",
+  "ConfigureTopic",
+  "PauseTopic",
+  "PauseGroup",
+  "LimitGroup",
+]);
+
 /**
- * Returns whether the error proves that the call had no effect. Only DataService.Call operations
- * that run as a single transaction qualify. Other calls may have committed some transactions before
- * one was rejected.
+ * Returns whether the error proves that the call had no effect. Only those rpcs qualify, and the
+ * DataService.Call operations that run as a single transaction. Other calls may have committed some
+ * transactions before one was rejected, which release 0.2.0 does not report.
  */
 export function wasRejectedWithoutEffect(
   error: CronosError,
@@ -46,7 +58,7 @@ export function wasRejectedWithoutEffect(
   const wasRejected = wasNotRun(error) || refusals.has(error.code);
   const [api, name = ""] = String(readUnvalidatedField(request, "operation")).split(".");
   const isAtomic = api !== "events" || Object.hasOwn(runWriteOperations, name);
-  return wasRejected && rpc === "Call" && isAtomic;
+  return wasRejected && (rpc === "Call" ? isAtomic : singleStepRpcs.has(rpc));
 }
 
 /** Returns whether the error suggests that the server is no longer the leader. */

@@ -8,6 +8,8 @@ import { listenFake, serveFakeEvents } from "../../test/support/grpc-fixture.ts"
 import { connectAndLoseServer } from "../../test/support/lost-server.ts";
 import { TcpRelay } from "../../test/support/tcp-relay.ts";
 import { CronosError } from "../base/errors.ts";
+import { notRunError } from "../base/outcome.ts";
+import type { Engine } from "../engine/engine.ts";
 import { serviceDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import { connect } from "./connect.ts";
 
@@ -111,6 +113,35 @@ test("a write that a non-leader rejects goes to the next node", async (t) => {
   assert.equal(await db.keys.increment("n"), 1n);
   assert.equal(await db.keys.increment("n"), 2n);
   assert.equal(String(await leader.database.keys.get("n")), "2");
+});
+
+function refuseWrites(t: TestContext, engine: Engine, refusal: CronosError) {
+  const refuse = () => {
+    throw refusal;
+  };
+  return t.mock.method(engine.shardParts.shard, "run", refuse, { times: 1 });
+}
+
+const refusals = [notRunError("Not leading"), new CronosError("FENCED", "Another writer has it")];
+
+for (const refusal of refusals) {
+  test(`a change of a schedule that is refused with ${refusal.code} goes to the next node`, async (t) => {
+    const [former, leader] = [await serveDatabase(t), await serveDatabase(t)];
+    const db = await connect([former.address, leader.address]);
+    t.after(() => db.close());
+    const refused = refuseWrites(t, former.database, refusal);
+    await db.events.schedule({ topic: "t", name: "s", cron: "@daily", payload: "x" });
+    assert.equal(refused.mock.callCount(), 1);
+    assert.equal((await leader.database.events.listSchedules("t")).length, 1);
+  });
+}
+
+test("a call with an unknown outcome does not also claim that it was not run", async (t) => {
+  const { database, remote } = await serveDatabase(t);
+  await remote.events.publish({ ...event, at: Date.now() + 60_000 });
+  refuseWrites(t, database, notRunError("Not leading"));
+  const error = await remote.events.cancel({ topic: "t", ids: ["a"] }).catch((each) => each);
+  assert.deepEqual(error.details, { outcome: "unknown" });
 });
 
 test("connect() skips an unresponsive address", async (t) => {

@@ -90,7 +90,9 @@ export function errorFromStatus(
   }
   const sent = failure.metadata?.get(codeTrailer)[0];
   const code = isErrorCode(sent) ? sent : codeOf(failure);
-  const isNotRun = (failure.metadata?.get(notRunTrailer).length ?? 0) > 0;
+  // The trailer describes only the last attempt of a call.
+  const isUnknown = details?.["outcome"] === "unknown";
+  const isNotRun = !isUnknown && (failure.metadata?.get(notRunTrailer).length ?? 0) > 0;
   const error = new CronosError(code, trimGrpcErrorMessage(failure.details), {
     cause: failure,
     details: { ...details, ...(isNotRun && { wasRun: false }) },
