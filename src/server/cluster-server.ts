@@ -200,6 +200,7 @@ export class ClusterServer {
       place: { ...clusterJoinOptions(config, cluster), leaseProgram, shardCount },
       deadlines: cluster.deadlines,
       isShard: this.#options.shards !== undefined,
+      shardsOnDisk: config.processCount,
       warn: (message) => log.warn({}, message),
       info: (message) => log.info({}, message),
       addresses: this.#addresses(),

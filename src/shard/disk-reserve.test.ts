@@ -44,6 +44,35 @@ test("DiskReserve rejects writes before the disk is full, and accepts them after
   assert.equal(disk.refused, 6);
 });
 
+test("DiskReserve: the rows that several shards have in memory fit their common disk", async () => {
+  const disks = Array.from({ length: 6 }, () => new TestDisk());
+  const [totalBytes, reserveBytes] = [1024 * KiB, 128 * KiB];
+  const measure = async () => {
+    const free = await Promise.all(disks.map((disk) => disk.freeBytes()));
+    return {
+      freeBytes: free.reduce((sum, each) => sum + each - totalBytes, totalBytes),
+      totalBytes,
+    };
+  };
+  const disk = { reserveBytes, measure, shardCount: disks.length };
+  const all = await Promise.all(
+    disks.map((each) => each.open({ disk, memtableBytesMax: totalBytes })),
+  );
+  const writing = new Set(all);
+  let count = 0;
+  while (writing.size > 0) {
+    for (const parts of writing) {
+      await putSizedRow(parts, `a${count++}`).catch(() => writing.delete(parts));
+      // A flush writes the rows before it can trim the log.
+      const stored = disks.reduce((sum, { storage }) => sum + storage.bytes, 0);
+      const inMemory = (count - (all.length - writing.size)) * 4 * KiB - stored;
+      const { freeBytes } = await measure();
+      assert.ok(freeBytes - inMemory > reserveBytes / 2, `${freeBytes} bytes free for ${inMemory}`);
+    }
+  }
+  assert.ok(count > 180, `${count} rows of 4 KiB in 1 MiB`);
+});
+
 test("DiskReserve keeps enough space to delete the rows one by one", async () => {
   const disk = new TestDisk();
   const parts = await disk.open();

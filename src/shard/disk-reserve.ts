@@ -16,6 +16,9 @@
  * Pages that snapshots pin cannot be reused (snapshot-tracker.ts). Before pinned pages can use up
  * the reserve, the snapshot that pins the most is aborted, even in the middle of a flush.
  *
+ * Shards on one disk do not know each other's rows in memory. So each flushes as soon as its own rows
+ * need more than an equal share of the free space.
+ *
  * A write only decrements a budget. The disk is measured again when the budget is spent. Because
  * other programs may write to the disk, it is also measured every CHECK_INTERVAL_MS while there are
  * writes.
@@ -34,6 +37,8 @@ export interface DiskSpaceProbe {
   readonly reserveBytes: number;
   /** Whether other shards may have their files on the same disk. */
   readonly isShared?: boolean;
+  /** The number of shards that write to the disk, including this one. The default is 1. */
+  readonly shardCount?: number | undefined;
   readonly measure: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
 }
 
@@ -110,6 +115,8 @@ interface SpaceMeasurement {
   readonly reserveBytes: number;
   /** The space that is available for new rows without using the reserve. */
   readonly rowBytes: number;
+  /** The part of `rowBytes` that is left if each shard on the disk uses its whole share. */
+  readonly ownRowBytes: number;
   /** The size of the base tree on disk. */
   readonly baseBytes: number;
 }
@@ -254,7 +261,7 @@ export class DiskReserve {
     this.#checkedAt = clock.monotonic();
     try {
       let space = await this.#measure();
-      const isLittle = space.rowBytes <= 0 || space.freeBytes < space.reserveBytes / 2;
+      const isLittle = space.ownRowBytes <= 0 || space.freeBytes < space.reserveBytes / 2;
       this.#logHeldBytesMax = isLittle ? space.reserveBytes / 2 : undefined;
       const isWanted = this.#hasWritten && (isLittle || this.#cause !== undefined);
       if (isWanted) await moveOn();
@@ -288,7 +295,9 @@ export class DiskReserve {
     const { bytesReusable, bytesOnDisk } = base.stats();
     const rowBytes = freeBytes + bytesReusable - inMemory - reserveBytes;
     this.#loggedBytes = 0;
-    this.#measurement = { freeBytes, reserveBytes, rowBytes, baseBytes: bytesOnDisk };
+    const othersBytes = Math.max(0, freeBytes - reserveBytes) * (1 - 1 / (disk.shardCount ?? 1));
+    const ownRowBytes = rowBytes - othersBytes;
+    this.#measurement = { freeBytes, reserveBytes, rowBytes, ownRowBytes, baseBytes: bytesOnDisk };
     return this.#measurement;
   }
 
@@ -312,7 +321,9 @@ export class DiskReserve {
     const isFull = this.#isShort(space) || freeBytes < least;
     // Allow only a quarter of the space to be written before the next measurement. A record takes
     // its size in the log, and later up to BASE_FACTOR times that in the base tree.
-    this.#budgetBytes = (isFull ? least : Math.min(rowBytes, freeBytes)) / 4;
+    const shardCount = this.#options.disk.shardCount ?? 1;
+    const ownBytes = Math.max(space.ownRowBytes, Math.min(rowBytes, least) / shardCount);
+    this.#budgetBytes = (isFull ? least : Math.min(ownBytes, freeBytes / shardCount)) / 4;
     this.#setCause(isFull ? this.#causeOf(space) : undefined);
   }
 

@@ -30,13 +30,19 @@ export async function explainDirectoryErrors<T>(path: string, used: Promise<T>):
   }
 }
 
+interface DiskUsers {
+  readonly isShard?: boolean;
+  readonly shardsOnDisk?: number;
+}
+
 export function createDiskSpaceMeter(
   disk: Disk,
   path: string,
-  { settings, isShard = false }: { settings: EngineSettings; isShard: boolean | undefined },
+  { settings, isShard = false, shardsOnDisk }: DiskUsers & { readonly settings: EngineSettings },
 ): DiskSpaceProbe {
   return {
     isShared: isShard,
+    shardCount: shardsOnDisk,
     reserveBytes: settings.diskReserveBytes,
     measure: async () => ({
       freeBytes: await disk.freeBytes(path),

@@ -77,6 +77,8 @@ export interface OpenNodeOptions extends Pick<
   ) => Promise<LeaderServices>;
   /** True if this process runs one of a node's several shards. */
   readonly isShard?: boolean;
+  /** The number of shards that share the free space of the disk. */
+  readonly shardsOnDisk?: number;
   /** Called when this replica is no longer needed. See ReplicaPeerEndpointDependencies. */
   readonly onSurplus?: () => void;
   /**
@@ -182,7 +184,7 @@ export async function openNode(
       node: place.node,
     });
     closers.push(async () => streams.close());
-    const space = createDiskSpaceMeter(disk, path, { settings, isShard: options.isShard });
+    const space = createDiskSpaceMeter(disk, path, { ...options, settings });
     const { follow: _, ...nodeOptions } = options;
     const node = await ClusterNode.start({
       ...nodeOptions,

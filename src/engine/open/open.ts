@@ -99,6 +99,8 @@ export interface OpenOptions {
 export interface ShardOpenOptions extends OpenOptions {
   /** Allows opening a single shard of a sharded database, which holds only part of the data. */
   readonly isShard?: boolean;
+  /** The number of shards that share the free space of the disk. */
+  readonly shardsOnDisk?: number;
   /** Replaces the default implementation of the real clock. */
   readonly systemClock?: Clock;
   /** If true, quotas are not enforced, as in the embedded library. */
@@ -228,7 +230,7 @@ export async function openDirectory(
       pressure: components.pressure,
       marks: openInProgressEventsFile(disk, `${path}/in-work`, resolveMetricsAndWarn(options).warn),
       freeBytes: () => disk.freeBytes(path),
-      disk: createDiskSpaceMeter(disk, path, { settings, isShard: options.isShard }),
+      disk: createDiskSpaceMeter(disk, path, { ...options, settings }),
     });
     const durationMs = clock.monotonic() - startedMs;
     try {

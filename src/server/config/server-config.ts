@@ -65,6 +65,8 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   readonly balancer: SettingValues["balancer"];
   readonly changeHistory: SettingValues["change-history"];
   readonly processes: ProcessCountSetting;
+  /** The number of shard processes that share this machine's memory and disk. */
+  readonly processCount: number;
   readonly shardPorts: ShardPortsSetting;
   /** The cluster settings. If omitted, the server is standalone. */
   readonly cluster?: ClusterConfig;
@@ -187,6 +189,7 @@ export function buildServerConfig(values: SettingValues, processCount = 1): Serv
     ...backupSchedule(values),
     continuousBackup: continuousBackupConfig(values),
     processes: values.processes,
+    processCount,
     balancer: values.balancer,
     changeHistory: values["change-history"],
     shardPorts: values["shard-ports"],

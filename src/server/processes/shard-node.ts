@@ -48,6 +48,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<RunningC
     place: { ...clusterJoinOptions(config, cluster, shard), leaseProgram, shardCount },
     deadlines: cluster.deadlines,
     isShard: true,
+    shardsOnDisk: config.processCount,
     onSurplus: () => void sendToSupervisor({ kind: "surplus" }),
     info: (message) => log.info({}, message),
     lead: async (open) => {

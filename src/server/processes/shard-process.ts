@@ -227,10 +227,10 @@ export class ShardProcess {
   }
 
   async #open(reports: ShardOpenOptions): Promise<Engine> {
-    const { dataDir, engine: settings, continuousBackup } = this.#config;
+    const { dataDir, engine: settings, continuousBackup, processCount } = this.#config;
     const { shard } = this.#processInfo;
     const backedUp = continuousBackup && { dataDir, shard };
-    const options = { ...reports, settings, isShard: true, backedUp };
+    const options = { ...reports, settings, isShard: true, shardsOnDisk: processCount, backedUp };
     const engine = await open(shardDirectory(dataDir, shard), options);
     if (this.#processInfo.isServerStarting === true) {
       // Workers cannot reconnect until the slowest shard has started.
