@@ -95,12 +95,13 @@ export class SimulatedSchedules {
   }
 
   put(input: ScheduleInput): Promise<Schedule> {
-    return this.#execute((tx) => this.runner.put(tx, this.topicId, input));
+    return this.#execute((tx) => this.runner.put(tx, this.topicId, { input, calledAt: this.now }));
   }
 
   pause(name: string, paused: boolean): Promise<Schedule> {
     const { topicId } = this;
-    return this.#execute((tx) => this.runner.setPaused(tx, { topicId, name }, paused));
+    const change = { paused, calledAt: this.now };
+    return this.#execute((tx) => this.runner.setPaused(tx, { topicId, name }, change));
   }
 
   delete(name: string): Promise<boolean> {

@@ -40,13 +40,14 @@ export class SchedulesService {
   async schedule(input: ScheduleInput, topic: TopicRef): Promise<Schedule> {
     const { catalog, schedules } = this.#model;
     this.#refuseSeconds(input);
+    const calledAt = this.#clock.now();
     return this.#shard.execute((tx) => {
       catalog.findWhole(topic);
       const { id, namespaceId } = catalog.ensure(tx, topic);
       const key = scheduleKey(id, String(input.name));
       const before = readSchedule(tx, key);
       const bytesBefore = bytesOfSchedule(tx, key);
-      const schedule = schedules.put(tx, id, input);
+      const schedule = schedules.put(tx, id, { input, calledAt });
       // Check the namespace's quota only if the schedule is new or changed, since its runs would be
       // rejected over the quota. A program that only declares its schedules again must still be
       // able to start.
@@ -75,8 +76,13 @@ export class SchedulesService {
 
   pause(topic: TopicRef, name: string, paused: boolean): Promise<Schedule> {
     const { catalog, schedules } = this.#model;
+    const calledAt = this.#clock.now();
     return this.#shard.execute((tx) => {
-      return schedules.setPaused(tx, { topicId: catalog.get(topic).id, name }, paused);
+      return schedules.setPaused(
+        tx,
+        { topicId: catalog.get(topic).id, name },
+        { paused, calledAt },
+      );
     });
   }
 

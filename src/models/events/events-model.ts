@@ -408,6 +408,7 @@ export class EventsModel implements DerivedState {
       clock,
       execute: (operation) => shard.execute(operation, "due"),
       useSpareReserve: (tx, bytes) => shard.useSpareReserve(tx, bytes),
+      checkDiskSpace: (tx) => shard.checkDiskSpace(tx),
       publish: (tx, events, target) => this.#publishRuns(tx, events, target),
       isUnfinished: (tx, key, id) => overlap.mustWait(tx, key, id),
       whenFree: (topicId, dueAt) => {

@@ -49,6 +49,7 @@ import type {
   ScheduleQuotaRefusal,
   ScheduleRef,
   NextScheduleRun,
+  PublishedOccurrences,
 } from "./schedules.ts";
 
 /** The maximum number of schedules on a shard. */
@@ -80,6 +81,8 @@ export interface ScheduleRunnerOptions {
   readonly execute: (operation: (tx: Transaction) => void) => Promise<void>;
   /** See Shard.useSpareReserve(). */
   readonly useSpareReserve?: (tx: Transaction, bytes: number) => void;
+  /** See Shard.checkDiskSpace(). */
+  readonly checkDiskSpace?: (tx: Transaction) => void;
   /** Publishes the events as part of the operation, and skips those with a duplicate id. */
   readonly publish: (
     tx: Transaction,
@@ -207,7 +210,11 @@ export class ScheduleRunner {
   }
 
   /** Creates or replaces a schedule; see putSchedule(). */
-  put(tx: Transaction, topicId: number, input: ScheduleInput): Schedule {
+  put(
+    tx: Transaction,
+    topicId: number,
+    { input, calledAt }: { readonly input: ScheduleInput; readonly calledAt: number },
+  ): Schedule {
     const key = scheduleKey(topicId, String(input.name));
     if (!this.#entries.has(key) && this.#entries.size >= SCHEDULES_MAX) {
       throw new CronosError("TOO_LARGE", `Database must have at most ${SCHEDULES_MAX} schedules`);
@@ -217,16 +224,23 @@ export class ScheduleRunner {
     if (this.#entries.has(key) || !this.#keysByTopic.has(topicId))
       this.#options.useSpareReserve?.(tx, DECLARATION_BYTES);
     // Declaring a schedule again must add nothing, or a quota or a full disk could refuse it.
-    if (!hasDefinition(tx, key, input)) this.#publishIfWaiting(tx, key);
+    if (!hasDefinition(tx, key, input)) this.#publishIfAwake(tx, key, calledAt);
     const schedule = putSchedule(tx, topicId, { input, now: this.#options.clock.now() });
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
   }
 
-  /** Pauses or resumes a schedule. Throws NOT_FOUND if it does not exist. */
-  setPaused(tx: Transaction, name: ScheduleRef, paused: boolean): Schedule {
+  /**
+   * Pauses or resumes a schedule. Throws NOT_FOUND if it does not exist. A pause publishes only one
+   * step of the due runs, so that it can stop a long catch-up.
+   */
+  setPaused(
+    tx: Transaction,
+    name: ScheduleRef,
+    { paused, calledAt }: { readonly paused: boolean; readonly calledAt: number },
+  ): Schedule {
     const key = scheduleKey(name.topicId, name.name);
-    this.#publishIfWaiting(tx, key);
+    if (paused) this.#publishDue(tx, key, calledAt);
     const schedule = setSchedulePaused(tx, name, { paused, now: this.#options.clock.now() });
     tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
@@ -238,7 +252,7 @@ export class ScheduleRunner {
    */
   runNow(tx: Transaction, name: ScheduleRef): ManualRunReceipt {
     const { clock, onPublished: onRuns, publish } = this.#options;
-    this.#publishIfWaiting(tx, scheduleKey(name.topicId, name.name));
+    this.#publishIfAwake(tx, scheduleKey(name.topicId, name.name), clock.now());
     const run = publishManualRun(tx, name, {
       now: clock.now(),
       publish: (events) => publish(tx, events, { topicId: name.topicId, keepsOrder: false }),
@@ -265,12 +279,32 @@ export class ScheduleRunner {
     this.#corrector.close();
   }
 
-  /** A change must not overtake an occurrence that is due and only waits for its turn. */
-  #publishIfWaiting(tx: Transaction, key: Key): void {
+  /**
+   * Publishes one step of the runs that were due when a change was called, so that the change does
+   * not overtake them. Runs that cannot be stored, for example on a full disk, do not prevent
+   * the change.
+   */
+  #publishDue(tx: Transaction, key: Key, calledAt: number): void {
+    const { clock, checkDiskSpace, onPublished } = this.#options;
     const entry = this.#entries.get(key);
-    if (entry === undefined || !(this.#waiting.has(entry) || this.#delayed.has(entry))) return;
-    const runs = this.#step(tx, entry);
-    if (runs > 0) tx.onDurable(() => this.#options.onPublished(runs));
+    const until = Math.min(calledAt, clock.now());
+    if (entry?.nextAt === undefined || entry.nextAt > until) return;
+    const isNoticed = entry.isAwake && entry.nextAt <= entry.wokenAt;
+    try {
+      tx.savepoint(() => {
+        const taken = this.#step(tx, entry, isNoticed ? Math.min(entry.wokenAt, until) : until);
+        if (taken === undefined) return;
+        checkDiskSpace?.(tx);
+        if (taken.published > 0) tx.onDurable(() => onPublished(taken.published));
+      });
+    } catch (error) {
+      if (!isCronosError(error) || (isTemporary(error) && error.code !== "DISK_FULL")) throw error;
+    }
+  }
+
+  /** A change must not overtake an occurrence that only waits for its turn, or for its topic. */
+  #publishIfAwake(tx: Transaction, key: Key, calledAt: number): void {
+    if (this.#entries.get(key)?.isAwake === true) this.#publishDue(tx, key, calledAt);
   }
 
   #setNextRun({ key, nextAt }: Pick<NextScheduleRun, "key" | "nextAt">): void {
@@ -354,7 +388,7 @@ export class ScheduleRunner {
       let runs = 0;
       await execute((tx) => {
         tx.onApplied(() => this.#delayed.delete(entry));
-        runs = this.#step(tx, entry);
+        runs = this.#step(tx, entry, entry.wokenAt)?.published ?? 0;
       });
       if (runs > 0) onRuns(runs);
     } catch (error) {
@@ -368,36 +402,44 @@ export class ScheduleRunner {
 
   /** Returns the retry delay for this error, and reports the error unless it is temporary. */
   #retryMs(error: unknown): number {
-    const isForNow = isCronosError(error) && (error.kind === "retry" || error.kind === "closed");
+    const isForNow = isCronosError(error) && isTemporary(error);
     if (!isForNow) this.#options.onError(error);
     return isForNow ? RETRY_MS : FAULT_RETRY_MS;
   }
 
-  /** Publishes the due occurrences and stores the progress. Returns the number of events. */
-  #step(tx: Transaction, entry: ScheduleAlarmEntry): number {
+  /** Publishes the occurrences that were due at `noticedAt`, and stores the progress. */
+  #step(
+    tx: Transaction,
+    entry: ScheduleAlarmEntry,
+    noticedAt: number,
+  ): PublishedOccurrences | undefined {
     const { clock, publish, isUnfinished, onRefused } = this.#options;
     const topicId = topicIdFromScheduleKey(entry.key);
-    if (this.#options.isClosed?.(topicId) === true) return 0;
+    if (this.#options.isClosed?.(topicId) === true) return undefined;
     if (this.isDisabled(topicId)) {
       // Check again later instead of dropping the schedule, because the removal may be rolled back.
       entry.nextAt = clock.now() + FAULT_RETRY_MS;
-      return 0;
+      return undefined;
     }
     const taken = publishDueOccurrences(tx, entry.key, {
       // Use the earlier time, because the clock may have been set back since the alarm fired.
-      now: Math.min(entry.wokenAt, clock.now()),
+      now: Math.min(noticedAt, clock.now()),
       publishedAt: clock.now(),
       isCatchingUp: entry.isCatchingUp,
       publish: (events, keepsOrder) => publish(tx, events, { topicId, keepsOrder }),
       isUnfinished: (id) => isUnfinished(tx, entry.key, id),
     });
-    if (taken === undefined) return 0;
+    if (taken === undefined) return undefined;
     tx.onApplied(() => {
       entry.nextAt = taken.nextAt;
       entry.isCatchingUp = taken.isCatchingUp === true;
     });
     const { refusal } = taken;
     if (refusal !== undefined) tx.onDurable(() => onRefused?.(topicId, refusal));
-    return taken.published;
+    return taken;
   }
+}
+
+function isTemporary({ kind }: CronosError): boolean {
+  return kind === "retry" || kind === "closed";
 }
