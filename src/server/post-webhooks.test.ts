@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { lookup } from "node:dns";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { RequestListener } from "node:http";
+import type { RequestListener, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { until } from "../../test/support/until.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { parseAllowedHosts } from "./config/allowed-hosts.ts";
-import { isPublicAddress, createWebhookSender } from "./post-webhooks.ts";
+import { ENDINGS_PER_SLICE, isPublicAddress, createWebhookSender } from "./post-webhooks.ts";
 
 /** Resolves every host name to the test's receiver. */
 const toLoopback = ((_name: string, _options: object, answer: (...all: unknown[]) => void) => {
@@ -22,9 +24,12 @@ async function setUp(t: TestContext, hosts: string, listener: RequestListener) {
   const { port } = server.address() as AddressInfo;
   const clock = new SimulatedClock(0);
   const outbound = createWebhookSender(parseAllowedHosts(hosts) ?? [], clock, toLoopback);
-  const post = (host = "127.0.0.1", resultBytesMax?: number) => {
+  const post = (
+    host = "127.0.0.1",
+    resultBytesMax?: number,
+    { signal } = new AbortController(),
+  ) => {
     const url = new URL(`http://${host}:${port}/x`);
-    const { signal } = new AbortController();
     return outbound.post({
       url,
       headers: {},
@@ -84,3 +89,60 @@ test("a result is read whole, up to its limit, and fails if it is cut off", asyn
   assert.ok(String((await post(undefined, 100)).body).length > 100);
   await assert.rejects(post(undefined, 100), /No answer/);
 });
+
+test("a result whose body outlasts the timeout is reported as a timeout", async (t) => {
+  const { clock, post } = await setUp(t, "127.0.0.1", (_request, response) => response.write("1"));
+  const hasResponse = new Promise((resolve) => {
+    subscribe("http.client.response.finish", resolve);
+    t.after(() => unsubscribe("http.client.response.finish", resolve));
+  });
+  const slow = assert.rejects(post(undefined, 100), /No answer: timed out after 500 ms/);
+  await hasResponse;
+  await clock.advance(500);
+  await slow;
+});
+
+test("a response that switches protocols fails the request", async (t) => {
+  const { post } = await setUp(t, "127.0.0.1", (_request, response) => {
+    response.writeHead(101, { connection: "upgrade", upgrade: "other" }).end();
+  });
+  await assert.rejects(post(), /switched protocols/);
+});
+
+test("an abort ends a request", async (t) => {
+  const { server, post } = await setUp(t, "127.0.0.1", () => {});
+  const controller = new AbortController();
+  const aborted = assert.rejects(post(undefined, undefined, controller), /aborted/);
+  await once(server, "request");
+  controller.abort();
+  await aborted;
+});
+
+for (const [ending, outcome] of [
+  ["a response", "ok"],
+  ["a closed connection", "No answer: connection closed before the response"],
+  ["a timeout", "No answer: timed out after 500 ms"],
+] as const) {
+  test(`requests that end together with ${ending} are handled in slices`, async (t) => {
+    const open: ServerResponse[] = [];
+    const { clock, post } = await setUp(t, "127.0.0.1", (_, response) => open.push(response));
+    const count = 3 * ENDINGS_PER_SLICE;
+    let inTurn = 0;
+    let inTurnMax = 0;
+    const posts = Array.from({ length: count }, async () => {
+      const text = await post(undefined, 100).then(
+        ({ body }) => String(body),
+        ({ message }: Error) => message,
+      );
+      if (inTurn === 0) setImmediate(() => (inTurn = 0));
+      inTurnMax = Math.max(inTurnMax, ++inTurn);
+      return text;
+    });
+    await until(() => open.length === count);
+    if (ending === "a timeout") await clock.advance(500);
+    else if (ending === "a response") for (const response of open) response.end("ok");
+    else for (const response of open) response.destroy();
+    assert.deepEqual(new Set(await Promise.all(posts)), new Set([outcome]));
+    assert.ok(inTurnMax < count, `${inTurnMax} in one turn`);
+  });
+}

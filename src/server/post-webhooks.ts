@@ -17,6 +17,7 @@ import type {
   WebhookHttpRequest,
   WebhookHttpResponse,
 } from "../engine/webhooks/webhook.ts";
+import { CleanupQueue } from "../ports/cleanup-queue.ts";
 import type { Clock } from "../ports/clock.ts";
 import { findAllowedHost } from "./config/allowed-hosts.ts";
 import type { AllowedHost } from "./config/allowed-hosts.ts";
@@ -29,6 +30,11 @@ const BODY_BYTES_MAX = 64 * 1024;
  * The keep-alive timeout. It is below the 5 s after which many servers close an idle connection.
  */
 const IDLE_MS = 4000;
+/**
+ * The responses, errors and timeouts that are handled in one slice. The requests to one host often
+ * end together, and most of the work follows in callbacks, so a slice is limited by count.
+ */
+export const ENDINGS_PER_SLICE = 32;
 
 /** The non-public addresses: IANA's special-purpose ranges, and IPv6 ranges that embed IPv4. */
 const notPublic = new BlockList();
@@ -55,6 +61,10 @@ export function createWebhookSender(
     const kept = { keepAlive: true, timeout: IDLE_MS, ...options };
     return { http: new HttpAgent(kept), https: new HttpsAgent(kept) };
   };
+  const endings = new CleanupQueue(clock, {
+    operation: "ending webhook requests",
+    costMax: ENDINGS_PER_SLICE,
+  });
   const named = agentsWith({});
   const guarded = agentsWith({ lookup: publicOnly(resolve) });
   const isNamed = (url: URL): boolean => findAllowedHost(hosts, url)?.name === url.hostname;
@@ -71,7 +81,7 @@ export function createWebhookSender(
       if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", refusal);
       const agents = isNamed(post.url) ? named : guarded;
       const agent = post.url.protocol === "https:" ? agents.https : agents.http;
-      return send(post, agent, clock).catch((error: unknown) => {
+      return send(post, agent, { clock, endings }).catch((error: unknown) => {
         throw new CronosError("UNAVAILABLE", `No answer: ${describeNetworkError(error)}`, {
           cause: error,
         });
@@ -104,7 +114,7 @@ function familyOf(address: string): "ipv4" | "ipv6" {
 async function send(
   post: WebhookHttpRequest,
   agent: HttpAgent,
-  clock: Clock,
+  { clock, endings }: { readonly clock: Clock; readonly endings: CleanupQueue },
 ): Promise<WebhookHttpResponse> {
   const { url, body, timeoutMs, signal } = post;
   const headers = {
@@ -113,58 +123,75 @@ async function send(
     "content-length": body.length,
     "user-agent": `CronosDB/${productVersion}`,
   };
-  const options = { method: "POST", headers, agent, signal };
+  signal.throwIfAborted();
+  const options = { method: "POST", headers, agent };
   const request = (url.protocol === "https:" ? httpsRequest : httpRequest)(url, options);
-  let timeout: Error | undefined;
+  let hasResponse = false;
+  let interruption: Error | undefined;
+  const interrupt = (reason: string): void => {
+    if (!hasResponse) request.destroy((interruption ??= new Error(reason)));
+  };
   const timer = clock.after(timeoutMs, () => {
-    timeout = new Error(`timed out after ${timeoutMs} ms`);
-    request.destroy(timeout);
+    endings.add(() => interrupt(`timed out after ${timeoutMs} ms`));
   });
+  // Node's `signal` option adds many listeners to each request.
+  const abort = (): void => interrupt("aborted");
+  signal.addEventListener("abort", abort);
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request.on("error", reject).on("response", resolve).end(body);
+      request.on("error", (error) => endings.add(() => reject(error)));
+      // Without this listener, Node closes the request with neither a response nor an error.
+      request.on("upgrade", (_response, socket) => {
+        socket.destroy();
+        reject(new Error("the receiver switched protocols"));
+      });
+      request.on("response", resolve).end(body);
     });
     const { statusCode: status = 0, headers: responseHeaders } = response;
-    if (post.resultBytesMax !== undefined && status >= 200 && status < 300) {
-      const result = await readResult(response, post.resultBytesMax);
-      // A body without a declared length ends normally when the timeout closes its connection.
-      if (timeout !== undefined) throw timeout;
-      return { status, text: "", retryAfter: undefined, body: result };
+    const resultBytesMax = status >= 200 && status < 300 ? post.resultBytesMax : undefined;
+    const reading = readBody(response, resultBytesMax ?? BODY_BYTES_MAX);
+    // A body that is still arriving does not wait, because the wait would count toward the timeout.
+    if (response.complete) {
+      hasResponse = true;
+      response.pause();
+      endings.add(() => response.resume());
     }
-    return {
-      status,
-      text: await readBodyStart(response),
-      retryAfter: responseHeaders["retry-after"],
-    };
+    const { bytes, error } = await reading;
+    if (resultBytesMax === undefined) {
+      // Only the status matters, so the body may be incomplete.
+      const text = bytes.toString("utf8", 0, TEXT_BYTES_MAX);
+      return { status, text, retryAfter: responseHeaders["retry-after"] };
+    }
+    // Node reports an interrupted body as a closed connection, or as complete if it has no length.
+    const failure = interruption ?? error;
+    if (failure !== undefined) throw failure;
+    return { status, text: "", retryAfter: undefined, body: bytes };
   } finally {
+    hasResponse = true;
     timer.cancel();
+    signal.removeEventListener("abort", abort);
   }
 }
 
-/** Reads until the body ends or exceeds `bytesMax`. Rejects if it is cut off. */
-async function readResult(response: IncomingMessage, bytesMax: number): Promise<Buffer> {
-  const parts: Buffer[] = [];
-  let bytes = 0;
-  for await (const part of response as AsyncIterable<Buffer>) {
-    parts.push(part);
-    bytes += part.length;
-    if (bytes > bytesMax) break;
-  }
-  return Buffer.concat(parts);
-}
-
-/** Returns the start of the response body. Read errors are ignored, as only the status matters. */
-async function readBodyStart(response: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = [];
-  let bytes = 0;
-  try {
-    for await (const part of response as AsyncIterable<Buffer>) {
-      if (bytes < TEXT_BYTES_MAX) parts.push(part);
-      bytes += part.length;
-      if (bytes > BODY_BYTES_MAX) break;
-    }
-  } catch {
-    // The body was cut off, so return the part that has arrived.
-  }
-  return Buffer.concat(parts).toString("utf8", 0, TEXT_BYTES_MAX);
+/**
+ * Reads until the body ends, fails or exceeds `bytesMax`. It uses events, because an async iterator
+ * costs more than parsing a short response.
+ */
+function readBody(
+  response: IncomingMessage,
+  bytesMax: number,
+): Promise<{ readonly bytes: Buffer; readonly error: Error | undefined }> {
+  return new Promise((resolve) => {
+    const parts: Buffer[] = [];
+    let length = 0;
+    const end = (error?: Error): void => resolve({ bytes: Buffer.concat(parts), error });
+    response.on("end", end).on("error", end);
+    response.on("data", (part: Buffer) => {
+      parts.push(part);
+      length += part.length;
+      if (length <= bytesMax) return;
+      end();
+      response.destroy();
+    });
+  });
 }

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { orderedLimits, publishKeyed } from "../../../test/support/ordered-group.ts";
-import { unrestrictedCaller, startWebhookFixture } from "../../../test/support/webhook-fixture.ts";
+import {
+  unrestrictedCaller,
+  startWebhookFixture,
+  webhookName,
+} from "../../../test/support/webhook-fixture.ts";
+import { backgroundPacerOf } from "../../ports/background-pacer.ts";
 
 test("an ordered webhook keeps its order, and 429 postpones only the key", async (t) => {
   const { db, receiver, put } = await startWebhookFixture(t);
@@ -55,4 +60,27 @@ test("custom headers are validated and sent, and their values are not shown", as
     await assert.rejects(put({ headers }), { code: "INVALID_ARGUMENT", message: /^(?!.*hush)/s });
   }
   assert.equal((await put()).headerNames, undefined);
+});
+
+test("a request waits for the pacer, and is not sent if its webhook is deleted meanwhile", async (t) => {
+  const { db, receiver, put } = await startWebhookFixture(t);
+  await put();
+  const turns: (() => void)[] = [];
+  // This pacer belongs to the fixture's simulated clock.
+  const { mock } = t.mock.method(backgroundPacerOf(db.clock), "admit", () => {
+    return new Promise<void>((resolve) => turns.push(resolve));
+  });
+  await db.publishRange(0, 2);
+  await db.waitForIdle();
+  assert.deepEqual([turns.length, receiver.take()], [2, []]);
+  turns[0]?.();
+  await db.engine.webhooks.delete(unrestrictedCaller, webhookName);
+  await db.waitForIdle();
+  turns[1]?.();
+  await db.waitForIdle();
+  assert.deepEqual(receiver.take(), ["e0/1"]);
+  mock.restore();
+  await put();
+  await db.advance(100);
+  assert.deepEqual(receiver.take(), ["e1/1"]);
 });

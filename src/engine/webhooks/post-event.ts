@@ -1,9 +1,13 @@
 /**
  * Makes one webhook attempt: sends the event as a signed POST. The response decides whether the
  * event is acknowledged, rejected or postponed.
+ *
+ * A request costs far more than the delivery of its event, and thousands can be due together. So
+ * each waits for the background pacer, before it is signed and its timeout starts.
  */
 import { isUtf8 } from "node:buffer";
 import { toCronosError } from "../../base/errors.ts";
+import { backgroundPacerOf } from "../../ports/background-pacer.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EventDelivery } from "../events/events-api.ts";
 import { stableWebhookMessageId, buildSignatureHeaders } from "./signature.ts";
@@ -20,6 +24,8 @@ export interface WebhookDeliveryContext {
   readonly row: WebhookRow;
   readonly outbound: WebhookSender;
   readonly clock: Clock;
+  /** Returns whether the webhook was deleted, changed or stopped, and must not begin requests. */
+  readonly isStopped: () => boolean;
   /** Called with the error of each failed attempt. */
   readonly onFailure: (error: string) => void;
   /** Returns the tag of the group's perKey limit, which may change while the webhook runs. */
@@ -37,7 +43,10 @@ export async function postEventToWebhook(
   posting: WebhookDeliveryContext,
 ): Promise<string | void> {
   const { namespace, group, row, outbound, clock } = posting;
+  await backgroundPacerOf(clock).admit();
+  if (posting.isStopped()) return event.postpone(0);
   const { topic, id, at, meta, createdAt, attempt, partition, offset, signal } = event;
+  signal.throwIfAborted();
   const bytes = Buffer.from(event.payload);
   const payload = isUtf8(bytes)
     ? { payload: bytes.toString() }

@@ -358,14 +358,14 @@ export class WebhookManager {
     // A scheduled #reconcile() may refuse the webhook, and otherwise queues it again.
     if (stored === undefined || outbound === undefined || this.#isReconcileScheduled) return;
     try {
-      this.#running.set(key, this.#work(stored, outbound));
+      this.#running.set(key, this.#work(key, stored, outbound));
     } catch (error) {
       if (!isCronosError(error, "CLOSED"))
         this.#warn(stored.group, `cannot start: ${String(error)}`);
     }
   }
 
-  #work({ group, namespace, row }: Stored, outbound: WebhookSender): EventWorker {
+  #work(key: string, { group, namespace, row }: Stored, outbound: WebhookSender): EventWorker {
     const { clock, eventsOf } = this.#deps;
     const onFailure = (error: string): void => this.#warn(group, `failed: ${error}`);
     const posting: WebhookDeliveryContext = {
@@ -375,12 +375,13 @@ export class WebhookManager {
       outbound,
       clock,
       keyTag: () => group.limits.perKey?.tag,
+      isStopped: () => this.#running.get(key) !== worker,
       onFailure,
       onGone: () => this.#markGone(group, row),
     };
     const { concurrency } = row;
     const options = { topic: group.topic.name, group: group.name, concurrency, onFailure() {} };
-    const worker = eventsOf(namespace).work(
+    const worker: EventWorker = eventsOf(namespace).work(
       { ...options, storeResults: row.storeResult === true },
       (event) => postEventToWebhook(event, posting),
     );

@@ -10,6 +10,7 @@ import {
   CatalogObjectStore,
 } from "../../../models/series/catalog/catalog-objects.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SeriesWriteFeed } from "../results/series-feed.ts";
 import type { StoredSubscription } from "../state/definition-contents.ts";
@@ -99,6 +100,22 @@ test("a subscription with ALL sends to every destination, whatever another one d
   await each.drop();
   await each.write(4n);
   assert.deepEqual(each.taken(), []);
+});
+
+test("the retry of a subscription waits for the pacer", async (t) => {
+  const each = new Fixture(await openTestShard());
+  await each.define("ALL", ["a"]);
+  each.down.add("a");
+  await each.write(1n);
+  each.down.clear();
+  let admit = (): void => {};
+  const turn = new Promise<void>((resolve) => (admit = resolve));
+  t.mock.method(backgroundPacerOf(each.parts.clock), "admit", () => turn);
+  await each.pass(500);
+  assert.deepEqual(each.taken(), []);
+  admit();
+  await each.pass(0);
+  assert.deepEqual(each.taken(), ["a m v=1 1"]);
 });
 
 test("a subscription with ANY goes to the next destination when one fails", async () => {

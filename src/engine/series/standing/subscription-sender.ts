@@ -15,6 +15,7 @@ import { redactUrlSecrets } from "../../../base/redact-url.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { NamedCatalogObject } from "../../../models/series/catalog/catalog-objects.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
+import { backgroundPacerOf } from "../../../ports/background-pacer.ts";
 import { backoffMs } from "../../../ports/backoff.ts";
 import type { Random } from "../../../ports/random.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
@@ -244,6 +245,8 @@ class DestinationSender extends WriteFeedConsumer<StoredSubscription> {
         if (this.#next % this.#destinations.length === 0) {
           await this.pause(backoffMs(BACKOFF, rounds++));
         }
+        // The subscriptions to an unreachable host retry together. First tries follow a paced query.
+        await backgroundPacerOf(this.#options.clock).admit();
       }
     }
   }
