@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { HandlerStartQueue } from "./handler-start-queue.ts";
+import { HANDLER_STARTS_MS, HandlerStartQueue } from "./handler-start-queue.ts";
 
 /** Runs four handlers concurrently and returns their steps in execution order. */
 async function orderOf(t: TestContext, handler: (say: (text: string) => void) => unknown) {
@@ -59,4 +59,21 @@ test("handlers start one at a time, in request order", async () => {
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(seen, ["first false", "second false", "third false"]);
   assert.equal(turns.isStarting, false);
+});
+
+test("HandlerStartQueue lets the event loop run between many starts, and keeps their order", async () => {
+  let now = 0;
+  const queue = new HandlerStartQueue(
+    Object.assign(new SimulatedClock(), { monotonic: () => now }),
+  );
+  const order: number[] = [];
+  const startedBeforeTurn = new Promise((resolve) => setImmediate(() => resolve(order.length)));
+  const starts = Array.from({ length: 3 * HANDLER_STARTS_MS }, async (_, number) => {
+    await new Promise<void>((resolve) => queue.next(resolve));
+    order.push(number);
+    now++;
+  });
+  await Promise.all(starts);
+  assert.equal(await startedBeforeTurn, HANDLER_STARTS_MS);
+  assert.deepEqual(order, [...starts.keys()]);
 });

@@ -3,9 +3,15 @@
  * is waiting for I/O or a timer. Otherwise a handler that crashes the process immediately would
  * also fail events whose handlers had finished or not yet started. See
  * models/events/deliveries/crash-marker-file.ts.
+ *
+ * The handlers of hundreds of topics can be due together, so the queue regularly lets the event loop
+ * run. Deliveries are urgent, so it does not wait in the scheduler.
  */
 import { Fifo } from "../../base/fifo.ts";
 import type { Clock } from "../../ports/clock.ts";
+
+/** The time that starting handlers may use before the queue yields one turn of the event loop. */
+export const HANDLER_STARTS_MS = 10;
 
 export class HandlerStartQueue {
   readonly #clock: Clock;
@@ -13,6 +19,8 @@ export class HandlerStartQueue {
   /** The event whose handler started last and has not yet finished or yielded to the event loop. */
   #begun: object | undefined;
   #isPlanned = false;
+  #wokeAt: number | undefined;
+  #usedMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -43,12 +51,23 @@ export class HandlerStartQueue {
   #plan(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
-    this.#clock.afterPromises(() => {
-      this.#isPlanned = false;
-      // All microtasks have run, so an unfinished handler must be waiting for I/O or a timer.
-      this.#begun = undefined;
-      this.#waiting.shift()?.();
-      if (this.#waiting.size > 0) this.#plan();
-    });
+    this.#clock.afterPromises(this.#wakeNext);
   }
+
+  readonly #wakeNext = (): void => {
+    // All microtasks have run, so an unfinished handler must be waiting for I/O or a timer.
+    this.#begun = undefined;
+    if (this.#wokeAt !== undefined) this.#usedMs += this.#clock.monotonic() - this.#wokeAt;
+    this.#wokeAt = undefined;
+    if (this.#waiting.size > 0 && this.#usedMs >= HANDLER_STARTS_MS) {
+      this.#usedMs = 0;
+      return this.#clock.soon(this.#wakeNext);
+    }
+    this.#isPlanned = false;
+    const wake = this.#waiting.shift();
+    if (wake === undefined) return;
+    this.#wokeAt = this.#clock.monotonic();
+    wake();
+    this.#plan();
+  };
 }
