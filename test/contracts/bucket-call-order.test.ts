@@ -124,6 +124,19 @@ for (const mode of ["open()", "connect()"]) {
     assert.deepEqual(seen, [SIZE, SIZE, [{ ...last, v: 2 }]]);
   });
 
+  test(`no call overtakes a createIndex() that has waited for a long write, with ${mode}`, async (t) => {
+    const { bucket } = await start(t, mode);
+    const deleted = bucket.deleteMany({ a: { $gte: 0 } });
+    const others = Array.from({ length: 20 }, (_, n) => bucket.createIndex({ [`f${n}`]: 1 }));
+    const created = bucket.createIndex({ k: 1 }, { unique: true });
+    const inserts = Promise.allSettled([bucket.insertOne({ k: 1 }), bucket.insertOne({ k: 1 })]);
+    await Promise.all([deleted, ...others, created]);
+    assert.deepEqual(
+      (await inserts).map(({ status }) => status),
+      ["fulfilled", "rejected"],
+    );
+  });
+
   test(`writes keep their order after waiting for room, with ${mode}`, async (t) => {
     const { shard, bucket } = await start(t, mode);
     const room = latch();

@@ -125,11 +125,14 @@ export class LocalBucketCallExecutor implements BucketCallExecutor {
   #writeLater(context: SessionCallContext, call: BucketCall<BucketCallName>): LaterAnswer {
     const busy = this.#order.gateFor(context, call.bucket, true);
     if (busy === undefined) return undefined;
+    // createIndex() does not hold the bucket's gate, so the calls that wait there would overtake it
+    // in a pause. That gate starts its calls in slices anyway.
+    const mayPause = call.operation !== "createIndex";
     const run = async (own: typeof call): Promise<BucketReply> => {
       const answer =
         this.#deps.use.refusal() ??
         this.#insertInSlices(context, call) ??
-        this.#run(context, own, this.#pausesIfLarge());
+        this.#run(context, own, mayPause && this.#pausesIfLarge());
       return this.#holdBucket(context, call, answer);
     };
     const wait = (start: () => Promise<BucketReply>) => writeInTurn(busy, context, start);
