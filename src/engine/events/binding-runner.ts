@@ -80,7 +80,7 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
     await Promise.all(this.#stopping);
   }
 
-  /** A binding keeps writing until its turn. No binding may be added meanwhile. */
+  /** Stops each binding in its turn of the pacer. No binding may be added meanwhile. */
   async stopAll(): Promise<void> {
     this.#waiting.clear();
     const stopping: Promise<void>[] = [];

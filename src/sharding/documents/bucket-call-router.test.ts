@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, keyedDocuments } from "../../../test/support/sharded-buckets.ts";
+import { latch } from "../../../test/support/library-database.ts";
+import { must } from "../../base/assert.ts";
+import { backgroundPacerOf } from "../../ports/background-pacer.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { moveHome, startAtHome } from "../../../test/support/home-histories.ts";
 
@@ -106,4 +109,28 @@ test("MULTI and scripts on documents need no shard of another namespace, unless 
   await run("MULTI", add, "EXEC", ["EVAL", call, "0"]);
   assert.ok(db.all.time.now() - began < 1_000);
   assert.deepEqual(await db.find("b"), [{ _id: 0, n: 8 }]);
+});
+
+test("bindings that wait for their end in a shutdown write nothing, so their events keep their order", async (t) => {
+  const db = await BucketShards.divided(t, 0);
+  await db.move("b", 1);
+  const engine = db.all.engine(0);
+  await db.all.until(engine.events.configureTopic("t", { partitions: 1 }));
+  const spec = { name: "in", topic: "t", bucket: "b" };
+  engine.documentBindings.put(engine.openSession().context, spec);
+  const publish = (n: number, at: number) =>
+    engine.events.publish({ topic: "t", id: `e${n}`, at, payload: JSON.stringify({ n }) });
+  const now = db.all.time.now();
+  await db.all.until(Promise.all([publish(0, now + 100), publish(1, now + 200)]));
+  const turn = latch();
+  const pacer = backgroundPacerOf(must(db.all.processes[0]).clock);
+  const admit = t.mock.method(pacer, "admit", () => turn.opened).mock;
+  const closed = engine.close();
+  await db.all.time.advance(150);
+  admit.restore();
+  turn.open();
+  await db.all.until(closed);
+  await db.all.restart(0);
+  await db.all.time.advance(2_000);
+  assert.deepEqual(await db.find("b", { projection: { _id: 0 } }), [{ n: 0 }, { n: 1 }]);
 });

@@ -186,6 +186,9 @@ export class TopicToBucketBindingManager {
     this.#isStarted = false;
     this.#pass.close();
     this.#unwatchPermissions?.();
+    // The links to other shards are closed already. A write that failed for that reason would
+    // postpone its event, and later events would overtake it after the restart.
+    for (const writer of this.#runner.running.values()) writer.stopWriting();
     await this.#runner.stopAll();
   }
 

@@ -114,6 +114,11 @@ export class TopicToBucketWriter {
     return this.#options.topic;
   }
 
+  /** Begins no further write. It is much cheaper than stop(), which must still follow. */
+  stopWriting(): void {
+    this.#isStopped = true;
+  }
+
   /**
    * Resolves when writing has stopped and the unwritten events are available to other consumers.
    */
