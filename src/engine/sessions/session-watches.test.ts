@@ -90,3 +90,19 @@ test("SessionWatchedKeys.addInSlices() detects a write in a pause, and stops whe
   });
   assert.deepEqual([watches.size, shard.watched.active], [0, false]);
 });
+
+test("SessionWatchedKeys.addInSlices() waits for the disk no more often than a small WATCH", async (t) => {
+  const { context, log, run, shard } = await opened();
+  const names = Array.from({ length: 3 * WATCHED_KEYS_PER_SLICE }, (_, n) => `k${n}`);
+  log.hold();
+  run((tx, keys) => names.forEach((key) => setString(tx, keys, { key, value })));
+  const waits = t.mock.method(shard, "tipDurable", async () => {}).mock;
+  const watches = new SessionWatchedKeys(shard);
+  const watch = (some: readonly string[]) => watches.add(context(), some);
+  const session = { context: { isAbandoned: false }, keys: context, watch };
+  await watches.prepare(session, ["k0"]);
+  const ofSmallWatch = waits.callCount();
+  await watches.addInSlices(session, names, async () => {});
+  assert.deepEqual([watches.size, waits.callCount()], [names.length, 2 * ofSmallWatch]);
+  log.release();
+});

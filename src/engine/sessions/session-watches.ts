@@ -111,12 +111,16 @@ export class SessionWatchedKeys {
     this.#checkRoom(names);
     const { context } = session;
     const distinct = [...new Set(names)];
+    // Only one slice waits for the disk, because under load all of them would. The session's watch()
+    // delays the reply for the writes that are still in flight.
+    let hasWaited = this.#hadConflict;
     // The retry priority must cover all keys.
     if (this.#hadConflict) await this.#waitForKeys(session, distinct);
     for (let at = 0; at < distinct.length; at += WATCHED_KEYS_PER_SLICE) {
       await nextSlice();
       const some = distinct.slice(at, at + WATCHED_KEYS_PER_SLICE);
-      const ready = context.isAbandoned ? undefined : this.prepare(session, some);
+      const ready = hasWaited || context.isAbandoned ? undefined : this.prepare(session, some);
+      hasWaited ||= ready !== undefined;
       if (ready !== undefined) await ready;
       // Nothing would end the watches of a client that has left.
       if (context.isAbandoned) return;
