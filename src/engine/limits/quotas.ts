@@ -138,8 +138,8 @@ export class QuotaEnforcer {
       refused: ({ name }) => databases.get(name)?.countRefusal("series"),
     });
     this.changed();
-    // With more measurements than steps, none would get beyond its first step, which the first write
-    // to a namespace runs anyway. Only the measurements of points, which come first, need theirs now.
+    // With more measurements than steps, none would get beyond its first step, and the first write to
+    // a namespace runs that step anyway. No write starts the measurements of points, so they run now.
     const isCrowded = this.#measures().filter(isDue).length >= START_STEPS_MAX;
     const stepsMax = isCrowded ? this.#points.length : START_STEPS_MAX;
     for (let steps = 0; steps < stepsMax; steps++) if (!this.#step()) break;
