@@ -109,7 +109,7 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   setLogVerbosity(logVerbosity.NONE);
   const { everyMs, timeoutMs } = options.keepalive ?? keepaliveDefault;
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
-  const live = new LongLivedCallRegistry();
+  const live = new LongLivedCallRegistry(clock);
   const gates = new ConnectionGates(clock, engine);
   const clients = options.clients ?? new ClientRegistry(clock, engine.users);
   const intercepting = [...interceptors(options, clients), gates.interceptor];

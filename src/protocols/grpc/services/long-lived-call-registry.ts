@@ -1,5 +1,11 @@
 /** Tracks long-lived calls, such as subscriptions, so that a shutdown can end them. */
 import type { ServerDuplexStream, ServerWritableStream, status } from "@grpc/grpc-js";
+import type { Clock } from "../../../ports/clock.ts";
+import { RealClock } from "../../../ports/real-clock.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
+
+/** A shard that does not respond delays the end of a call by at most this time. */
+export const END_DELAY_MS_MAX = 500;
 
 /** A call with a stream of responses. */
 export type StreamingCall<Request, Response> =
@@ -8,7 +14,12 @@ export type StreamingCall<Request, Response> =
 
 export class LongLivedCallRegistry {
   readonly #ends = new Set<(reason: string) => void>();
+  readonly #clock: Clock;
   #draining = false;
+
+  constructor(clock: Clock = new RealClock()) {
+    this.#clock = clock;
+  }
 
   get draining(): boolean {
     return this.#draining;
@@ -18,6 +29,11 @@ export class LongLivedCallRegistry {
   add(end: (reason: string) => void): () => void {
     this.#ends.add(end);
     return () => this.#ends.delete(end);
+  }
+
+  /** Waits a short time for `work`, which should precede the end of a call at a shutdown. */
+  async delayEnd(work: Promise<void>): Promise<void> {
+    await awaitWithTimeout(this.#clock, END_DELAY_MS_MAX, work);
   }
 
   /** Ends all calls and rejects new ones. */

@@ -3,11 +3,14 @@ import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
-import { fakeDelivery } from "../../../../test/support/fake-encoded-events.ts";
-import { nextStreamMessage } from "../../../../test/support/grpc-caller.ts";
+import { fakeDelivery, FakeEncodedEvents } from "../../../../test/support/fake-encoded-events.ts";
+import { GrpcCaller, nextStreamMessage } from "../../../../test/support/grpc-caller.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { must } from "../../../base/assert.ts";
+import { SimulatedClock } from "../../../ports/simulated-clock.ts";
+import { listenGrpc } from "../listen.ts";
+import { END_DELAY_MS_MAX } from "./long-lived-call-registry.ts";
 import { limitRequestsPerTurn, REQUESTS_PER_TURN_MAX } from "./subscribe.ts";
 
 test("Subscribe continues after the client half-closes, until it cancels", async (t) => {
@@ -122,4 +125,28 @@ test("at a shutdown, a worker's call ends only after its shard has stopped the s
   assert.equal((await ended)[0].code, status.UNAVAILABLE);
   caller.close();
   await drained;
+});
+
+test("at a shutdown, a worker's call ends soon even if its shard does not respond", async (t) => {
+  const events = new FakeEncodedEvents();
+  const clock = new SimulatedClock();
+  const engine = { events, encoded: events };
+  const listener = await listenGrpc({ engine, address: "127.0.0.1:0", clock });
+  const caller = new GrpcCaller(listener.address);
+  t.after(() => (caller.close(), listener.close()));
+  const subscribe = events.subscribeEncoded.bind(events);
+  const close = t.mock.fn(async () => {});
+  t.mock.method(events, "subscribeEncoded", async (...args: Parameters<typeof subscribe>) => ({
+    ...(await subscribe(...args)),
+    release: () => new Promise<void>(() => {}),
+    close,
+  }));
+  const stream = caller.stream("EventService", "Subscribe");
+  stream.write({ topic: "t", consumer_group: "g", returns: true });
+  await once(stream, "metadata");
+  const ended = once(stream, "error");
+  void listener.drain();
+  await clock.advance(END_DELAY_MS_MAX);
+  assert.equal((await ended)[0].details, "Server is shutting down");
+  assert.equal(close.mock.callCount(), 0);
 });

@@ -255,7 +255,9 @@ class CallSubscriber implements EncodedEventSubscriber {
     const released = this.#subscription?.release(unsent).catch(() => undefined);
     // The client discards its buffer when the call ends. If its topic's shard had not stopped yet,
     // each acknowledgement would make it count another of those events as started.
-    if (this.#reconnects && released !== undefined) await released;
+    if (this.#reconnects && released !== undefined) await this.#live.delayEnd(released);
+    // A close() must not overtake a release that is still in progress.
+    this.#subscription = undefined;
     this.#end(status.UNAVAILABLE, reason);
   }
 
