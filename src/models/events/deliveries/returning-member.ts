@@ -33,7 +33,9 @@ export function reclaimDeliveriesOnReconnect(
   }
   for (const delivery of Array.from(dispatcher.open)) {
     const { member: holder, group } = delivery;
-    const holderId = holder === undefined ? delivery.leasedTo : holder.id;
+    // A member that does not reconnect by itself gets `heldIds` only from a topic's move. They omit
+    // the deliveries that its handlers have kept from an earlier subscription.
+    const holderId = holder?.id ?? (member.isReturning ? delivery.leasedTo : undefined);
     if (group !== member.group || holder === member || holderId !== member.id) continue;
     if (!delivery.hasOutcome) dispatcher.giveBack(delivery);
   }

@@ -181,3 +181,18 @@ test("an urgent event is sent beyond the window from whichever shard has the top
   }
   assert.deepEqual(inbox.notifications, []);
 });
+
+test("a move does not requeue what a handler has kept from an earlier subscription with the same id", async (t) => {
+  const world = await TopicShards.start(t);
+  await world.create("t", 0);
+  const options = { topic: "t", group: "g", subscriptionId: "me", batchSize: 1 };
+  const first = await world.subscribe(options);
+  await world.publish("t", 1);
+  await world.pass(20);
+  await world.done(first.subscription.release());
+  const second = await world.subscribe(options);
+  await world.move("t", 1);
+  await world.pass(100);
+  assert.deepEqual([first.inbox.ids, second.inbox.ids], [["t-0"], []]);
+  await world.done(second.subscription.ack(first.inbox.deliveries[0]?.deliveryId ?? ""));
+});
