@@ -7,15 +7,15 @@ import { OutputQueue, OutputFlushScheduler } from "./output-queue.ts";
 
 function fixture() {
   const stream = new PassThrough();
-  const told: string[] = [];
+  const calls: string[] = [];
   // The queue uses only the stream methods of a socket, so any stream can stand in.
   const writes = new OutputFlushScheduler((run) => setImmediate(run));
   const output = new OutputQueue(stream as unknown as Socket, writes, {
-    onRoom: () => told.push("room"),
-    onEmpty: () => told.push("empty"),
+    onRoom: () => calls.push("room"),
+    onEmpty: () => calls.push("empty"),
   });
   const sent = (): string => String((stream.read() as Buffer | null) ?? "");
-  return { output, stream, sent, told };
+  return { output, stream, sent, calls };
 }
 
 function pending() {
@@ -31,7 +31,7 @@ function pending() {
 const never = (): Buffer => assert.fail("Nothing was lost");
 
 test("OutputQueue sends ready output at the end of the tick, and delayed output in order", async () => {
-  const { output, sent, told } = fixture();
+  const { output, sent, calls } = fixture();
   const first = pending();
   const second = pending();
   output.add(Buffer.from("a"));
@@ -40,7 +40,7 @@ test("OutputQueue sends ready output at the end of the tick, and delayed output 
   assert.equal(output.empty, false);
   await turn();
   assert.equal(sent(), "aA");
-  assert.deepEqual(told.splice(0), ["room", "empty"]);
+  assert.deepEqual(calls.splice(0), ["room", "empty"]);
   output.addWhen(first.promise, Buffer.from("b"), never);
   output.add(Buffer.from("c"));
   output.addWhen(second.promise, Buffer.from("d"), never);
@@ -48,12 +48,12 @@ test("OutputQueue sends ready output at the end of the tick, and delayed output 
   second.resolve();
   await turn();
   assert.equal(sent(), "");
-  assert.deepEqual(told, []);
+  assert.deepEqual(calls, []);
   first.resolve();
   await turn();
   await turn();
   assert.equal(sent(), "bcd");
-  assert.deepEqual(told, ["room", "empty"]);
+  assert.deepEqual(calls, ["room", "empty"]);
   assert.equal(output.empty, true);
   assert.equal(output.bytes, 0);
 });
@@ -72,20 +72,20 @@ test("OutputQueue sends a replacement for replies whose writes were lost", async
 
 test("OutputQueue.whenSent() reports whether the output added so far was sent", async () => {
   const { output, sent } = fixture();
-  const told: string[] = [];
+  const calls: string[] = [];
   const wait = pending();
   output.addWhen(wait.promise, Buffer.from("a"), never);
-  output.whenSent((isSent) => told.push(`a ${isSent}`));
+  output.whenSent((isSent) => calls.push(`a ${isSent}`));
   await turn();
-  assert.equal(told.length, 0);
+  assert.equal(calls.length, 0);
   wait.resolve();
   await turn();
   await turn();
   assert.equal(sent(), "a");
   output.add(Buffer.from("b"));
-  output.whenSent((isSent) => told.push(`b ${isSent}`));
+  output.whenSent((isSent) => calls.push(`b ${isSent}`));
   output.ended();
-  assert.deepEqual(told, ["a true", "b false"]);
+  assert.deepEqual(calls, ["a true", "b false"]);
 });
 
 test("OutputQueue writes large buffers without copying them, and reports when all are sent", async (t) => {
