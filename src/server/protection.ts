@@ -34,7 +34,7 @@ const changeUsers = adminAccessRequest("acl|setuser");
  */
 export async function applyPasswordSettings(
   users: UserStore,
-  config: ServerConfig,
+  config: ServerConfig & { readonly keepsStoredPassword?: boolean | undefined },
   warn: Warn,
 ): Promise<PasswordProtection> {
   const { respPassword, isInsecure } = config;
@@ -52,7 +52,8 @@ export async function applyPasswordSettings(
     users.rehashPasswords(defaultUserName).catch(() => undefined);
     stopWarning = warnOfChangedPassword(users, toBinaryString(password), warn);
   };
-  if (respPassword !== undefined) {
+  const isReplaced = config.keepsStoredPassword === true && !users.default.access.state.noPassword;
+  if (respPassword !== undefined && !isReplaced) {
     await warnOfStoredPassword(users, toBinaryString(respPassword), warn);
     changePassword(respPassword);
   }

@@ -80,3 +80,19 @@ test("a reload reaches every process, and only a reload does", async (t) => {
   const ask = await connect(server);
   assert.deepEqual([await ask("AUTH", "second"), await ask("DBSIZE")], ["OK", "0"]);
 });
+
+test("a crash of shard 0 does not undo a change of the configured password", async (t) => {
+  const { folder, start, connect } = shardedServers(t);
+  const file = join(folder, "config.json");
+  writeFileSync(file, JSON.stringify({ processes: 2, requirepass: "old" }));
+  const server = await start(["--config", file]);
+  const before = await connect(server);
+  await before("AUTH", "old");
+  assert.equal(await before("CONFIG", "SET", "requirepass", "new"), "OK");
+  const ready = server.logged('"shard":0,"process"');
+  process.kill(must(server.shards[0]).pid, "SIGKILL");
+  await ready;
+  const after = await connect(server);
+  await assert.rejects(after("AUTH", "old"), /WRONGPASS/);
+  assert.equal(await after("AUTH", "new"), "OK");
+});

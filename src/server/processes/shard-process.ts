@@ -165,7 +165,11 @@ export class ShardProcess {
     const server = await Server.start(this.#config, {
       ...this.#deps,
       openEngine: async (_, reports) => (engine = await this.#open({ ...reports, sendPoints })),
-      join: (context) => this.#join(must(engine), context),
+      join: (context) => {
+        reportPasswordChanges(must(engine).users);
+        return this.#join(must(engine), context);
+      },
+      keepsStoredPassword: this.#processInfo.isPasswordReplaced,
     });
     await this.#ready(server.readyLine);
     return () => server.stop();
@@ -383,4 +387,12 @@ export class ShardProcess {
 interface Deferred {
   readonly promise: Promise<void>;
   readonly resolve: () => void;
+}
+
+/** Tells the supervisor, so that a crash of this process does not make a revoked password valid again. */
+function reportPasswordChanges(users: Engine["users"]): void {
+  users.onChange(({ account }) => {
+    const given = account === users.default ? users.givenDefault : undefined;
+    if (given) void sendToSupervisor({ kind: "password", isReplaced: given.sha256 === undefined });
+  });
 }
