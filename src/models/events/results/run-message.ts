@@ -12,7 +12,7 @@ export type RunAction =
       request: NonNullable<StepChange["start"]>;
       isRetry: boolean;
       hasDied: boolean;
-      /** Set if the step's job has failed before. `event` is set if its id was not new then. */
+      /** Set if the step's job has failed before. Earlier releases may omit `event`. */
       failed?: Pick<StepLink, "event"> | undefined;
     }
   /** Cancels a child run or a job, if it still belongs to the step. */

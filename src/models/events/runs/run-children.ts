@@ -11,7 +11,7 @@ import { decodeJsonRowValue, prefixUpperBound } from "../topics/rows.ts";
 import type { OpenRun } from "./open-run.ts";
 import type { ChildEnd } from "./run-inbox.ts";
 import type { RunAddress, StartRunRequest, StepChange } from "../run-data/run-requests.ts";
-import { alternativeChildId } from "../run-data/step-ids.ts";
+import { isAlternativeChildId } from "../run-data/step-ids.ts";
 import { wakeRun } from "./run-scheduling.ts";
 import { findStep, putStep, stepNamesIn } from "./run-steps.ts";
 import type { RunWithSteps } from "./run-steps.ts";
@@ -47,9 +47,9 @@ export function startChild(run: ParentRun, change: StepChange, before: StepRow |
   if (change.start === undefined || before?.state === "waiting") return;
   if (run.tx.get(keys.named("childEnd", change.name)) !== undefined) return;
   const isRetry = before?.child !== undefined;
-  const otherId = isRetry ? alternativeChildId(change.start.id, run.row.historyId) : undefined;
-  const isRenamed = otherId !== undefined && otherId === before?.child?.id;
-  const request = isRenamed ? { ...change.start, id: otherId } : change.start;
+  const lastId = before?.child?.id ?? change.start.id;
+  const isRenamed = isAlternativeChildId(lastId, change.start.id, run.row.historyId);
+  const request = isRenamed ? { ...change.start, id: lastId } : change.start;
   const { topic, id, isNewOnly } = request;
   const link = linkTo(run, change.name);
   // The receiver of a message cannot refuse it.

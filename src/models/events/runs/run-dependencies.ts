@@ -22,6 +22,7 @@ export interface FoundEvent {
   readonly end: BatchChildOutcome | undefined;
   read(): DecodedEvent;
   identity(): EventIdentity | undefined;
+  wasDebounced(): boolean;
 }
 
 /** Operations on events. They do not notify runs, batches or waiting steps. */

@@ -32,6 +32,7 @@ import type { LinkedEvent } from "../results/linked-event.ts";
 import type { HistoryRecorder } from "../topics/history-entry.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
 import { deadLetterKey } from "../topics/rows.ts";
+import { wasDebounced } from "../topics/successors.ts";
 import type { Topic } from "../topics/topic.ts";
 import type {
   EventPosition,
@@ -179,7 +180,11 @@ export class RunEventAdapter implements RunEvents {
       const stored = must(findStoredEvent(view, partition, offset));
       return identityOf(describeEvent(linked.topic, found.place, stored));
     };
-    return { position, end: outcomeOf(found.value), read, identity };
+    const isDebounced = () => {
+      const { bytes, start, end, isRemoved } = must(findStoredEvent(view, partition, offset));
+      return !isRemoved && wasDebounced(bytes.subarray(start, end));
+    };
+    return { position, end: outcomeOf(found.value), read, identity, wasDebounced: isDebounced };
   }
 
   purgeDeadLetter(tx: Transaction, topic: Topic, position: EventPosition): void {

@@ -184,8 +184,11 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
   // The run remembers a failed step's job, and a link without an event stands for all with the id.
   const refused = { ...link, event: failed === undefined ? NO_EVENT : failed.event };
   const newest = deps.events.find(tx, topic, id);
-  const known = hasOwnId ? unlessIdExpired(op, action, newest) : newest;
-  if (request.isNewOnly === true && (known ?? op.find(id)) !== undefined) {
+  const own =
+    failed && deps.events.findLinked(tx, { topic, id, identity: failed.event, hasEnded: true });
+  const known = chooseJob(op, action, { newest, own });
+  const inUse = hasOwnId ? known : newest;
+  if (request.isNewOnly === true && (inUse ?? op.find(id)) !== undefined) {
     const fact = `Its id is already in use in ${topic.name}`;
     const error = `${fact}, and the worker's user may not read and cancel the jobs of that topic`;
     return reply(op, refused, { state: "dead", error });
@@ -206,41 +209,39 @@ function startJob(op: RunOperation, action: Action<"startJob">): void {
       error: `${fact}: retry with force to run it again`,
     });
   }
-  purgeSupersededJob(op, action, known);
+  // A retry that continues with a later job forgets its own, so no cancellation would purge that.
+  if (failed?.event !== undefined && own?.end?.state === "dead" && !isSameEvent(own, known))
+    deps.events.purgeDeadLetter(tx, topic, own.position);
   if (known?.end?.state === "dead" && isRetry)
     deps.events.purgeDeadLetter(tx, topic, known.position);
   else if (known !== undefined && (hasOwnId || isRetry)) {
     // As in jobs.add(), a known id adds nothing.
-    if (known.end !== undefined) return reply(op, { ...link, event: known.identity() }, known.end);
-    return linkOf(op, id) === undefined ? linkJob(op, id, link) : replyIdInUse(op, refused);
-  } else if (known !== undefined) return startUnderOtherId(op, action);
+    const linked = { ...link, event: known.identity() };
+    if (known.end !== undefined) return reply(op, linked, known.end);
+    return linkOf(op, id) === undefined ? putLink(op, id, linked) : replyIdInUse(op, refused);
+  }
+  if (!hasOwnId && newest !== undefined && !(isRetry && isSameEvent(newest, known)))
+    return startUnderOtherId(op, { ...action, isRetry: false, hasDied: false, failed: undefined });
   deps.events.publish(tx, topic, eventOfRequest(request, op.now));
   return newest === undefined ? putLink(op, id, link) : linkJob(op, id, link);
 }
 
 /**
- * A dead letter or a result can outlive its id. Such a job does not prevent a new one, as in
- * jobs.add(), unless it is the step's own from before a retry.
+ * Returns the job with the step's id that decides what the step does. `own` is the job that has
+ * failed the step before a retry.
  */
-function unlessIdExpired(
+function chooseJob(
   { tx, topic, deps: { events } }: RunOperation,
-  { request: { id }, failed }: Action<"startJob">,
-  newest: FoundEvent | undefined,
+  { request: { id, hasOwnId }, isRetry }: Action<"startJob">,
+  { newest, own }: Record<"newest" | "own", FoundEvent | undefined>,
 ): FoundEvent | undefined {
-  if (newest?.end === undefined || events.isIdKnown(tx, topic, id)) return newest;
-  return failed && events.findLinked(tx, { topic, id, identity: failed.event, hasEnded: true });
-}
-
-/** A retry that continues with a later job forgets its own, so no cancellation would purge that. */
-function purgeSupersededJob(
-  { tx, topic, deps: { events } }: RunOperation,
-  { request: { id }, failed }: Action<"startJob">,
-  known: FoundEvent | undefined,
-): void {
-  if (failed?.event === undefined) return;
-  const own = events.findLinked(tx, { topic, id, identity: failed.event, hasEnded: true });
-  if (own?.end?.state === "dead" && !isSameEvent(own, known))
-    events.purgeDeadLetter(tx, topic, own.position);
+  if (hasOwnId !== true) {
+    // A cancelled job leaves no trace, so a debounced job in its place was added by somebody else.
+    return own ?? (isRetry && newest?.wasDebounced() === true ? undefined : newest);
+  }
+  if (own !== undefined && own.end?.state !== "dead") return own;
+  // A dead letter or a result can outlive its id. As in jobs.add(), it then prevents no new job.
+  return newest?.end === undefined || events.isIdKnown(tx, topic, id) ? newest : own;
 }
 
 function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cancelChild">): void {
