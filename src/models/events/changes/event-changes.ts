@@ -9,6 +9,7 @@
  *
  * Ids are looked up in the tip (the newest state).
  */
+import { AwaitedEventFinder } from "./awaited-event-finder.ts";
 import { must } from "../../../base/assert.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
@@ -346,6 +347,11 @@ export class CancelRescheduleService {
    */
   locationsOf(topic: Topic, id: string, tip: ReadView = this.#shard.tip): readonly EventLocation[] {
     return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).places;
+  }
+
+  /** Whether the event is running, and a debounced successor waits for it. */
+  isAwaited(view: ReadView, location: EventLocation): boolean {
+    return new AwaitedEventFinder(view, this.#hooks).isAwaited(location);
   }
 
   /**

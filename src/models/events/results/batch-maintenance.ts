@@ -15,7 +15,6 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { isUnfinished } from "../changes/event-state.ts";
-import type { EventLocation } from "../dedup/find-event.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import { readJoinBatchNumber } from "../messages/waiting-join.ts";
@@ -50,6 +49,7 @@ import type { BatchChildrenCheckRequest, JoinProbeReply } from "./outbox.ts";
 import type { LargeBatches } from "./large-batches.ts";
 import { areTopicsBeingPurged } from "./topic-purge.ts";
 import { locateLinkedEvent, locateSuccessors } from "./linked-event.ts";
+import type { LinkedEvent } from "./linked-event.ts";
 import { LinkRechecker } from "./link-recheck.ts";
 import type { LinkRecheckDependencies } from "./link-recheck.ts";
 
@@ -215,8 +215,7 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     const { namespaceId, number, lastTopicId = 0 } = sweep;
     // Only the meta shard knows of a purge, and it checks the children of all deleted topics.
     const about = { namespaceId, number, isPurged: areTopicsBeingPurged(tx, namespaceId) };
-    const cancelled: EventLocation[] = [];
-    const ids: string[] = [];
+    const cancelled: LinkedEvent[] = [];
     for (const [index, id] of sweep.children) {
       if (sweep.cancels) this.#deps.largeBatches.backlog.publishNow(tx, topic, [id]);
       const key = batchRowKeys.link(topic?.id ?? 0, id);
@@ -230,13 +229,12 @@ export class BatchMaintenanceRunner implements AlarmTarget {
       if (child === undefined || state === undefined || !isUnfinished(state)) {
         if (isLinked) tx.delete(key);
         outbox.send(tx, { kind: "ended", ...about, index, end: { state: "cancelled" } });
-      } else if (sweep.cancels) {
-        cancelled.push(...locateLinkedEvent(tx, changes, child));
-        ids.push(id);
-      }
+      } else if (sweep.cancels) cancelled.push(child);
     }
-    changes.cancel(tx, cancelled);
-    if (topic !== undefined) changes.cancel(tx, locateSuccessors(tx, changes, { topic, ids }));
+    const places = cancelled.flatMap((child) => locateLinkedEvent(tx, changes, child));
+    const successors = locateSuccessors(tx, changes, cancelled);
+    changes.cancel(tx, places);
+    changes.cancel(tx, successors);
   }
 
   /**

@@ -96,18 +96,26 @@ export function locateLinkedEvent(
 }
 
 /**
- * Returns the debounced successors with these ids. Cancelling only the running event would release
- * its successor, which would then do the work that was cancelled.
+ * Returns the debounced successors of events that are about to be cancelled. The cancel would release
+ * them, and they would do the work that was cancelled. A successor that waits for another running
+ * event with the id is left out, because it belongs to that job.
  */
 export function locateSuccessors(
   view: ReadView,
-  changes: Pick<CancelRescheduleService, "locationsOf">,
-  { topic, ids }: { readonly topic: Topic; readonly ids: readonly string[] },
+  changes: Pick<CancelRescheduleService, "locationsOf" | "isAwaited">,
+  events: readonly LinkedEvent[],
 ): EventLocation[] {
-  if (ids.length === 0 || !hasSuccessors(view, topic)) return [];
+  const topics = [...new Set(events.map(({ topic }) => topic))];
+  if (!topics.some((topic) => hasSuccessors(view, topic))) return [];
   const isSuccessor = ({ partition, offset }: EventLocation): boolean =>
     findStoredEvent(view, partition, offset)?.due === WAITING_REPLACEMENT_DUE_TIME;
-  return ids.flatMap((id) => changes.locationsOf(topic, id, view).filter(isSuccessor));
+  return events.flatMap((linked) => {
+    const own = locateLinkedEvent(view, changes, linked);
+    const others = changes
+      .locationsOf(linked.topic, linked.id, view)
+      .filter((it) => !own.some((at) => at.partition === it.partition && at.offset === it.offset));
+    return others.some((it) => changes.isAwaited(view, it)) ? [] : others.filter(isSuccessor);
+  });
 }
 
 export function isLinkedEvent(

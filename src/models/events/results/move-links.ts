@@ -2,6 +2,7 @@
  * Makes a batch or a step wait for the event that replaces its job. The cancel of a replaced event is
  * not reported, so the same operation must move the link. Otherwise nothing would ever end the wait.
  */
+import { must } from "../../../base/assert.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
@@ -13,11 +14,12 @@ import type { PublishOutcome } from "../publish/publish.ts";
 import type { StepLink } from "../run-data/run-types.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { listedEventId } from "../topics/child-set.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import { encodeJsonRowValue } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { batchRowKeys, readJsonRow } from "./batch-rows.ts";
 import type { BatchLink } from "./batch-rows.ts";
-import { identityInLink, identityOf, locateLinkedEvent } from "./linked-event.ts";
+import { describeEvent, identityInLink, identityOf, locateLinkedEvent } from "./linked-event.ts";
 import type { EndedEvent } from "./linked-event.ts";
 
 interface PublishedList {
@@ -62,7 +64,14 @@ export function moveLinks(
     if (isSpared !== undefined) {
       const link = readJsonRow<BatchLink | StepLink>(tx, batchRowKeys.link(topic.id, id));
       const linked = link && { topic, id, identity: identityInLink(link) };
-      if (linked === undefined || locateLinkedEvent(tx, changes, linked).some(isSpared)) continue;
+      if (linked === undefined) continue;
+      const spared = locateLinkedEvent(tx, changes, linked).find(isSpared);
+      if (spared !== undefined) {
+        // A link without an identity would also stand for the successor.
+        const stored = must(findStoredEvent(tx, spared.partition, spared.offset));
+        if (linked.identity === undefined) moveLink(tx, describeEvent(topic, spared, stored));
+        continue;
+      }
     }
     const partition = outcome.partition[item] as number;
     const position = { partition, offset: outcome.offset[item] as number };

@@ -53,8 +53,8 @@ export interface RunEvents {
   /** These work like find() and cancel(), but spare other events with the id. */
   findLinked(view: ReadView, event: LinkedEvent): FoundEvent | undefined;
   cancelLinked(tx: Transaction, event: LinkedEvent): void;
-  /** Cancels the debounced event that waits for a running event with the id, if there is one. */
-  cancelSuccessor(tx: Transaction, topic: Topic, id: string): void;
+  /** Cancels the debounced event that waits for this one, if there is one. */
+  cancelSuccessor(tx: Transaction, event: LinkedEvent): void;
   purgeDeadLetter(tx: Transaction, topic: Topic, position: EventPosition): void;
   wakeReaders(tx: Transaction, topic: Topic, position: EventPosition): void;
 }

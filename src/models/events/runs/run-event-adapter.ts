@@ -107,9 +107,9 @@ export class RunEventAdapter implements RunEvents {
     this.#remove(tx, linked.topic, { id: linked.id, places });
   }
 
-  cancelSuccessor(tx: Transaction, topic: Topic, id: string): void {
-    const places = locateSuccessors(tx, this.#deps.changes, { topic, ids: [id] });
-    if (places.length > 0) this.#remove(tx, topic, { id, places });
+  cancelSuccessor(tx: Transaction, linked: LinkedEvent): void {
+    const places = locateSuccessors(tx, this.#deps.changes, [linked]);
+    if (places.length > 0) this.#remove(tx, linked.topic, { id: linked.id, places });
   }
 
   replace(tx: Transaction, topic: Topic, event: EventFields): void {

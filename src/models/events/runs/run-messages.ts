@@ -249,8 +249,9 @@ function cancelChild(op: RunOperation, id: string, { link, stop }: Action<"cance
   if (!isCurrentLink(op, id, link)) return;
   const run = op.find(id);
   if (run === undefined) {
-    deps.events.cancelLinked(tx, { topic, id, identity: linkOf(op, id)?.event });
-    deps.events.cancelSuccessor(tx, topic, id);
+    const job = { topic, id, identity: linkOf(op, id)?.event };
+    deps.events.cancelSuccessor(tx, job);
+    deps.events.cancelLinked(tx, job);
     return op.afterwards(() =>
       deps.reportEnd(tx, { topicId: topic.id, id }, { state: "cancelled" }),
     );
