@@ -9,7 +9,6 @@
  *
  * Ids are looked up in the tip (the newest state).
  */
-import { AwaitedEventFinder } from "./awaited-event-finder.ts";
 import { must } from "../../../base/assert.ts";
 import { partlyAppliedError } from "../../../base/outcome.ts";
 import { forEachInSteps, StepMeter } from "../../../base/steps.ts";
@@ -24,6 +23,7 @@ import { REPLACED_ENTRIES_PER_ID_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { primaryDedupHash, secondaryDedupHash } from "../dedup/dedup-hash.ts";
 import { primaryIdHash, secondaryIdHash } from "../messages/event-list.ts";
+import { AwaitedEventFinder } from "./awaited-event-finder.ts";
 import { CHANGED_EVENTS, CHANGED_RUNS, ChangeStep } from "./change-step.ts";
 import type { StepHooks } from "./change-step.ts";
 import { searchEvents, searchRepeatedIds } from "./event-search.ts";

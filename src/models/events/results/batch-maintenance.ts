@@ -15,6 +15,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { isUnfinished } from "../changes/event-state.ts";
+import { isIdInDedupWindow } from "../dedup/known-id.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import { readJoinBatchNumber } from "../messages/waiting-join.ts";
@@ -293,6 +294,24 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     if (!isDeadLetter(view, topic, join.id)) return false;
     const reason = `its join ${join.topic}/${join.id} is a dead letter. Purge that, or use a new id`;
     throw batchIdInUseError(id, reason);
+  }
+
+  /**
+   * Returns whether isJoinKnownHere() stays true after a cancel of the join, because an event with its
+   * id has finished. That includes a run that has begun, which acknowledges its first event.
+   */
+  outlivesCancel(view: ReadView, topic: Topic, id: string): boolean {
+    const { changes, stateOf, clock } = this.#deps;
+    return changes.locationsOf(topic, id, view).some((location) => {
+      const stored = findStoredEvent(view, location.partition, location.offset);
+      if (stored === undefined) return false;
+      const identity = [location.partition.number, location.offset, stored.createdAt] as const;
+      const state = stateOf(view, { topic, id, identity });
+      if (state !== undefined && isUnfinished(state)) return false;
+      return (
+        state === "acknowledged" || isIdInDedupWindow(view, { ...location, stored }, clock.now())
+      );
+    });
   }
 
   /** Runs, joins of earlier releases and events that retention has removed have no batch's number. */

@@ -263,5 +263,7 @@ export function* readBatchChildren(
 }
 
 export function joinNotCancelledError(id: string): CronosError {
-  return batchIdInUseError(id, "with several shards, commit the cancel of its join first");
+  const advice =
+    "commit the cancel of its join first, or use a new id if that is a run that has begun";
+  return batchIdInUseError(id, `with several shards, ${advice}`);
 }

@@ -133,8 +133,10 @@ export interface NewJoin extends Publishing {
   readonly event: NewEvent;
   /** The number of the batch. A coordinator of an earlier release omits it. */
   readonly number?: number | undefined;
-  /** The batch with the same id whose join the transaction must have cancelled. */
-  readonly replaces?: BatchJoin | undefined;
+}
+
+export interface ReplacedJoin extends Publishing {
+  readonly batch: BatchJoin;
 }
 
 export interface BatchDefinition extends Omit<BatchRow, keyof BatchState> {
@@ -249,10 +251,13 @@ export class BatchCoordinator {
     }
   }
 
-  addJoin(tx: Transaction, { event, replaces, ...how }: NewJoin): void {
-    const mustCheck = replaces !== undefined && how.isDecided !== true;
-    if (mustCheck && this.maintenance.isJoinKnownHere(tx, replaces) !== false)
-      throw joinNotCancelledError(replaces.id);
+  /** Throws unless the transaction has cancelled the join of a batch that it replaces. */
+  checkJoinIsGone(tx: Transaction, { batch, isDecided }: ReplacedJoin): void {
+    if (isDecided !== true && this.maintenance.isJoinKnownHere(tx, batch) !== false)
+      throw joinNotCancelledError(batch.id);
+  }
+
+  addJoin(tx: Transaction, { event, ...how }: NewJoin): void {
     const { topic, id, payload, meta = {}, priority = 0 } = event;
     const join = { topic, id, at: INDEFINITE_DUE_TIME, payload, meta, priority };
     const known = this.#deps.catalog.find(topicRef(how.namespaceId, topic));
@@ -260,7 +265,7 @@ export class BatchCoordinator {
     this.#publish(tx, [join], { ...how, isJoin: true });
   }
 
-  /** The batch takes the id of the one with the number `replaces`, whose join addJoin() has checked. */
+  /** The batch takes the id of the one with the number `replaces`, whose join is gone. */
   record(tx: Transaction, batch: BatchDefinition, replaces?: number): void {
     const stored = replaces === undefined ? undefined : findBatch(tx, batch, [tableOfBatch(batch)]);
     if (stored !== undefined && stored.number === replaces) this.maintenance.freeId(tx, stored);

@@ -59,15 +59,25 @@ interface WantedBatch extends BatchName {
 
 interface JoinState {
   readonly meta: EventTags;
-  readonly isFinished: boolean;
+  /** Whether cancelling the join frees its batch's id. */
+  readonly isFreedByCancel: boolean;
 }
 
 export interface ReplaceableBatch extends JoinState {
   readonly batch: BatchJoin;
 }
 
+export interface NewBatchNumber {
+  readonly number: number;
+  /** The batch with the same id whose join is gone. The commit must take the id from it. */
+  readonly replaces?: number | undefined;
+}
+
 interface Calls {
+  /** Frees the id of a batch whose join is gone at once, even if the caller's transaction fails. */
   number(routed: RoutedBatchTable, batch: WantedBatch): number | undefined;
+  /** Works like number(), but leaves that to the commit. It needs "replacedBatches". */
+  numberToReplace(routed: RoutedBatchTable, batch: WantedBatch): NewBatchNumber | undefined;
   arrived(routed: RoutedBatchTable): void;
   isJoinKnown(batch: BatchJoin): boolean;
   find(routed: RoutedBatchTable, name: BatchName): BatchJoin | undefined;
@@ -88,7 +98,13 @@ export class BatchHomes implements BatchSource {
     const { links, model, maps, heldTopics, shard } = (this.#deps = deps);
     this.#shared = new SharedBatchList(deps);
     this.#service = links.offer<Calls>("batch homes", {
-      number: (_from, routed, batch) => this.#numberHere(routed, batch),
+      number: async (_from, routed, batch) => {
+        const gone = await this.#findIfJoinIsGone(routed, batch);
+        if (gone !== undefined) await this.#freeId(routed, gone);
+        return (await this.#numberHere(routed, batch))?.number;
+      },
+      numberToReplace: async (_from, routed, batch) =>
+        this.#numberHere(routed, batch, await this.#findIfJoinIsGone(routed, batch)),
       arrived: (_from, routed) => this.#whenArrived(routed),
       isJoinKnown: (_from, batch) => this.#isJoinKnownHere(batch),
       find: (_from, routed, name) => this.#findHere(routed, name),
@@ -117,7 +133,7 @@ export class BatchHomes implements BatchSource {
   }
 
   /** Returns a number for a new batch, or undefined if it exists. Throws like isBatchStarted(). */
-  async newNumber(batch: WantedBatch): Promise<number | undefined> {
+  async newNumber(batch: WantedBatch): Promise<NewBatchNumber | undefined> {
     const { namespaceId } = batch;
     const numberIn = (table: Key) =>
       this.route({ namespaceId, table }, (shard, routed) =>
@@ -128,7 +144,13 @@ export class BatchHomes implements BatchSource {
       : homeBatchTable(namespaceId);
     for (const table of this.tablesOf(namespaceId))
       if (table !== target && (await numberIn(table)) === undefined) return undefined;
-    return numberIn(target);
+    if (this.canReplace && target !== sharedBatchTable) {
+      return this.route({ namespaceId, table: target }, (shard, routed) =>
+        this.#service.call(shard, "numberToReplace", routed, batch),
+      );
+    }
+    const number = await numberIn(target);
+    return number === undefined ? undefined : { number };
   }
 
   /** Returns undefined unless the batch is on its home, has a join, and all nodes can replace it. */
@@ -189,33 +211,43 @@ export class BatchHomes implements BatchSource {
     return outboxes.catchUp([...topicsByShard(topics).keys()], this.shardOf(table));
   }
 
-  async #numberHere(routed: RoutedBatchTable, batch: WantedBatch): Promise<number | undefined> {
+  async #numberHere(
+    routed: RoutedBatchTable,
+    batch: WantedBatch,
+    gone?: BatchRow,
+  ): Promise<NewBatchNumber | undefined> {
     const { shard, model } = this.#deps;
     const { table, namespaceId } = routed;
-    await this.#whenArrived(routed);
-    if (batch.isReplacement !== true) await this.#freeIdIfJoinIsGone(routed, batch);
     await this.#whenUnlocked(batchRowKeys.name(table, batch));
     this.#checkOwned(routed);
-    if (
-      batch.isReplacement !== true &&
-      isBatchStarted(batch, findBatch(shard.tip, batch, [table]))
-    ) {
+    const stored = findBatch(shard.tip, batch, [table]);
+    const replaces = stored?.number === gone?.number ? gone?.number : undefined;
+    if (batch.isReplacement !== true && replaces === undefined && isBatchStarted(batch, stored)) {
       // The caller reports success without writing anything.
       await shard.tipDurable();
       return undefined;
     }
     const { batches } = model.results;
-    if (table === sharedBatchTable) return batches.newSharedNumber(shard.tip);
-    return batches.newNumber(shard.tip, namespaceId, shard.now);
+    if (table === sharedBatchTable) return { number: batches.newSharedNumber(shard.tip) };
+    return { number: batches.newNumber(shard.tip, namespaceId, shard.now), replaces };
   }
 
-  async #freeIdIfJoinIsGone(routed: RoutedBatchTable, name: BatchName): Promise<void> {
-    const { shard, model, links } = this.#deps;
-    const stored = findBatch(shard.tip, name, [routed.table]);
-    if (stored === undefined || stored.isJoinGone === true || !links.supports("homeBatches"))
-      return;
+  /** Waits until the table has arrived, and returns the batch that has the id but no join. */
+  async #findIfJoinIsGone(
+    routed: RoutedBatchTable,
+    batch: WantedBatch,
+  ): Promise<BatchRow | undefined> {
+    const { shard, links } = this.#deps;
+    await this.#whenArrived(routed);
+    if (batch.isReplacement === true || !links.supports("homeBatches")) return undefined;
+    const stored = findBatch(shard.tip, batch, [routed.table]);
+    if (stored === undefined || stored.isJoinGone === true) return undefined;
     const ask = (target: number) => this.#service.call(target, "isJoinKnown", joinOf(stored));
-    if (await this.#onShardOfJoin(stored, ask)) return;
+    return (await this.#onShardOfJoin(stored, ask)) ? undefined : stored;
+  }
+
+  async #freeId(routed: RoutedBatchTable, stored: BatchRow): Promise<void> {
+    const { shard, model } = this.#deps;
     // The calling transaction may be the one that delays all writers.
     await shard.executeNow((tx) => {
       this.#checkOwned(routed);
@@ -258,7 +290,8 @@ export class BatchHomes implements BatchSource {
     const { bytes, start, end, createdAt } = must(findStoredEvent(shard.tip, partition, offset));
     const stored = { partition: partition.number, offset, createdAt };
     const { meta } = decodeEvent({ ...stored, bytes: bytes.subarray(start, end) });
-    return { meta, isFinished: !isUnfinished(found.value.state) };
+    const isKept = model.results.batches.maintenance.outlivesCancel(shard.tip, topic, join.id);
+    return { meta, isFreedByCancel: isUnfinished(found.value.state) && !isKept };
   }
 
   async #isJoinKnownHere(batch: BatchJoin): Promise<boolean> {

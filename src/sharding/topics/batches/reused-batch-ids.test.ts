@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TopicShards } from "../../../../test/support/sharded-topics.ts";
 import { must } from "../../../base/assert.ts";
+import { isCronosError } from "../../../base/errors.ts";
 import type { RemoteTransactionEvents } from "../../../engine/library/async-transaction-api.ts";
 import { findBatch } from "../../../models/events/results/batch-rows.ts";
 
@@ -195,6 +196,60 @@ test("a transaction cancels a join and starts its batch again, unless the join h
   assert.deepEqual(await run(restart("duplicate", { ids: ["k"] }, "k")), ["6"]);
 });
 
+for (const shard of [undefined, 0, 1]) {
+  const where = shard === undefined ? "a new topic" : `a topic on shard ${shard}`;
+  test(`a transaction replaces a batch with one whose join is in ${where}`, async (t) => {
+    const { world, start, finish, stateOf } = await startApart(t);
+    if (shard !== undefined) await world.create("other", shard);
+    await start("b", "first", 60_000);
+    const children = [{ topic: "child", id: "second", payload: "x" }];
+    const join = { topic: "other", id: "j", payload: "x" };
+    const replacing = world.transact(async (events) => {
+      await events.cancel({ topic: "join", ids: ["j"] });
+      await events.startBatch({ id: "b", children, join });
+    });
+    await world.done(replacing);
+    await finish("child");
+    assert.deepEqual(
+      [await childrenOfBatch(world), await stateOf("join", "j"), await stateOf("other", "j")],
+      [["second"], undefined, "ready"],
+    );
+  });
+}
+
+for (const how of ["cancelRun", "a cancel of its event"]) {
+  test(`a batch is a duplicate after ${how} if its workflow join has begun`, async (t) => {
+    const { world, finish, stateOf } = await startApart(t);
+    const run = { topic: "workflow.join", id: "j" };
+    await world.create(run.topic, 2);
+    const batchWith = (id: string) => {
+      const children = [{ topic: "child", id, payload: "x" }];
+      return {
+        id: "b",
+        children,
+        join: { ...run, payload: "1", meta: { "cronos.resume": "call:0" } },
+      };
+    };
+    await world.done(world.transact((events) => events.startBatch(batchWith("first"))));
+    await finish("child");
+    const request = { topic: run.topic, group: "workers", count: 1, waitMs: 5_000 };
+    const [taken] = await world.done(world.events.takeEncoded(request).taken);
+    const claim = { ...run, deliveryId: must(taken).deliveryId, hasNoDocument: true };
+    await world.done(world.events.claimRun(claim));
+    const restarting = world.transact(async (events) => {
+      if (how !== "cancelRun") await events.cancel({ topic: run.topic, ids: [run.id] });
+      else await events.changeRun({ operation: "cancelRun", request: { ...run, undo: true } });
+      await events.startBatch(batchWith("second"));
+    });
+    await world.done(restarting);
+    const state = (await world.done(world.events.getRun(run)))?.state;
+    assert.deepEqual(
+      [state, await childrenOfBatch(world), await stateOf("child", "second")],
+      ["cancelled", ["first"], undefined],
+    );
+  });
+}
+
 test("a replacement of a batch is all or nothing, also beside another one", async (t) => {
   const { world, start, stateOf } = await startApart(t, 10);
   await start("b", "first");
@@ -286,6 +341,36 @@ test("a start that fails keeps the batch whose join was cancelled", async (t) =>
   await assert.rejects(start("b", "first"), { code: "ALREADY_EXISTS" });
   await finish("child");
   assert.equal((await world.done(world.events.getBatch("b")))?.done, 1);
+});
+
+test("a start that fails keeps a finished batch whose join was cancelled", async (t) => {
+  const { world, start, finish } = await startApart(t);
+  await start("b", "first");
+  await finish("child");
+  await world.done(world.events.cancel({ topic: "join", ids: ["j"] }));
+  await assert.rejects(start("b", "first"), { code: "ALREADY_EXISTS" });
+  assert.equal((await world.done(world.events.getBatch("b")))?.done, 1);
+});
+
+test("of two concurrent batches with the id of a cancelled one, the second is a duplicate", async (t) => {
+  const { world, start, stateOf } = await startApart(t, 10);
+  await start("b", "first");
+  await world.done(world.events.cancel({ topic: "join", ids: ["j"] }));
+  const ids = ["one", "two"];
+  const starts = ids.map((id, at) => {
+    const children = [{ topic: "child", id, payload: "x" }];
+    const join = { topic: "join", id: "j", payload: "x" };
+    const begin = () =>
+      world.transact((events) => events.startBatch({ id: "b", children, join }), at);
+    return begin().catch((error: unknown) => {
+      assert.ok(isCronosError(error, "CONFLICT"));
+      return begin();
+    });
+  });
+  await world.done(Promise.all(starts));
+  const [child] = await childrenOfBatch(world);
+  for (const id of ids)
+    assert.equal(await stateOf("child", id), id === child ? "ready" : undefined);
 });
 
 test("a batch replaces another while a transaction has locked the join's topic", async (t) => {

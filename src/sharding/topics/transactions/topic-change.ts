@@ -71,10 +71,9 @@ export type TopicChange = (
 export type JobBatchChange =
   | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | ({ readonly kind: "reserved" } & CommittedChildren)
-  | ({ readonly kind: "join"; readonly event: AnyEventInput } & Pick<
-      NewJoin,
-      "number" | "replaces"
-    >)
+  | ({ readonly kind: "join"; readonly event: AnyEventInput } & Pick<NewJoin, "number">)
+  /** Checks the join of a replaced batch, whose topic may be on another shard than the new join's. */
+  | { readonly kind: "joinGone"; readonly topic: string; readonly batch: BatchJoin }
   | {
       readonly kind: "record";
       readonly batch: BatchDefinition;
@@ -145,6 +144,7 @@ export function eventIdsAffectedBy(
   if (change.kind === "children") return change.events.map(({ id }) => id);
   if (change.kind === "message") return "id" in change.message ? [change.message.id] : undefined;
   if (change.kind === "record" || change.kind === "newTopics") return [];
+  if (change.kind === "joinGone") return [change.batch.join.id];
   if (change.kind === "reserved") return undefined;
   if (change.kind === "run") {
     const { request } = withRunId(model, change.command);
@@ -180,6 +180,7 @@ export function applyTopicChange(
   else if (change.kind === "children") results.batches.addChildren(tx, change);
   else if (change.kind === "reserved") model.largeBatches.commit(tx, change);
   else if (change.kind === "join") results.batches.addJoin(tx, change);
+  else if (change.kind === "joinGone") results.batches.checkJoinIsGone(tx, change);
   else if (change.kind === "record") results.batches.record(tx, change.batch, change.replaces);
   else if (change.kind === "newTopics") {
     const lastTopicId = model.catalog.lastTopicId(tx);
@@ -234,7 +235,7 @@ function publishCallOf(change: TopicChange): PublishCall | undefined {
 export function changesToCreateJobBatch(
   given: BatchInput | ReservedBatch,
   { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,
-  replaces?: BatchJoin,
+  replaces?: number,
 ): TopicChange[] {
   const cancelsRest = "reserved" in given ? given.cancelsRest : given.onFailure === "cancel-rest";
   const batch = createBatchDefinition({ ...given, namespaceId, cancelsRest }, number, now);
@@ -242,8 +243,8 @@ export function changesToCreateJobBatch(
   const topics = children.flatMap((change) => topicNameOfChange(change) ?? []);
   return [
     ...children,
-    { kind: "join", namespaceId, number, event: given.join, replaces },
-    { kind: "record", namespaceId, batch, topics, replaces: replaces?.number },
+    { kind: "join", namespaceId, number, event: given.join },
+    { kind: "record", namespaceId, batch, topics, replaces },
   ];
 }
 

@@ -18,7 +18,7 @@ import {
 import type { BatchJoin } from "../../../models/events/results/batch-rows.ts";
 import type { ReservedBatch } from "../../../models/events/results/batches.ts";
 import { convertUnknownOutcomeToAbort } from "../../links/local-shard.ts";
-import type { BatchHomes, ReplaceableBatch } from "../batches/batch-homes.ts";
+import type { BatchHomes, NewBatchNumber, ReplaceableBatch } from "../batches/batch-homes.ts";
 import type { TopicRoutingDependencies } from "../routing/topic-dependencies.ts";
 import type { TopicLocationDirectory } from "../routing/topic-location-directory.ts";
 import { isUnassignedTopic } from "../routing/topic-location.ts";
@@ -38,15 +38,15 @@ interface StartedBatch {
   readonly batch: BatchInput | ReservedBatch;
   /** The number of other changes that precede the batch. */
   readonly position: number;
-  /** Whether the home has found its id unused. */
-  isNew?: boolean;
+  /** The home's reply, if it has found the id free. */
+  free?: NewBatchNumber;
   /** What was stored under its id, if the transaction cancels events before it starts the batch. */
   found?: { readonly stored: ReplaceableBatch | undefined };
 }
 
-interface NumberedBatch {
-  readonly number: number;
-  readonly replaces?: BatchJoin;
+interface NumberedBatch extends NewBatchNumber {
+  /** The batch with the same id whose join the transaction cancels. */
+  readonly cancelled?: BatchJoin;
 }
 
 type Join = Pick<StartedBatch["batch"]["join"], "topic" | "id" | "meta">;
@@ -83,10 +83,17 @@ export class TransactionBatches {
         ? this.#numberFirst(started, mayCancel ? others : [])
         : this.#numberAgain(started, earlier, others));
       if (numbered === undefined) continue;
-      const { number, replaces } = numbered;
+      const { number, cancelled, replaces = cancelled?.number } = numbered;
       byName.set(name, { ...started, number });
       const { now } = this.#deps.shard;
       const changes = changesToCreateJobBatch(batch, { namespaceId, number, now }, replaces);
+      if (cancelled !== undefined)
+        changes.unshift({
+          kind: "joinGone",
+          namespaceId,
+          topic: cancelled.join.topic,
+          batch: cancelled,
+        });
       parts.push(
         others.slice(from, position),
         changes.map((change) => ({ change, results: new Map() })),
@@ -96,13 +103,19 @@ export class TransactionBatches {
     return [...parts, others.slice(from)].flat();
   }
 
-  /** Returns whether one of the batches was started or replaced, or its join has ended, since insertInto(). */
+  /** Returns whether one of the batches was started or replaced, or its join has begun or ended, since insertInto(). */
   async wereChangedMeanwhile(): Promise<boolean> {
     for (const started of this.#started) {
-      if (started.isNew === true && (await this.#newNumber(started)) === undefined) return true;
+      if (started.free !== undefined) {
+        const free = await this.#newNumber(started);
+        if (free === undefined || free.replaces !== started.free.replaces) return true;
+      }
       if (started.found === undefined) continue;
       const [before, now] = [started.found.stored, await this.#findStored(started)];
-      if (before?.batch.number !== now?.batch.number || before?.isFinished !== now?.isFinished)
+      if (
+        before?.batch.number !== now?.batch.number ||
+        before?.isFreedByCancel !== now?.isFreedByCancel
+      )
         return true;
     }
     return false;
@@ -145,15 +158,12 @@ export class TransactionBatches {
     const before = others.slice(0, position);
     if (before.length > 0) started.found = { stored: await this.#findStored(started) };
     const stored = started.found?.stored;
-    if (stored?.isFinished === false) {
+    if (stored?.isFreedByCancel === true) {
       const join = { ...stored.batch.join, meta: stored.meta };
       if (isCancelledBy(before, namespaceId, join)) return this.#replace(started, stored.batch);
     }
-    const number = await this.#newNumber(started);
-    if (number !== undefined) {
-      started.isNew = true;
-      return { number };
-    }
+    const free = await this.#newNumber(started);
+    if (free !== undefined) return (started.free = free);
     // Otherwise the cancel would commit, and the new batch would be dropped.
     if (stored === undefined && isCancelledBy(before, namespaceId, batch.join))
       throw joinNotCancelledError(batch.id);
@@ -175,9 +185,9 @@ export class TransactionBatches {
 
   async #replace(started: StartedBatch, replaces: BatchJoin): Promise<NumberedBatch> {
     const canReplace = this.#deps.batchHomes.canReplace && !isSharedBatch(replaces);
-    const number = canReplace ? await this.#newNumber(started, true) : undefined;
+    const number = canReplace ? (await this.#newNumber(started, true))?.number : undefined;
     if (number === undefined || isSharedBatch({ number })) throw joinNotCancelledError(replaces.id);
-    return { number, replaces };
+    return { number, cancelled: replaces };
   }
 
   #findStored({ namespaceId, batch: { id } }: StartedBatch): Promise<ReplaceableBatch | undefined> {
@@ -189,7 +199,7 @@ export class TransactionBatches {
   #newNumber(
     { namespaceId, batch: { id, join } }: StartedBatch,
     isReplacement = false,
-  ): Promise<number | undefined> {
+  ): Promise<NewBatchNumber | undefined> {
     return this.#deps.batchHomes
       .newNumber({ namespaceId, id, join: { topic: join.topic }, isReplacement })
       .catch((error: unknown) => Promise.reject(convertUnknownOutcomeToAbort(error)));
