@@ -299,12 +299,14 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   /**
    * Returns whether isJoinKnownHere() stays true after a cancel of the join, because an event with its
    * id has finished. That includes a run that has begun, which acknowledges its first event.
+   * Another event that has taken the id does not count, because isJoinKnownHere() then throws.
    */
-  outlivesCancel(view: ReadView, topic: Topic, id: string): boolean {
+  outlivesCancel(view: ReadView, topic: Topic, batch: BatchJoin): boolean {
     const { changes, stateOf, clock } = this.#deps;
+    const { id } = batch.join;
     return changes.locationsOf(topic, id, view).some((location) => {
       const stored = findStoredEvent(view, location.partition, location.offset);
-      if (stored === undefined) return false;
+      if (stored === undefined || isOtherThanJoin(stored, topic, batch)) return false;
       const identity = [location.partition.number, location.offset, stored.createdAt] as const;
       const state = stateOf(view, { topic, id, identity });
       if (state !== undefined && isUnfinished(state)) return false;
@@ -314,19 +316,15 @@ export class BatchMaintenanceRunner implements AlarmTarget {
     });
   }
 
-  /** Runs, joins of earlier releases and events that retention has removed have no batch's number. */
   #hasOtherEventTakenJoinId(
     view: ReadView,
     topic: Topic,
     batch: Pick<BatchRow, "number" | "join">,
   ): boolean {
-    if (isSharedBatch(batch) || topic.name.startsWith(WORKFLOW_TOPIC_PREFIX)) return false;
     const events = this.#deps.changes
       .locationsOf(topic, batch.join.id, view)
       .flatMap(({ partition, offset }) => findStoredEvent(view, partition, offset) ?? []);
-    const isOther = ({ bytes, start, end, isRemoved }: StoredEventBytes): boolean =>
-      !isRemoved && readJoinBatchNumber(bytes, start, end) !== batch.number;
-    return events.length > 0 && events.every(isOther);
+    return events.length > 0 && events.every((stored) => isOtherThanJoin(stored, topic, batch));
   }
 
   /** Its remaining task finds no batch, and ends. */
@@ -355,6 +353,17 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   #topicOf({ namespaceId }: BatchRow, name: string): Topic | undefined {
     return this.#deps.catalog.find(topicRef(namespaceId, name));
   }
+}
+
+/** Runs, joins of earlier releases and events that retention has removed have no batch's number. */
+function isOtherThanJoin(
+  { bytes, start, end, isRemoved }: StoredEventBytes,
+  topic: Topic,
+  batch: Pick<BatchRow, "number">,
+): boolean {
+  if (isRemoved || isSharedBatch(batch) || topic.name.startsWith(WORKFLOW_TOPIC_PREFIX))
+    return false;
+  return readJoinBatchNumber(bytes, start, end) !== batch.number;
 }
 
 function firstTask(view: ReadView, table: Key): Task | undefined {

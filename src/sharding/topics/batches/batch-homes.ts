@@ -279,7 +279,8 @@ export class BatchHomes implements BatchSource {
   }
 
   /** It does not wait for locks, because the asking transaction may hold them. */
-  #readJoinHere({ namespaceId, join }: BatchJoin): JoinState | undefined {
+  #readJoinHere(batch: BatchJoin): JoinState | undefined {
+    const { namespaceId, join } = batch;
     const { shard, model } = this.#deps;
     const topic = model.catalog.find(topicRef(namespaceId, join.topic));
     if (topic === undefined || topic.isDivided) return undefined;
@@ -290,7 +291,7 @@ export class BatchHomes implements BatchSource {
     const { bytes, start, end, createdAt } = must(findStoredEvent(shard.tip, partition, offset));
     const stored = { partition: partition.number, offset, createdAt };
     const { meta } = decodeEvent({ ...stored, bytes: bytes.subarray(start, end) });
-    const isKept = model.results.batches.maintenance.outlivesCancel(shard.tip, topic, join.id);
+    const isKept = model.results.batches.maintenance.outlivesCancel(shard.tip, topic, batch);
     return { meta, isFreedByCancel: isUnfinished(found.value.state) && !isKept };
   }
 

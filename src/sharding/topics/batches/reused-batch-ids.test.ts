@@ -250,6 +250,27 @@ for (const how of ["cancelRun", "a cancel of its event"]) {
   });
 }
 
+test("a replacement fails and keeps the join if a finished event has the join's id", async (t) => {
+  const { world, start, finish, stateOf } = await startApart(t);
+  const join = { topic: "join", id: "j", payload: "x" };
+  await world.done(world.events.publish(join));
+  await finish("join", false);
+  await world.rest(2000);
+  await start("b", "first", 60_000);
+  await world.done(world.events.redriveDeadLetters({ topic: "join" }));
+  await finish("join");
+  const children = [{ topic: "child", id: "second", payload: "x" }];
+  const replacing = world.transact(async (events) => {
+    await events.cancel({ topic: "join", ids: ["j"] });
+    await events.startBatch({ id: "b", children, join });
+  });
+  await assert.rejects(world.done(replacing), { code: "ALREADY_EXISTS" });
+  assert.deepEqual(
+    [await childrenOfBatch(world), await stateOf("join", "j")],
+    [["first"], "pending"],
+  );
+});
+
 test("a replacement of a batch is all or nothing, also beside another one", async (t) => {
   const { world, start, stateOf } = await startApart(t, 10);
   await start("b", "first");
