@@ -389,7 +389,7 @@ interface Deferred {
   readonly resolve: () => void;
 }
 
-/** Tells the supervisor, so that a crash of this process does not make a revoked password valid again. */
+/** Notifies the supervisor, so that a crash of this process does not restore a revoked password. */
 function reportPasswordChanges(users: Engine["users"]): void {
   users.onChange(({ account }) => {
     const given = account === users.default ? users.givenDefault : undefined;
