@@ -39,15 +39,22 @@ test("a step follows the replacement of its job on another shard", async (t) => 
   assert.equal(await resultOf("1"), "new");
 });
 
-test("a batch's id is free once the cancel of its workflow join is committed", async (t) => {
+test("one transaction can cancel a workflow join and start its batch again", async (t) => {
   const { db, settled, resultOf } = await startApart(t);
   const children = [ship.call("child", { in: 1000 })];
   await settled(db.jobs.batch("b", children, { then: order.call("old") }));
   const restart = db.transact(async (tx) => {
     await tx.workflows.cancel(order, "b");
-    await tx.jobs.batch("b", children, { then: order.call("dropped") });
+    await tx.jobs.batch("b", children, { then: order.call("new") });
   });
-  await assert.rejects(settled(restart), /Batch id b is in use: .* commit the cancel/);
+  await settled(restart);
+  assert.equal(await resultOf("b"), "new");
+});
+
+test("a batch's id is free once the cancel of its workflow join is committed", async (t) => {
+  const { db, settled, resultOf } = await startApart(t);
+  const children = [ship.call("child", { in: 1000 })];
+  await settled(db.jobs.batch("b", children, { then: order.call("old") }));
   await settled(db.workflows.cancel(order, "b"));
   await settled(db.jobs.batch("b", children, { then: order.call("new") }));
   assert.equal(await resultOf("b"), "new");
