@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { latch } from "../../../../test/support/library-database.ts";
+import { must } from "../../../base/assert.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { Alarm, monotonicAlarmTimeSource } from "./alarm.ts";
+import { Alarm, monotonicAlarmTimeSource, WAKING_MS } from "./alarm.ts";
 import type { AlarmTimeSource, AlarmTarget } from "./alarm.ts";
 
 const wheel = { tickMs: 1, slots: 8 };
@@ -88,4 +90,66 @@ test("Alarm wakes no sleeper after close()", async () => {
   alarm.set(sleeper("b"), 1_000_010);
   await clock.advance(100);
   assert.deepEqual(woken, []);
+});
+
+/** Starts waking ten sleepers, of which two fit into a turn. */
+async function startBurst() {
+  const { clock, alarm, woken, sleeper } = setUp();
+  const begun = latch();
+  const sleepers = Array.from({ length: 10 }, (_, n) =>
+    sleeper(String(n), () => {
+      clock.step(WAKING_MS / 2);
+      begun.open();
+    }),
+  );
+  const turn = () => new Promise<void>((resolve) => clock.soon(resolve));
+  for (const one of sleepers) alarm.set(one, clock.now());
+  await begun.opened;
+  return { clock, alarm, sleeper, sleepers, turn, names: () => woken.map(([name]) => name) };
+}
+
+test("Alarm spreads a burst over turns of the event loop, in order", async () => {
+  const { clock, alarm, turn, names } = await startBurst();
+  for (let count = 0; count < 10; await turn()) {
+    assert.ok(names().length <= count + 2);
+    count = names().length;
+    assert.equal(alarm.isLate(clock.now()), count < 10);
+  }
+  assert.equal(names().join(""), "0123456789");
+});
+
+test("Alarm wakes a sleeper that becomes due during a burst before the rest of it", async () => {
+  const { clock, alarm, sleeper, names } = await startBurst();
+  alarm.set(sleeper("new"), clock.now());
+  await clock.advance(1);
+  assert.equal(names().length, 11);
+  assert.ok(names().indexOf("new") <= 6);
+});
+
+test("a sleeper that waits in a burst can be cancelled or moved", async () => {
+  const { clock, alarm, sleepers, names } = await startBurst();
+  alarm.cancel(must(sleepers[7]));
+  alarm.set(must(sleepers[8]), clock.now() + 1000);
+  await clock.advance(1);
+  assert.equal(names().join(""), "01234569");
+  await clock.advance(1000);
+  assert.equal(names().join(""), "012345698");
+});
+
+test("Alarm wakes nothing early if the wall clock is set back during a burst", async () => {
+  const { clock, names } = await startBurst();
+  const before = names().length;
+  clock.step(-1000);
+  await clock.advance(900);
+  assert.equal(names().length, before);
+  await clock.advance(100);
+  assert.equal(names().join(""), "0123456789");
+});
+
+test("close() ends a burst", async () => {
+  const { clock, alarm, names } = await startBurst();
+  const before = names().length;
+  alarm.close();
+  await clock.advance(1000);
+  assert.equal(names().length, before);
 });
