@@ -323,6 +323,7 @@ function publishList(
 ): Published {
   const { list } = model;
   addTrace(list, options);
+  if (drafted === undefined) model.fireOverdue(tx, list, namespaceId);
   if (hasReplaceOption(options.replace)) {
     return model.publishReplacing(tx, { list, namespaceId, unindexed, drafted, debounce: options });
   }

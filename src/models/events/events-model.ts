@@ -48,7 +48,7 @@ import { LongReadRunner } from "./topics/long-reads.ts";
 import type { EventMetricsListener } from "./topics/listener.ts";
 import { OpenDeliveryRegistry } from "./deliveries/open-delivery-registry.ts";
 import type { PublisherOptions, PublishOutcome } from "./publish/publish.ts";
-import { Publisher } from "./publish/publish.ts";
+import { Publisher, topicsWithDueEvents } from "./publish/publish.ts";
 import { findUnindexedEventsToReplace, publishReplacingSameIds } from "./publish/replacement.ts";
 import type {
   ReplacementResult,
@@ -67,7 +67,7 @@ import { storeRateLimitRefunds } from "./deliveries/start-records.ts";
 import { restoreMissingDedupIds } from "./retention/missing-dedup-ids.ts";
 import { ExpiredDedupIdRemover } from "./retention/dedup-expiry.ts";
 import type { Partition } from "./topics/partition.ts";
-import { topicRefNamespaceId } from "./messages/topic-ref.ts";
+import { topicRef, topicRefNamespaceId } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "./topics/topic.ts";
 import { EventHistory } from "./history/event-history.ts";
@@ -574,6 +574,21 @@ export class EventsModel implements DerivedState {
     return outcome;
   }
 
+  /**
+   * Fires the overdue events of each topic in which `list` has an event that is due now, so that the
+   * latter follow them. No cancel or reschedule may be in progress in `tx`.
+   */
+  fireOverdue(tx: Transaction, list: EventList, namespaceId: number): void {
+    // The alarm does not wake the topics that a pausable operation holds.
+    const mayBeLate = this.#alarm.isLate(tx.now) || tx.dependOnRows !== undefined;
+    const isDryRun = tx.atFinish !== undefined;
+    if (!mayBeLate || isDryRun) return;
+    for (const name of topicsWithDueEvents(list, tx.now)) {
+      const topic = this.catalog.find(topicRef(namespaceId, name));
+      if (topic !== undefined) this.#firing.fireOverdue(tx, topic.partitions);
+    }
+  }
+
   /** Publishes an extra run of a schedule at a client's request. */
   runSchedule(tx: Transaction, { id }: Topic, name: string): ManualRunReceipt {
     return this.schedules.runNow(tx, { topicId: id, name });
@@ -714,6 +729,7 @@ export class EventsModel implements DerivedState {
   ): PublishOutcome {
     this.list.encodeAll(events);
     const namespaceId = this.catalog.namespaceOf(topicId);
+    this.fireOverdue(tx, this.list, namespaceId);
     const outcome = this.publish(tx, this.list, { namespaceId, keepsOrder });
     assert(
       outcome.errors === 0,

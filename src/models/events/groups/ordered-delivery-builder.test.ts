@@ -114,8 +114,10 @@ for (const credits of [1, 4]) {
   test(`an event that has fired late precedes later due times, with ${credits} credits`, async (t) => {
     const db = await startOrdered(t);
     await publishKeyed(db, "a1 a2", db.now + 10);
+    await publishKeyed(db, "a3 a4", db.now + 60_000);
     db.clock.step(20);
-    await publishKeyed(db, "a3 a4");
+    // Unlike a publish, a reschedule does not fire the overdue events first.
+    await db.events.reschedule({ topic: "t", ids: ["a3", "a4"] }, db.now);
     await db.advance(1000);
     assert.equal(await drainInbox(db, await db.subscribe({ credits })), "a1 a2 a3 a4");
   });
@@ -163,8 +165,10 @@ test("an event that has fired late does not stop a group on a full disk", async 
     db.events.publish({ topic: "t", id, payload: "x".repeat(5000), meta: { k: "a" }, in: delayMs });
   await done(db.events.limitGroup("workers", "t", orderedLimits));
   await done(publish("late", 1500));
+  const first = publish("first", 60_000);
+  await Promise.all([first, lives.advance(100)]);
   node.clock.step(1000);
-  await done(publish("first", 0));
+  await done(db.events.reschedule({ topic: "t", ids: ["first"] }, node.clock.now()));
   node.disk.setCapacity(node.disk.usedBytes + 64 * 2 ** 20);
   const others = await node.disk.open("others", { mode: "write" });
   await others.truncate((await node.disk.freeBytes("data")) - 6 * 2 ** 20);

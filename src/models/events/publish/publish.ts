@@ -489,6 +489,18 @@ export function topicName(list: EventList, i: number): string {
   return list.bytes.toString("utf8", list.topicStart[i], list.topicEnd[i]);
 }
 
+/** Returns the names of the topics for which the list has a valid event that is due by `now`. */
+export function topicsWithDueEvents(list: EventList, now: number): Set<string> {
+  const names = new Set<string>();
+  let last = -1;
+  for (let i = 0; i < list.count; i++) {
+    if (list.error[i] !== eventErrorNumber.none || (list.at[i] as number) > now) continue;
+    if (last < 0 || !sameTopic(list, last, i)) names.add(topicName(list, i));
+    last = i;
+  }
+  return names;
+}
+
 export function sameTopic(list: EventList, i: number, j: number): boolean {
   const a = list.topicStart[i] as number;
   const b = list.topicStart[j] as number;

@@ -20,6 +20,8 @@ export interface TopicInfoForPartition {
   readonly name: string;
   readonly ref: TopicRef;
   readonly settings: { readonly dedupTtlMs: number; readonly retentionMs: number };
+  readonly priorities?: readonly number[];
+  readonly partitions?: readonly Partition[];
   readonly isHeld?: boolean;
   readonly delayedChanges?: DelayedChanges | undefined;
 }
