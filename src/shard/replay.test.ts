@@ -13,3 +13,15 @@ test("replayLogIntoReplica() pauses between records", async (t) => {
   assert.equal(slices.callCount(), 10);
   assert.equal(formatRows(again.shard.tip), formatRows(shard.tip));
 });
+
+test("replayLogIntoReplica() pauses within a large record", async (t) => {
+  const { shard, log } = await openTestShard();
+  await shard.execute((tx) => {
+    for (let n = 0; n < 8000; n++) tx.put(`k${n}`, bytes("v"));
+  });
+  const clock = new TickingClock(undefined, TIME_SLICE_MS);
+  const slices = t.mock.method(schedulerOf(clock), "nextSlice").mock;
+  const again = await openTestShard({}, { log, clock });
+  assert.ok(slices.callCount() >= 4);
+  assert.equal(formatRows(again.shard.tip), formatRows(shard.tip));
+});

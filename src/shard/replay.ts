@@ -6,13 +6,13 @@
 import { missingFileError } from "../base/missing-file-error.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
-import { decodeMutations } from "../log/mutation-codec.ts";
+import { decodeMutationsInSteps } from "../log/mutation-codec.ts";
 import { nextSlice, TIME_SLICE_MS } from "../ports/scheduler.ts";
 import type { SchedulerClock } from "../ports/scheduler.ts";
 import type { Replica } from "./replica.ts";
 
 export interface ReplayOptions {
-  /** With a clock, the replay pauses between records, because one read of the log returns many. */
+  /** With a clock, the replay pauses, also within a large record. */
   readonly clock?: SchedulerClock;
   /** Returns whether the base tree has space for this many bytes of rows. */
   readonly hasDiskSpace: (rowBytes: number) => Promise<boolean>;
@@ -40,9 +40,11 @@ export async function replayLogIntoReplica(
   for await (const record of log.read(from)) {
     // Copy the record's body, because the decoded rows point into it and its buffer is reused for
     // the next record.
-    decodeMutations(Buffer.from(record.body), store);
-    replica.index = record.index;
-    if (clock !== undefined && clock.monotonic() - sliceStart >= TIME_SLICE_MS) {
+    const steps = decodeMutationsInSteps(Buffer.from(record.body), store);
+    for (let isApplied = false; !isApplied;) {
+      isApplied = steps.next().done === true;
+      if (isApplied) replica.index = record.index;
+      if (clock === undefined || clock.monotonic() - sliceStart < TIME_SLICE_MS) continue;
       await nextSlice(clock);
       sliceStart = clock.monotonic();
     }
