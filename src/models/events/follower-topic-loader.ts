@@ -66,8 +66,23 @@ export class FollowerTopicLoader {
 
   /** Loads the catalog as of record `index`, and returns the steps that load the changed topics. */
   begin(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
-    const { catalog, dedup } = this.#deps;
+    if (this.#isStarting && this.#deps.catalog.size === 0) {
+      keepOldRows((key) => topicIdOfRow(key) !== undefined);
+      return this.#loadFirst(snapshot, index, keepOldRows);
+    }
     this.#loadCatalog(snapshot, index);
+    return this.#beginTopics(snapshot, index, keepOldRows);
+  }
+
+  /** An empty catalog has nothing that must switch in one step. */
+  *#loadFirst(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
+    const reader = new SteppedRowReader(() => snapshot);
+    yield* this.#deps.catalog.loadFirst(reader, (topic) => this.#unloaded.add(topic));
+    yield* this.#beginTopics(snapshot, index, keepOldRows);
+  }
+
+  #beginTopics(snapshot: ReadView, index: LogIndex, keepOldRows: KeepOldRows): Steps<void> {
+    const { catalog, dedup } = this.#deps;
     dedup.index.reload(snapshot);
     const changed = this.#changes.isAll
       ? Array.from(catalog.topics())

@@ -52,7 +52,7 @@ export class StartupLoader {
       time: { now: clock.monotonic(), wall: clock.now() },
       onExpired: (row: Key) => this.#expired.push(row),
     };
-    catalog.load(shard.tip);
+    yield* catalog.loadFirst(context.reader);
     for (const topic of Array.from(catalog.topics())) {
       if (topic.away !== undefined) {
         if (topic.awaited !== undefined) this.#preloaded.set(topic, new Map());

@@ -6,8 +6,10 @@ import { hasCode } from "../../../../test/support/test-shard.ts";
 import { encodeKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BufferedWriteIndex } from "../../../shard/write-index.ts";
+import { topicRef } from "../messages/topic-ref.ts";
 import { TopicCatalog, checkTopicName } from "./catalog.ts";
 import { partitionBlocksPrefix, groupRowKey, scheduleKey } from "./rows.ts";
+import { SteppedRowReader } from "./stepped-row-reader.ts";
 import type { TopicSettings } from "./topic.ts";
 
 const defaults: TopicSettings = {
@@ -148,4 +150,21 @@ test("creating many topics in one operation does not index its writes", async (t
   assert.deepEqual([indexed.mock.callCount(), new Set(ids).size], [0, 100]);
   assert.equal(model.catalog.lastTopicId(shard.tip), ids.at(-1));
   await shard.close();
+});
+
+test("TopicCatalog.loadFirst() loads the topics of all namespaces in steps", () => {
+  const { store, catalog } = newCatalog();
+  store.run((tx) => {
+    for (let n = 0; n < 3000; n++) catalog.ensure(tx, topicRef(n % 3, `t${n}`));
+  });
+  const loaded = newCatalog(store).catalog;
+  store.run((tx) => {
+    const steps = loaded.loadFirst(new SteppedRowReader(() => tx));
+    for (let before = 0, isDone = false; !isDone; before = loaded.size) {
+      isDone = steps.next().done === true;
+      assert.ok(loaded.size - before < 1000);
+    }
+  });
+  assert.equal(loaded.size, 3000);
+  for (const { ref, row } of catalog.topics()) assert.deepEqual(loaded.get(ref).row, row);
 });

@@ -5,6 +5,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { encodeKeyU32 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { checkWellFormedUnicode } from "../../../base/well-formed.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -28,6 +29,7 @@ import {
 } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "./partition.ts";
+import type { SteppedRowReader } from "./stepped-row-reader.ts";
 import type { ProvisionalTopicState, TopicJobSettings, TopicRow, TopicSettings } from "./topic.ts";
 import {
   checkTopicSettings,
@@ -60,6 +62,10 @@ export interface ReloadedTopics {
   readonly added: readonly Topic[];
   readonly removed: readonly Topic[];
 }
+
+const topicRowPrefixes = [globalTopicRowPrefix, namespacedTopicPrefix];
+/** Creating this many takes about two milliseconds. */
+const PARTITIONS_PER_STEP = 2048;
 
 export class TopicCatalog {
   /** The settings of newly created topics. A change does not affect existing topics. */
@@ -358,6 +364,24 @@ export class TopicCatalog {
     return { updated, added, removed: Array.from(removed) };
   }
 
+  /** Works like load() for an empty catalog, in steps. */
+  *loadFirst(reader: SteppedRowReader, onAdded?: (topic: Topic) => void): Steps<void> {
+    const rows: (readonly [TopicRef, TopicRow])[] = [];
+    const decode = ([key, value]: Row): void =>
+      void rows.push([decodeTopicRowKey(key), decodeJsonRowValue<TopicRow>(value)]);
+    for (const prefix of topicRowPrefixes) yield* reader.forEach(prefix, decode);
+    let partitions = 0;
+    for (const [ref, row] of rows) {
+      const topic = new Topic(ref, row);
+      this.#remember(topic);
+      onAdded?.(topic);
+      partitions += 1 + topic.partitions.length;
+      if (partitions < PARTITIONS_PER_STEP) continue;
+      partitions = 0;
+      yield;
+    }
+  }
+
   #named(namespaceId: number): Map<string, Topic> | undefined {
     return namespaceId === GLOBAL_TOPIC_NAMESPACE_ID ? this.#topics : this.#scoped.get(namespaceId);
   }
@@ -422,8 +446,7 @@ export class TopicCatalog {
 
 function* topicRows(view: ReadView, rowKeys: readonly Key[] | undefined): Iterable<Row> {
   if (rowKeys === undefined) {
-    for (const prefix of [globalTopicRowPrefix, namespacedTopicPrefix])
-      yield* view.range(prefix, prefixUpperBound(prefix));
+    for (const prefix of topicRowPrefixes) yield* view.range(prefix, prefixUpperBound(prefix));
     return;
   }
   for (const key of rowKeys) {
