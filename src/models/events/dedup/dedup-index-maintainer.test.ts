@@ -9,7 +9,8 @@ import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { Shard } from "../../../shard/shard.ts";
 import { openMemoryTree } from "../../../store/memory/memory-tree.ts";
 import { TopicCatalog } from "../topics/catalog.ts";
-import { DedupIndexMaintainer } from "./dedup-index-maintainer.ts";
+import { COVERED_PARTITIONS_PER_OPERATION } from "./coverage-writer.ts";
+import { DedupIndexMaintainer, readCoveredOffset } from "./dedup-index-maintainer.ts";
 import { TABLE_ENTRIES_MAX } from "./dedup-table.ts";
 import { EventList } from "../messages/event-list.ts";
 import { restorePartitionCounters } from "../topics/partition-checkpoint.ts";
@@ -94,6 +95,21 @@ class Database {
       const knownIds = options.allowDuplicate === true ? "allow" : "refuse";
       return this.#publisher.publish(tx, this.#list, { namespaceId: 0, knownIds }).duplicates;
     });
+  }
+
+  /** Publishes the id to each of many topics, and returns the number of duplicates. */
+  publishWidely(id: string): number {
+    const event = { id, at: this.clock.now() + hour, payload: "x" };
+    this.#list.encodeAll(Array.from({ length: 1500 }, (_, n) => ({ ...event, topic: `t${n}` })));
+    return this.shard.run(
+      (tx) => this.#publisher.publish(tx, this.#list, { namespaceId: 0 }).duplicates,
+    );
+  }
+
+  /** The number of events whose ids a start need not read. */
+  get covered(): number {
+    const partitions = Array.from(this.catalog.topics()).flatMap((topic) => topic.partitions);
+    return partitions.reduce((sum, it) => sum + readCoveredOffset(this.shard.tip, it), 0);
   }
 
   /** Publishes one id and returns the offset in its receipt. */
@@ -248,4 +264,43 @@ test("DedupIndexMaintainer stays exact when the log fails", async () => {
   assert.equal(next.publishRange(0, 1000), 1000);
   assert.equal(next.publishRange(1500, 2500), 1000);
   assert.equal(next.publishRange(1000, 1500), 0);
+});
+
+test("the coverage of many partitions is stored in several operations", async () => {
+  const database = await Database.open(new MemoryLog(), new SimulatedClock());
+  database.publishWidely("a");
+  let before = 0;
+  await database.maintenance.writeAdded(async () => {
+    assert.ok(database.covered - before <= COVERED_PARTITIONS_PER_OPERATION);
+    before = database.covered;
+  });
+  assert.equal(database.covered, 1500);
+});
+
+test("a crash between the operations of a coverage loses no id", async () => {
+  const log = new MemoryLog();
+  const clock = new SimulatedClock();
+  const crashed = await Database.open(log, clock);
+  crashed.publishWidely("a");
+  crashed.maintenance.index.freeze();
+  crashed.publishWidely("b");
+  await until(() => crashed.covered > 0, { everyTurn: true });
+  await crashed.kill();
+  assert.ok(crashed.covered < 1500);
+  const database = await Database.open(log, clock);
+  assert.equal(database.publishWidely("a"), 1500);
+  assert.equal(database.publishWidely("b"), 1500);
+});
+
+test("the coverage of a held topic follows with the next table", async () => {
+  const database = await Database.open(new MemoryLog(), new SimulatedClock());
+  database.publishWidely("a");
+  const held = database.catalog.get("t7");
+  held.isHeld = true;
+  await database.maintenance.writeAdded(turn);
+  assert.equal(database.covered, 1499);
+  held.isHeld = false;
+  database.publish(["b"]);
+  await database.maintenance.writeAdded(turn);
+  assert.equal(database.covered, 1501);
 });

@@ -16,6 +16,8 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { EventBlock } from "../topics/block.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
+import { CoverageWriter } from "./coverage-writer.ts";
+import type { CoveredOffset } from "./coverage-writer.ts";
 import { primaryDedupHash, secondaryDedupHash } from "./dedup-hash.ts";
 import type { DedupCheckpointWriter } from "./dedup.ts";
 import { DedupIndex, REPLACED_ENTRIES_PER_ID_MAX } from "./dedup.ts";
@@ -25,7 +27,6 @@ import { eventCompletionStateOf } from "./known-id.ts";
 import type { LocatedEvent } from "./known-id.ts";
 import type { IdToRetain } from "./needed-ids.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
-import { putPartitionCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import { firstOffsetFromBlockKey, dedupIndexedOffsetKey } from "../topics/rows.ts";
 import { SteppedRowReader } from "../topics/stepped-row-reader.ts";
@@ -75,6 +76,7 @@ export class DedupIndexMaintainer {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #catalog: TopicCatalog;
+  readonly #coverageWriter: CoverageWriter;
   /**
    * The partitions that have ids in the active table, the in-memory hash table that receives new
    * ids.
@@ -98,6 +100,7 @@ export class DedupIndexMaintainer {
     this.#shard = shard;
     this.#clock = clock;
     this.#catalog = catalog;
+    this.#coverageWriter = new CoverageWriter(catalog);
     this.index = new DedupIndex(() => this.#coverage());
   }
 
@@ -167,6 +170,7 @@ export class DedupIndexMaintainer {
 
   rolledBack(view: ReadView): void {
     this.index.reload(view);
+    this.#coverageWriter.clear();
     this.#schedule();
   }
 
@@ -182,13 +186,17 @@ export class DedupIndexMaintainer {
     this.#shard.run((tx) => this.index.expire(tx, before));
   }
 
-  /** Resolves when all ids added so far have been written to segments. */
+  /** Resolves when all ids added so far have been written to segments, with their coverage. */
   async writeAdded(pause: () => Promise<void>): Promise<void> {
     const { index } = this;
     index.freeze();
     const end = index.tablesWritten + index.backlog;
     while (index.tablesWritten < end) {
       this.#step();
+      await pause();
+    }
+    for (let left = this.#coverageWriter.stepsLeft; left > 0; left--) {
+      this.#stepCoverage();
       await pause();
     }
   }
@@ -198,7 +206,7 @@ export class DedupIndexMaintainer {
   }
 
   #schedule(): void {
-    if (!this.index.hasWork && !this.#isFreezeDue) return;
+    if (!this.index.hasWork && !this.#isFreezeDue && !this.#coverageWriter.hasWork) return;
     if (this.#stepping || this.#closed) return;
     this.#stepping = true;
     this.#clock.soon(() => {
@@ -226,6 +234,13 @@ export class DedupIndexMaintainer {
     for (let k = 0; k < slices && this.index.hasWork; k++) {
       this.index.step((operation) => this.#shard.run(operation));
     }
+    this.#stepCoverage();
+  }
+
+  #stepCoverage(): void {
+    if (!this.#coverageWriter.hasWork) return;
+    const skipped = this.#shard.run((tx) => this.#coverageWriter.step(tx));
+    for (const partition of skipped) this.#touched.add(partition);
   }
 
   #freeze(): void {
@@ -239,21 +254,11 @@ export class DedupIndexMaintainer {
     // Store no offsets during loading, because a partition's offset may be ahead of the ids that
     // have been added.
     if (this.#isFilling) return () => {};
-    const reach = Array.from(this.#touched, (partition) => ({
-      partition,
-      offset: partition.appliedOffset,
-    }));
+    const offsets: CoveredOffset[] = [];
+    for (const partition of this.#touched) offsets.push([partition, partition.appliedOffset]);
     this.#touched = new Set();
     this.#unflushedBytes = 0;
-    return (tx) => {
-      for (const { partition, offset } of reach) {
-        const { topic, number } = partition;
-        if (this.#catalog.find(topic.ref) !== topic) continue;
-        const value = tx.reserve(dedupIndexedOffsetKey(topic.id, number), 6);
-        value.writeUIntLE(offset, 0, 6);
-        putPartitionCheckpoint(tx, partition);
-      }
-    };
+    return (tx) => this.#coverageWriter.store(tx, offsets);
   }
 
   /** Adds the ids from those blocks of the partition that no segment covers yet. */
